@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fsck/json_report.h"
 
-#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/cli/json.h"
+#include "base/json.h"
 #include "fsck/options.h"
 
 static void take_problem(struct problem_sink *sink, enum problem problem, uint64_t block,
@@ -14,12 +14,12 @@ static void take_problem(struct problem_sink *sink, enum problem problem, uint64
 {
     const struct problem_kind kind = problem_kind_of(problem);
     struct json_object *row = json_object_new_object();
-    cli_json_add_text(row, "code", kind.name);
-    cli_json_add_text(row, "severity", kind.is_error ? "error" : "note");
-    cli_json_add_flag(row, "needs_yes", kind.needs_yes);
-    cli_json_add_number(row, "block", block);
-    cli_json_add_text(row, "description", kind.sentence);
-    cli_json_add_text(row, "detail", detail);
+    json_add_text(row, "code", kind.name);
+    json_add_text(row, "severity", kind.is_error ? "error" : "note");
+    json_add_flag(row, "needs_yes", kind.needs_yes);
+    json_add_number(row, "block", block);
+    json_add_text(row, "description", kind.sentence);
+    json_add_text(row, "detail", detail);
     json_object_array_add(((struct json_report *)sink)->problems, row);
 }
 
@@ -54,7 +54,7 @@ static struct json_object *count_problems(const struct check *check)
     struct json_object *counts = json_object_new_object();
     for (int i = 0; i < PROBLEM_COUNT; i++) {
         if (found->counts[i] > 0)
-            cli_json_add_number(counts, problem_kind_of((enum problem)i).name, found->counts[i]);
+            json_add_number(counts, problem_kind_of((enum problem)i).name, found->counts[i]);
     }
     return counts;
 }
@@ -64,10 +64,10 @@ static struct json_object *describe_totals(const struct check_totals *totals)
     if (!totals->is_known)
         return NULL;
     struct json_object *object = json_object_new_object();
-    cli_json_add_number(object, "files", totals->file_count);
-    cli_json_add_number(object, "directories", totals->directory_count);
-    cli_json_add_number(object, "orphans", totals->orphan_count);
-    cli_json_add_number(object, "used_bytes", totals->used_block_count * BLOCK_BYTES);
+    json_add_number(object, "files", totals->file_count);
+    json_add_number(object, "directories", totals->directory_count);
+    json_add_number(object, "orphans", totals->orphan_count);
+    json_add_number(object, "used_bytes", totals->used_block_count * BLOCK_BYTES);
     return object;
 }
 
@@ -75,7 +75,7 @@ static struct json_object *split_lines(char *text)
 {
     struct json_object *lines = json_object_new_array();
     while (text != NULL && *text != '\0')
-        json_object_array_add(lines, json_object_new_string(strsep(&text, "\n")));
+        json_append_text(lines, strsep(&text, "\n"));
     return lines;
 }
 
@@ -84,9 +84,9 @@ void json_report_end(struct json_report *report, struct check *check, int status
     struct json_object *object = json_object_new_object();
     fclose(check->out);
     check->out = stdout;
-    cli_json_add_text(object, "device", check->options->path);
-    cli_json_add_text(object, "result", result_of(check, status));
-    cli_json_add_number(object, "status", (uint64_t)status);
+    json_add_text(object, "device", check->options->path);
+    json_add_text(object, "result", result_of(check, status));
+    json_add_number(object, "status", (uint64_t)status);
     json_object_object_add(object, "problem_counts", count_problems(check));
     json_object_object_add(object, "problems", report->problems);
     json_object_object_add(object, "totals", describe_totals(&check->totals));

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // mkfs.lunfs: looks at the device, plans, asks nobody, writes.
 #include <errno.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 #include "base/error.h"
 #include "base/escape.h"
 #include "base/host/stop_request.h"
+#include "base/json.h"
 #include "base/runtime/environment_tool.h"
 #include "base/text.h"
 #include "fs/format/format_find.h"
@@ -53,21 +53,21 @@ static void print_json(const struct geometry *g, const struct mkfs_options *opti
     text_add_uuid(&uuid, g->uuid);
     struct json_object *devices = json_object_new_array();
     for (uint32_t i = 0; i < options->path_count; i++)
-        json_object_array_add(devices, json_object_new_string(options->paths[i]));
-    cli_json_add_text(object, "device", options->paths[0]);
+        json_append_text(devices, options->paths[i]);
+    json_add_text(object, "device", options->paths[0]);
     json_object_object_add(object, "devices", devices);
-    cli_json_add_text(object, "uuid", uuid.bytes);
-    cli_json_add_text(object, "label", g->label);
-    cli_json_add_number(object, "block_bytes", BLOCK_BYTES);
-    cli_json_add_number(object, "block_count", g->block_count);
-    cli_json_add_number(object, "slot_count", g->slot_count);
-    cli_json_add_number(object, "journal_bytes", (uint64_t)g->journal_block_count * BLOCK_BYTES);
-    cli_json_add_number(object, "group_count", g->ag_count);
-    cli_json_add_number(object, "group_bytes", (uint64_t)BLOCK_BYTES << g->ag_block_shift);
-    cli_json_add_number(object, "group_base_block", g->ag_base_block);
-    cli_json_add_number(object, "root_inode", g->root_inode);
-    cli_json_add_number(object, "written_bytes", written_bytes);
-    cli_json_add_flag(object, "dry_run", options->is_dry_run);
+    json_add_text(object, "uuid", uuid.bytes);
+    json_add_text(object, "label", g->label);
+    json_add_number(object, "block_bytes", BLOCK_BYTES);
+    json_add_number(object, "block_count", g->block_count);
+    json_add_number(object, "slot_count", g->slot_count);
+    json_add_number(object, "journal_bytes", (uint64_t)g->journal_block_count * BLOCK_BYTES);
+    json_add_number(object, "group_count", g->ag_count);
+    json_add_number(object, "group_bytes", (uint64_t)BLOCK_BYTES << g->ag_block_shift);
+    json_add_number(object, "group_base_block", g->ag_base_block);
+    json_add_number(object, "root_inode", g->root_inode);
+    json_add_number(object, "written_bytes", written_bytes);
+    json_add_flag(object, "dry_run", options->is_dry_run);
     cli_json_print(object);
     json_object_put(object);
 }

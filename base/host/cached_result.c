@@ -2,7 +2,6 @@
 #include "base/host/cached_result.h"
 
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <limits.h>
 #include <poll.h>
 #include <sys/file.h>
@@ -11,6 +10,7 @@
 #include <time.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/text.h"
 
 enum { PAUSE_FACTOR = 20, PAUSE_S_MAX = 300 };
@@ -42,7 +42,7 @@ static bool store(const struct cached_result *cache, struct json_object *result)
     TEXT(partial, PATH_MAX);
     text_add(&partial, "%s.new", cache->path);
     struct json_object *record = json_object_new_object();
-    json_object_object_add(record, "boot_time_s", json_object_new_int64(now_s()));
+    json_add_signed(record, "boot_time_s", now_s());
     json_object_object_add(record, "result", result);
     CLEANUP_CLOSE int file =
         open(partial.bytes, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
@@ -108,7 +108,7 @@ struct json_object *cached_result_read(const struct cached_result *cache, uint64
     CLEANUP_CLOSE int file = open(cache->path, O_RDONLY | O_CLOEXEC);
     struct json_object *record = file >= 0 ? json_object_from_fd(file) : NULL;
     struct json_object *result = json_object_get(json_object_object_get(record, "result"));
-    int64_t age = now_s() - json_object_get_int64(json_object_object_get(record, "boot_time_s"));
+    int64_t age = now_s() - json_signed(record, "boot_time_s");
     *age_s = age > 0 ? (uint64_t)age : 0;
     json_object_put(record);
     return result;

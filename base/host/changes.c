@@ -3,21 +3,16 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/host/program_answer.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 
 enum { BLOCK_BYTES = 4096, INODE_BYTES = BLOCK_BYTES };
-
-static uint64_t number_of(struct json_object *object, const char *name)
-{
-    return json_object_get_uint64(json_object_object_get(object, name));
-}
 
 // Returns where the last row ends.
 static uint64_t add_rows(struct file_extents *extents, struct json_object *rows)
@@ -28,11 +23,11 @@ static uint64_t add_rows(struct file_extents *extents, struct json_object *rows)
         memory_resize(extents->each, extents->count + count + 1, sizeof(*extents->each));
     for (size_t i = 0; i < count; i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
-        uint64_t offset = number_of(row, "file_offset");
-        end = offset + number_of(row, "length");
-        if (number_of(row, "unwritten") == 0)
+        uint64_t offset = json_number(row, "file_offset");
+        end = offset + json_number(row, "length");
+        if (json_number(row, "unwritten") == 0)
             extents->each[extents->count++] = (struct file_extent){
-                offset, end, number_of(row, "volume_offset"), number_of(row, "shared") != 0};
+                offset, end, json_number(row, "volume_offset"), json_number(row, "shared") != 0};
     }
     return end;
 }
@@ -42,8 +37,8 @@ int changes_add_extents(struct file_extents *extents, struct json_object *answer
     if (answer == NULL)
         return -1;
     uint64_t end = add_rows(extents, json_object_object_get(answer, "extents"));
-    extents->size = number_of(answer, "size");
-    if (number_of(answer, "truncated") != 0) {
+    extents->size = json_number(answer, "size");
+    if (json_number(answer, "truncated") != 0) {
         bool advances = end > *from;
         *from = end;
         return advances ? 1 : -1;

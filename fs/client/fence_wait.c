@@ -9,10 +9,10 @@
 // when it rejoins. To a node that has just joined, all others have just returned.
 #include "fs/client/fence_wait.h"
 
-#include <json-c/json.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/control_client.h"
@@ -30,23 +30,23 @@ struct fencing {
 static bool is_named(struct json_object *row, const char *node)
 {
     TEXT(id, 24);
-    text_add(&id, "%llu", tool_number(row, "node_id"));
-    return strcmp(tool_text(row, "name"), node) == 0 || strcmp(id.bytes, node) == 0;
+    text_add(&id, "%llu", json_number(row, "node_id"));
+    return strcmp(json_text(row, "name"), node) == 0 || strcmp(id.bytes, node) == 0;
 }
 
 // The row of the node's incarnation that may still write, or NULL. A later one has come after the
 // fence.
 static struct json_object *find_writer(struct fencing *fencing, struct json_object *answer)
 {
-    for (unsigned i = 0; i < tool_count(answer, "nodes"); i++) {
-        struct json_object *row = tool_element(answer, "nodes", i);
+    for (unsigned i = 0; i < json_count(answer, "nodes"); i++) {
+        struct json_object *row = json_element(answer, "nodes", i);
         bool may_write =
-            tool_flag(row, "member") || strstr(tool_text(row, "state"), "being fenced") != NULL;
+            json_flag(row, "member") || strstr(json_text(row, "state"), "being fenced") != NULL;
         if (!may_write || !is_named(row, fencing->node))
             continue;
         if (fencing->incarnation == 0)
-            fencing->incarnation = tool_number(row, "incarnation");
-        if (fencing->incarnation == tool_number(row, "incarnation"))
+            fencing->incarnation = json_number(row, "incarnation");
+        if (fencing->incarnation == json_number(row, "incarnation"))
             return row;
     }
     return NULL;
@@ -55,7 +55,7 @@ static struct json_object *find_writer(struct fencing *fencing, struct json_obje
 static bool has_just_returned(struct json_object *row)
 {
     return json_object_object_get(row, "connected_ms") != NULL &&
-           tool_number(row, "connected_ms") < RETURNED_MS;
+           json_number(row, "connected_ms") < RETURNED_MS;
 }
 
 static void expel(struct fencing *fencing)
@@ -72,16 +72,16 @@ static void expel(struct fencing *fencing)
 static int step(struct fencing *fencing, struct json_object *answer)
 {
     // A node that is not in a quorate view knows nothing about the others.
-    if (!tool_flag(answer, "running"))
+    if (!json_flag(answer, "running"))
         return WAIT;
     struct json_object *row = find_writer(fencing, answer);
     if (row == NULL)
         return TOOL_EXIT_OK;
-    if (tool_flag(row, "self"))
+    if (json_flag(row, "self"))
         return tool_fail(TOOL_EXIT_FAILURE, "%s is this node, which cannot confirm its own fence",
                          fencing->node);
-    if (!tool_flag(row, "member") || fencing->is_expelled ||
-        (fencing->gives_grace && tool_flag(row, "absent")))
+    if (!json_flag(row, "member") || fencing->is_expelled ||
+        (fencing->gives_grace && json_flag(row, "absent")))
         return WAIT;
     if (fencing->gives_grace && has_just_returned(row))
         return tool_fail(TOOL_EXIT_FAILURE, "%s has just returned to the cluster and is not fenced",

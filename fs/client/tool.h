@@ -48,11 +48,3 @@ int tool_report_size(const struct cli_call *call, const char *volume, uint64_t b
 void tool_print_freeze(struct json_object *result);
 // A line if the answer says that the volume needs fsck.lunfs.
 void tool_print_needs_fsck(struct json_object *result);
-
-// Members of an answer; "" or 0 if they are not there.
-const char *tool_text(struct json_object *object, const char *name);
-unsigned long long tool_number(struct json_object *object, const char *name);
-bool tool_flag(struct json_object *object, const char *name);
-// An array's length; 0 if it is not there.
-unsigned tool_count(struct json_object *object, const char *name);
-struct json_object *tool_element(struct json_object *object, const char *name, unsigned index);

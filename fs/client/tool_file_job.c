@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -11,6 +10,7 @@
 #include "base/host/path_beneath.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
@@ -48,8 +48,8 @@ struct json_object *tool_file_ask(const struct tool_file *file, const char *verb
                                   const char *action)
 {
     struct json_object *arguments = json_object_new_object();
-    status_add_number(arguments, "inode", file->found.st_ino);
-    status_add_text(arguments, "action", action);
+    json_add_number(arguments, "inode", file->found.st_ino);
+    json_add_text(arguments, "action", action);
     struct json_object *answer = tool_target_ask(&file->target, verb, arguments);
     json_object_put(arguments);
     return answer;
@@ -65,15 +65,15 @@ bool tool_file_work(const struct tool_file *file, const char *verb)
     progress_init(&progress);
     progress_begin(&progress, file->name, "B");
     struct json_object *answer = tool_file_ask(file, verb, "start");
-    while (answer != NULL && tool_flag(answer, "running")) {
-        uint64_t offset = tool_number(answer, "offset");
+    while (answer != NULL && json_flag(answer, "running")) {
+        uint64_t offset = json_number(answer, "offset");
         progress_update(&progress, now_ns(), offset < size ? offset : size, size);
         json_object_put(answer);
         nanosleep(&pause, NULL);
         answer = tool_file_ask(file, verb, stop_request_has_come(&stop) ? "stop" : "look");
     }
     progress_clear(&progress);
-    const char *reason = answer != NULL ? tool_text(answer, "ended_by") : "";
+    const char *reason = answer != NULL ? json_text(answer, "ended_by") : "";
     bool is_good = answer != NULL && reason[0] == '\0' && !stop_request_has_come(&stop);
     if (reason[0] != '\0')
         tool_fail(0, "%s: stopped before completion: %s", file->name, reason);

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the subcommands share: finding the volume, reporting results, and reading answers.
-#include <json-c/json.h>
+// What the subcommands share: finding the volume and reporting results.
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/cli/json.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/command_event.h"
@@ -73,21 +73,21 @@ int tool_report_nothing(const struct cli_call *call, int exit_code)
 struct json_object *tool_result_text(const char *name, const char *text)
 {
     struct json_object *result = json_object_new_object();
-    cli_json_add_text(result, name, text);
+    json_add_text(result, name, text);
     return result;
 }
 
 struct json_object *tool_result_number(const char *name, uint64_t number)
 {
     struct json_object *result = json_object_new_object();
-    cli_json_add_number(result, name, number);
+    json_add_number(result, name, number);
     return result;
 }
 
 struct json_object *tool_result_flag(const char *name, bool flag)
 {
     struct json_object *result = json_object_new_object();
-    cli_json_add_flag(result, name, flag);
+    json_add_flag(result, name, flag);
     return result;
 }
 
@@ -104,58 +104,22 @@ void tool_print_freeze(struct json_object *result)
     struct json_object *freeze;
     if (!json_object_object_get_ex(result, "freeze", &freeze))
         return;
-    const char *state = tool_text(freeze, "state");
-    unsigned long long for_s = tool_number(freeze, "for_ms") / 1000;
+    const char *state = json_text(freeze, "state");
+    unsigned long long for_s = json_number(freeze, "for_ms") / 1000;
     if (strcmp(state, "begins") == 0)
         puts("this node is freezing the volume");
     else if (strcmp(state, "holds") == 0)
         printf("frozen by this node for %llu s, at most %llu s left; run 'lunfs thaw' to end the "
                "freeze\n",
-               for_s, tool_number(freeze, "left_ms") / 1000);
+               for_s, json_number(freeze, "left_ms") / 1000);
     else if (strcmp(state, "other") == 0)
         printf("frozen by another node for %llu s; changes are blocked; run 'lunfs thaw' to end "
                "the freeze\n",
                for_s);
 }
 
-const char *tool_text(struct json_object *object, const char *name)
-{
-    struct json_object *member;
-    return json_object_object_get_ex(object, name, &member) && member != NULL
-               ? json_object_get_string(member)
-               : "";
-}
-
-unsigned long long tool_number(struct json_object *object, const char *name)
-{
-    struct json_object *member;
-    return json_object_object_get_ex(object, name, &member) ? json_object_get_uint64(member) : 0;
-}
-
-bool tool_flag(struct json_object *object, const char *name)
-{
-    struct json_object *member;
-    return json_object_object_get_ex(object, name, &member) && json_object_get_boolean(member);
-}
-
 void tool_print_needs_fsck(struct json_object *result)
 {
-    if (tool_flag(result, "needs_fsck"))
+    if (json_flag(result, "needs_fsck"))
         puts("this volume is damaged: unmount it on all nodes and run fsck.lunfs");
-}
-
-unsigned tool_count(struct json_object *object, const char *name)
-{
-    struct json_object *member;
-    if (!json_object_object_get_ex(object, name, &member) ||
-        !json_object_is_type(member, json_type_array))
-        return 0;
-    return (unsigned)json_object_array_length(member);
-}
-
-struct json_object *tool_element(struct json_object *object, const char *name, unsigned index)
-{
-    struct json_object *member;
-    json_object_object_get_ex(object, name, &member);
-    return json_object_array_get_idx(member, index);
 }

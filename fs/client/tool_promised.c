@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "vhd/host/file_posix.h"
@@ -68,9 +69,9 @@ int tool_promised_add(struct json_object *result, const char *directory)
     }
     int error = errno;
     fts_close(walk);
-    status_add_number(result, "promised_bytes", promised.bytes);
-    status_add_number(result, "vm_promised_bytes", promised.vm_bytes);
-    status_add_number(result, "file_bytes", promised.file_bytes);
-    status_add_number(result, "file_count", promised.files);
+    json_add_number(result, "promised_bytes", promised.bytes);
+    json_add_number(result, "vm_promised_bytes", promised.vm_bytes);
+    json_add_number(result, "file_bytes", promised.file_bytes);
+    json_add_number(result, "file_count", promised.files);
     return -error;
 }

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
-#include <json-c/json.h>
 #include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +13,7 @@
 
 #include "base/block/block_device_file.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/probe/volume_file.h"
@@ -72,7 +72,7 @@ static bool ask_for_mount(const char *directory, struct tool_target *target)
         socket[strlen(socket) - strlen(CONTROL_READERS_SUFFIX)] = '\0';
         int result = control_client_call(socket, "mount-point", NULL, &answer, &ignored);
         target->is_denied = target->is_denied || result == -EACCES;
-        is_found = result == 0 && strcmp(tool_text(answer, "mount"), directory) == 0;
+        is_found = result == 0 && strcmp(json_text(answer, "mount"), directory) == 0;
         if (is_found)
             text_copy(target->socket, sizeof(target->socket), socket);
         json_object_put(answer);

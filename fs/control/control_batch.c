@@ -2,9 +2,9 @@
 #include "fs/control/control_batch.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 
 #include "base/error.h"
+#include "base/json.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
 
@@ -35,13 +35,12 @@ static void run_next(void *argument)
     const struct control_server_config *config = batch->config;
     struct json_object *request = json_object_array_get_idx(batch->requests, batch->begun_count++);
     struct json_object *result = json_object_new_object();
-    const char *why = NULL, *verb = json_object_get_string(json_object_object_get(request, "verb"));
+    const char *why = NULL, *verb = json_text_or(request, "verb", NULL);
     json_object_array_add(batch->results, result);
     int error = config->handle(config->context, verb, json_object_object_get(request, "arguments"),
                                result, &why);
     if (error != 0)
-        json_object_object_add(result, "error",
-                               json_object_new_string(why != NULL ? why : error_text(error)));
+        json_add_text(result, "error", why != NULL ? why : error_text(error));
     batch->ended_count++;
     wait_queue_wake_all(config->environment->scheduler, &batch->ended);
 }

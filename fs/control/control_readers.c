@@ -2,12 +2,12 @@
 #include "fs/control/control_readers.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "fs/control/control_request.h"
 #include "fs/protocol/control_protocol.h"
@@ -94,7 +94,7 @@ enum reader_access control_readers_admit(struct control_request *request)
     // An arbitrary number could name a block of file data that imitates an inode, and the daemon
     // would then mark the volume as damaged.
     if (strcmp(request->verb, "stat") == 0)
-        json_object_object_add(request->arguments, "only_open", json_object_new_boolean(true));
+        json_add_flag(request->arguments, "only_open", true);
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
         if (strcmp(request->verb, verbs[i].verb) == 0)
             return verbs[i].access;

@@ -1,23 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/control/control_request.h"
 
-#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/json.h"
 #include "fs/protocol/control_protocol.h"
 
 // NULL if the bytes are not one object.
 static struct json_object *parse_object(const char *line, size_t length)
 {
-    struct json_tokener *parser = json_tokener_new_ex(CONTROL_DEPTH_MAX);
-    CHECK(parser != NULL);
-    json_tokener_set_flags(parser, JSON_TOKENER_STRICT);
-    struct json_object *object = json_tokener_parse_ex(parser, line, (int)length);
-    bool is_whole = json_tokener_get_error(parser) == json_tokener_success;
-    json_tokener_free(parser);
-    if (is_whole && json_object_is_type(object, json_type_object))
+    struct json_object *object = json_parse(line, length, CONTROL_DEPTH_MAX, 0).value;
+    if (json_object_is_type(object, json_type_object))
         return object;
     json_object_put(object);
     return NULL;

@@ -2,7 +2,6 @@
 #include "fs/control/control_server.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -20,6 +19,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/host/local_socket.h"
+#include "base/json.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/runtime/coroutine.h"
@@ -134,12 +134,10 @@ static void set_answer(struct client *client, struct json_object *answer)
 static void set_error(struct client *client, int result, const char *why)
 {
     struct json_object *answer = json_object_new_object();
-    json_object_object_add(answer, "ok", json_object_new_boolean(false));
-    json_object_object_add(answer, "error",
-                           json_object_new_string(why != NULL ? why : error_text(result)));
-    json_object_object_add(answer, "errno", json_object_new_int(error_to_errno(result)));
-    json_object_object_add(answer, "code",
-                           json_object_new_int(error_is_check(result) ? -result : 0));
+    json_add_flag(answer, "ok", false);
+    json_add_text(answer, "error", why != NULL ? why : error_text(result));
+    json_add_signed(answer, "errno", error_to_errno(result));
+    json_add_signed(answer, "code", error_is_check(result) ? -result : 0);
     set_answer(client, answer);
 }
 
@@ -150,7 +148,7 @@ static void set_result(struct client *client, struct query *query)
         return;
     }
     struct json_object *answer = json_object_new_object();
-    json_object_object_add(answer, "ok", json_object_new_boolean(true));
+    json_add_flag(answer, "ok", true);
     json_object_object_add(answer, "result", json_object_get(query->result));
     set_answer(client, answer);
 }
@@ -176,7 +174,7 @@ static uint64_t cost_of_answer_ns(const struct client *client)
 static void set_mount_point(struct client *client, const char *mount_point)
 {
     struct query query = {.result = json_object_new_object()};
-    json_object_object_add(query.result, "mount", json_object_new_string(mount_point));
+    json_add_text(query.result, "mount", mount_point);
     set_result(client, &query);
     json_object_put(query.result);
 }

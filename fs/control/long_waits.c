@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/control/long_waits.h"
 
-#include <json-c/json.h>
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/json.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/runtime/environment.h"
@@ -184,18 +184,18 @@ static struct json_object *row_of(const struct status_source *source, const stru
     describe_cause(source, wait, &cause);
     TEXT(named, 512);
     log_daemon_add_node_names(source->log, cause.bytes, &named);
-    status_add_number(row, "waited_ms", age_ns(source, wait) / 1000000);
-    status_add_text(row, "waiter", waiter.bytes);
-    status_add_text(row, "waits_for", named.bytes);
+    json_add_number(row, "waited_ms", age_ns(source, wait) / 1000000);
+    json_add_text(row, "waiter", waiter.bytes);
+    json_add_text(row, "waits_for", named.bytes);
     if (wait->request.exported != NULL)
-        status_add_text(row, "export", wait->request.exported);
+        json_add_text(row, "export", wait->request.exported);
     else if (wait->request.operation != NULL)
-        status_add_number(row, "pid", wait->request.pid);
+        json_add_number(row, "pid", wait->request.pid);
     if (wait->request.inode != 0)
-        status_add_number(row, "inode", wait->request.inode);
+        json_add_number(row, "inode", wait->request.inode);
     if (wait->lock.mark != NULL) {
-        status_add_text(row, "type", lock_type_of(wait->lock.name.type)->name);
-        status_add_number(row, "id", wait->lock.name.id);
+        json_add_text(row, "type", lock_type_of(wait->lock.name.type)->name);
+        json_add_number(row, "id", wait->lock.name.id);
     }
     return row;
 }
@@ -203,12 +203,11 @@ static struct json_object *row_of(const struct status_source *source, const stru
 void long_waits_to_json(const struct status_source *source, struct json_object *result)
 {
     struct waits waits = collect(source);
-    struct json_object *rows = json_object_new_array();
+    struct json_object *rows = json_add_array(result, "waiters");
     for (size_t i = 0; i < waits.count && i < ROWS_MAX; i++)
         json_object_array_add(rows, row_of(source, &waits.each[i]));
-    json_object_object_add(result, "waiters", rows);
-    status_add_number(result, "count", waits.count);
-    status_add_flag(result, "truncated", waits.count > ROWS_MAX);
+    json_add_number(result, "count", waits.count);
+    json_add_flag(result, "truncated", waits.count > ROWS_MAX);
     free(waits.each);
 }
 

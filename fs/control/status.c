@@ -3,12 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/cli/version.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment_event.h"
 #include "base/text.h"
@@ -57,7 +57,7 @@ static void add_needs_fsck(const struct status_source *source, struct json_objec
 {
     const struct volume *volume = source->volume;
     bool is_damaged = volume->damage != NULL && damage_is_known(volume->damage);
-    status_add_flag(result, "needs_fsck", is_damaged || volume->geometry.state != 0);
+    json_add_flag(result, "needs_fsck", is_damaged || volume->geometry.state != 0);
 }
 
 // --- info ------------------------------------------------------------------------------------
@@ -80,9 +80,9 @@ static void add_metadata_counters(struct volume *volume, struct json_object *cou
         cache_status_get(volume->cache, &cache);
     if (volume->journal != NULL)
         journal_status_get(volume->journal, &journal);
-    status_add_number(counters, "metadata_reads", cache.miss_count);
-    status_add_number(counters, "metadata_writes", journal.image_count + journal.write_back_count);
-    status_add_number(counters, "device_flushes", gated_device_flush_count(volume->device));
+    json_add_number(counters, "metadata_reads", cache.miss_count);
+    json_add_number(counters, "metadata_writes", journal.image_count + journal.write_back_count);
+    json_add_number(counters, "device_flushes", gated_device_flush_count(volume->device));
 }
 
 static uint64_t lock_messages_sent(const struct status_source *source)
@@ -94,37 +94,36 @@ static uint64_t lock_messages_sent(const struct status_source *source)
 
 static void add_counters(struct status_source *source, struct json_object *result)
 {
-    struct json_object *counters = json_object_new_object();
+    struct json_object *counters = json_add_object(result, "counters");
     struct fuse_server_counters fuse = {0};
     const struct environment_event_counters *core =
         environment_event_counters(source->volume->environment);
     if (source->fuse != NULL)
         fuse_server_counters(source->fuse, &fuse);
-    status_add_number(counters, "lane_reads", fuse.lane_reads);
-    status_add_number(counters, "lane_writes", fuse.lane_writes);
-    status_add_number(counters, "lane_read_bytes", fuse.lane_read_bytes);
-    status_add_number(counters, "lane_write_bytes", fuse.lane_write_bytes);
-    status_add_number(counters, "lane_errors", fuse.lane_errors);
-    status_add_number(counters, "async_transfers", fuse.async_transfers);
-    status_add_number(counters, "zero_copy_transfers", 0); // a released member
-    status_add_number(counters, "core_reads", fuse.core_reads);
-    status_add_number(counters, "core_writes", fuse.core_writes);
-    status_add_number(counters, "fuse_requests", fuse.requests);
-    status_add_number(counters, "lock_messages_sent", lock_messages_sent(source));
-    status_add_number(counters, "core_requests", fuse.core_requests);
-    status_add_number(counters, "core_wakeups", fuse.core_wakeups);
-    status_add_number(counters, "requests_alive", fuse.requests_alive);
-    status_add_number(counters, "requests_at_gate", fuse.requests_at_gate);
-    status_add_number(counters, "handles", fuse.handles);
-    status_add_number(counters, "loans", fuse.loans);
-    status_add_number(counters, "recalls", fuse.recalls);
-    status_add_number(counters, "epochs", fuse.epochs);
+    json_add_number(counters, "lane_reads", fuse.lane_reads);
+    json_add_number(counters, "lane_writes", fuse.lane_writes);
+    json_add_number(counters, "lane_read_bytes", fuse.lane_read_bytes);
+    json_add_number(counters, "lane_write_bytes", fuse.lane_write_bytes);
+    json_add_number(counters, "lane_errors", fuse.lane_errors);
+    json_add_number(counters, "async_transfers", fuse.async_transfers);
+    json_add_number(counters, "zero_copy_transfers", 0); // a released member
+    json_add_number(counters, "core_reads", fuse.core_reads);
+    json_add_number(counters, "core_writes", fuse.core_writes);
+    json_add_number(counters, "fuse_requests", fuse.requests);
+    json_add_number(counters, "lock_messages_sent", lock_messages_sent(source));
+    json_add_number(counters, "core_requests", fuse.core_requests);
+    json_add_number(counters, "core_wakeups", fuse.core_wakeups);
+    json_add_number(counters, "requests_alive", fuse.requests_alive);
+    json_add_number(counters, "requests_at_gate", fuse.requests_at_gate);
+    json_add_number(counters, "handles", fuse.handles);
+    json_add_number(counters, "loans", fuse.loans);
+    json_add_number(counters, "recalls", fuse.recalls);
+    json_add_number(counters, "epochs", fuse.epochs);
     add_metadata_counters(source->volume, counters);
-    status_add_number(counters, "core_turns", atomic_load(&core->turns));
-    status_add_number(counters, "core_slice_us_max", atomic_load(&core->core_slice_us_max));
-    status_add_number(counters, "core_slice_cpu_us_max", atomic_load(&core->core_slice_cpu_us_max));
-    status_add_number(counters, "log_lines_dropped", log_daemon_dropped(source->log));
-    json_object_object_add(result, "counters", counters);
+    json_add_number(counters, "core_turns", atomic_load(&core->turns));
+    json_add_number(counters, "core_slice_us_max", atomic_load(&core->core_slice_us_max));
+    json_add_number(counters, "core_slice_cpu_us_max", atomic_load(&core->core_slice_cpu_us_max));
+    json_add_number(counters, "log_lines_dropped", log_daemon_dropped(source->log));
 }
 
 static void add_lock_counters(struct status_source *source, struct json_object *result)
@@ -132,19 +131,18 @@ static void add_lock_counters(struct status_source *source, struct json_object *
     if (source->locks == NULL)
         return;
     const struct dlm_counters *dlm = dlm_core_counters(dlm_service_core(source->locks));
-    struct json_object *counters = json_object_new_object();
-    status_add_number(counters, "requests", dlm->requests);
-    status_add_number(counters, "requests_local", dlm->requests_local);
-    status_add_number(counters, "grants", dlm->grants);
-    status_add_number(counters, "denied", dlm->denied);
-    status_add_number(counters, "blocking", dlm->blocking);
-    status_add_number(counters, "notes", dlm->notes);
-    status_add_number(counters, "frames_sent", dlm->frames_sent);
-    status_add_number(counters, "messages_sent", dlm->messages_sent);
-    status_add_number(counters, "frames_received", dlm->frames_received);
-    status_add_number(counters, "deadlocks", dlm->deadlocks);
-    status_add_number(counters, "views", dlm->views);
-    json_object_object_add(result, "locks", counters);
+    struct json_object *counters = json_add_object(result, "locks");
+    json_add_number(counters, "requests", dlm->requests);
+    json_add_number(counters, "requests_local", dlm->requests_local);
+    json_add_number(counters, "grants", dlm->grants);
+    json_add_number(counters, "denied", dlm->denied);
+    json_add_number(counters, "blocking", dlm->blocking);
+    json_add_number(counters, "notes", dlm->notes);
+    json_add_number(counters, "frames_sent", dlm->frames_sent);
+    json_add_number(counters, "messages_sent", dlm->messages_sent);
+    json_add_number(counters, "frames_received", dlm->frames_received);
+    json_add_number(counters, "deadlocks", dlm->deadlocks);
+    json_add_number(counters, "views", dlm->views);
 }
 
 enum { UNRESTORED_FILES_MAX = 100 };
@@ -153,18 +151,16 @@ static void add_unrestored_file(void *rows, uint64_t inode, bool is_lost)
 {
     if (json_object_array_length(rows) == UNRESTORED_FILES_MAX)
         return;
-    struct json_object *row = json_object_new_object();
-    status_add_number(row, "inode", inode);
-    status_add_flag(row, "lost", is_lost);
-    json_object_array_add(rows, row);
+    struct json_object *row = json_append_object(rows);
+    json_add_number(row, "inode", inode);
+    json_add_flag(row, "lost", is_lost);
 }
 
 static void add_unrestored_files(const struct status_source *source, struct json_object *result)
 {
-    struct json_object *rows = json_object_new_array();
+    struct json_object *rows = json_add_array(result, "unrestored_files");
     if (source->fuse != NULL)
         fuse_server_visit_unrestored(source->fuse, add_unrestored_file, rows);
-    json_object_object_add(result, "unrestored_files", rows);
 }
 
 static int handle_info(struct status_source *source, struct json_object *arguments,
@@ -176,22 +172,22 @@ static int handle_info(struct status_source *source, struct json_object *argumen
     TEXT(options, 1024);
     (void)arguments, (void)why;
     mount_options_to_text(&source->options, &options);
-    status_add_text(result, "version", LUNFS_VERSION);
-    status_add_text(result, "device", source->device);
-    status_add_text(result, "mount", source->directory);
-    status_add_text(result, "options", options.bytes);
-    status_add_flag(result, "knows_direct_path", true);
+    json_add_text(result, "version", LUNFS_VERSION);
+    json_add_text(result, "device", source->device);
+    json_add_text(result, "mount", source->directory);
+    json_add_text(result, "options", options.bytes);
+    json_add_flag(result, "knows_direct_path", true);
     status_volume_add(result, &volume->geometry);
     add_needs_fsck(source, result);
-    status_add_text(result, "state", state_text(volume));
+    json_add_text(result, "state", state_text(volume));
     if (volume_check(volume) != 0)
-        status_add_text(result, "failure", error_text(volume_check(volume)));
-    status_add_number(result, "slot", volume->slot);
-    status_add_number(result, "incarnation", volume->incarnation);
+        json_add_text(result, "failure", error_text(volume_check(volume)));
+    json_add_number(result, "slot", volume->slot);
+    json_add_number(result, "incarnation", volume->incarnation);
     if (lease != UINT64_MAX)
-        status_add_number(result, "lease_left_ms", lease > now ? (lease - now) / 1000000 : 0);
-    status_add_flag(result, "has_volatile_cache", volume->device->has_volatile_cache);
-    status_add_flag(result, "is_copy", source->is_copy);
+        json_add_number(result, "lease_left_ms", lease > now ? (lease - now) / 1000000 : 0);
+    json_add_flag(result, "has_volatile_cache", volume->device->has_volatile_cache);
+    json_add_flag(result, "is_copy", source->is_copy);
     add_counters(source, result);
     add_lock_counters(source, result);
     add_unrestored_files(source, result);
@@ -202,24 +198,23 @@ static int handle_info(struct status_source *source, struct json_object *argumen
 
 static void add_node(struct json_object *nodes, const struct cluster_node_status *node)
 {
-    struct json_object *row = json_object_new_object();
-    status_add_text(row, "name", node->name);
-    status_add_number(row, "node_id", node->node_id);
-    status_add_number(row, "slot", node->slot);
-    status_add_number(row, "incarnation", node->incarnation);
-    status_add_text(row, "state", node->state);
-    status_add_number(row, "heartbeat_age_ms", node->heartbeat_age_ms);
-    status_add_flag(row, "self", node->is_self);
-    status_add_flag(row, "member", node->is_member);
+    struct json_object *row = json_append_object(nodes);
+    json_add_text(row, "name", node->name);
+    json_add_number(row, "node_id", node->node_id);
+    json_add_number(row, "slot", node->slot);
+    json_add_number(row, "incarnation", node->incarnation);
+    json_add_text(row, "state", node->state);
+    json_add_number(row, "heartbeat_age_ms", node->heartbeat_age_ms);
+    json_add_flag(row, "self", node->is_self);
+    json_add_flag(row, "member", node->is_member);
     if (node->connected_ms != 0) {
-        status_add_flag(row, "absent", node->is_absent);
-        status_add_number(row, "connected_ms", node->connected_ms);
+        json_add_flag(row, "absent", node->is_absent);
+        json_add_number(row, "connected_ms", node->connected_ms);
     }
     if (node->port != 0) {
-        status_add_number(row, "port", node->port);
-        status_add_number(row, "protocol_max", node->protocol_max);
+        json_add_number(row, "port", node->port);
+        json_add_number(row, "protocol_max", node->protocol_max);
     }
-    json_object_array_add(nodes, row);
 }
 
 // One line of text, one element.
@@ -266,9 +261,9 @@ static int handle_nodes(struct status_source *source, struct json_object *argume
         add_this_node(source, nodes, &status);
     for (uint32_t i = 0; i < status.node_count; i++)
         add_node(nodes, &status.nodes[i]);
-    status_add_number(result, "epoch", status.epoch);
-    status_add_flag(result, "running", status.is_running);
-    status_add_text(result, "fenced_by", status.means);
+    json_add_number(result, "epoch", status.epoch);
+    json_add_flag(result, "running", status.is_running);
+    json_add_text(result, "fenced_by", status.means);
     json_object_object_add(result, "warnings", lines_of(status.warnings));
     add_needs_fsck(source, result);
     json_object_object_add(result, "nodes", nodes);
@@ -296,9 +291,9 @@ static struct json_object *add_row(struct lock_list *list, const char *type, uin
     if (list->count++ >= LOCKS_MAX)
         return NULL;
     struct json_object *row = json_object_new_object();
-    status_add_text(row, "type", type);
-    status_add_number(row, "id", id);
-    status_add_number(row, "node_id", node_id);
+    json_add_text(row, "type", type);
+    json_add_number(row, "id", id);
+    json_add_number(row, "node_id", node_id);
     json_object_array_add(list->rows, row);
     return row;
 }
@@ -311,11 +306,11 @@ static const char *mode_text(enum dlm_mode mode)
 
 static void add_range(struct json_object *row, const struct dlm_range *range)
 {
-    status_add_text(row, "kind", range->space == DLM_RANGE_FLOCK ? "flock" : "fcntl");
-    status_add_text(row, "granted", range->type == DLM_RANGE_EXCLUSIVE ? "write" : "read");
-    status_add_number(row, "start", range->start);
-    status_add_number(row, "end", range->end);
-    status_add_number(row, "pid", range->pid);
+    json_add_text(row, "kind", range->space == DLM_RANGE_FLOCK ? "flock" : "fcntl");
+    json_add_text(row, "granted", range->type == DLM_RANGE_EXCLUSIVE ? "write" : "read");
+    json_add_number(row, "start", range->start);
+    json_add_number(row, "end", range->end);
+    json_add_number(row, "pid", range->pid);
 }
 
 static const char *type_text(uint32_t type)
@@ -343,15 +338,15 @@ static void add_lock(void *context, const struct dlm_lock_info *info)
                                                    : NULL;
     if (row == NULL)
         return;
-    status_add_flag(row, "waiting", info->requested != DLM_MODE_NONE);
+    json_add_flag(row, "waiting", info->requested != DLM_MODE_NONE);
     if (info->is_range) {
         add_range(row, &info->range);
     } else {
-        status_add_text(row, "granted", mode_text(info->granted));
-        status_add_text(row, "requested", mode_text(info->requested));
+        json_add_text(row, "granted", mode_text(info->granted));
+        json_add_text(row, "requested", mode_text(info->requested));
     }
     if (info->is_dead || info->is_assumed)
-        status_add_text(row, "held_for", info->is_dead ? "dead node" : "unknown dead holder");
+        json_add_text(row, "held_for", info->is_dead ? "dead node" : "unknown dead holder");
 }
 
 static void pause_listing(void *context)
@@ -366,7 +361,7 @@ static void add_file(void *context, uint64_t inode, int flags)
     struct lock_list *list = context;
     struct json_object *row = add_row(list, "open file", inode, list->self_node_id);
     if (row != NULL)
-        status_add_text(row, "granted", access[flags & O_ACCMODE]);
+        json_add_text(row, "granted", access[flags & O_ACCMODE]);
 }
 
 static int handle_locks(struct status_source *source, struct json_object *arguments,
@@ -391,8 +386,8 @@ static int handle_locks(struct status_source *source, struct json_object *argume
          step++)
         pause_listing(&list);
     json_object_object_add(result, "locks", list.rows);
-    status_add_number(result, "count", list.count);
-    status_add_flag(result, "truncated", list.count > LOCKS_MAX);
+    json_add_number(result, "count", list.count);
+    json_add_flag(result, "truncated", list.count > LOCKS_MAX);
     return 0;
 }
 
@@ -406,11 +401,11 @@ static int handle_df(struct status_source *source, struct json_object *arguments
     int error = operation_statfs(source->volume, &space);
     if (error != 0)
         return error;
-    status_add_number(result, "size_bytes", (uint64_t)space.f_blocks * space.f_frsize);
-    status_add_number(result, "free_bytes", (uint64_t)space.f_bfree * space.f_frsize);
-    status_add_number(result, "available_bytes", (uint64_t)space.f_bavail * space.f_frsize);
-    status_add_number(result, "files", space.f_files);
-    status_add_number(result, "files_free", space.f_ffree);
+    json_add_number(result, "size_bytes", (uint64_t)space.f_blocks * space.f_frsize);
+    json_add_number(result, "free_bytes", (uint64_t)space.f_bfree * space.f_frsize);
+    json_add_number(result, "available_bytes", (uint64_t)space.f_bavail * space.f_frsize);
+    json_add_number(result, "files", space.f_files);
+    json_add_number(result, "files_free", space.f_ffree);
     status_freeze_add(result, source->volume);
     add_needs_fsck(source, result);
     return 0;
@@ -437,11 +432,11 @@ static void add_extent(void *context, const struct extent_report *extent)
     if (list->file_end <= list->from || list->row_count++ >= EXTENTS_MAX)
         return;
     struct json_object *row = json_object_new_object();
-    status_add_number(row, "file_offset", extent->file_offset);
-    status_add_number(row, "volume_offset", extent->volume_offset);
-    status_add_number(row, "length", extent->length);
-    status_add_flag(row, "unwritten", extent->is_unwritten);
-    status_add_flag(row, "shared", extent->is_shared);
+    json_add_number(row, "file_offset", extent->file_offset);
+    json_add_number(row, "volume_offset", extent->volume_offset);
+    json_add_number(row, "length", extent->length);
+    json_add_flag(row, "unwritten", extent->is_unwritten);
+    json_add_flag(row, "shared", extent->is_shared);
     json_object_array_add(list->rows, row);
 }
 
@@ -450,8 +445,7 @@ static int handle_stat(struct status_source *source, struct json_object *argumen
 {
     struct json_object *inode;
     struct attributes attributes;
-    struct extent_list list = {
-        .from = json_object_get_uint64(json_object_object_get(arguments, "from"))};
+    struct extent_list list = {.from = json_number(arguments, "from")};
     if (!json_object_object_get_ex(arguments, "inode", &inode) ||
         !json_object_is_type(inode, json_type_int)) {
         *why = "missing argument: inode";
@@ -470,19 +464,19 @@ static int handle_stat(struct status_source *source, struct json_object *argumen
     list.rows = json_object_new_array();
     if (S_ISREG(attributes.stat.st_mode))
         error = operation_list_extents(source->volume, number, add_extent, &list);
-    status_add_number(result, "inode", attributes.inode);
-    status_add_number(result, "generation", attributes.generation);
-    status_add_number(result, "mode", attributes.stat.st_mode);
-    status_add_number(result, "links", attributes.stat.st_nlink);
-    status_add_number(result, "size", (uint64_t)attributes.stat.st_size);
-    status_add_number(result, "allocated_bytes", (uint64_t)attributes.stat.st_blocks * 512);
-    status_add_number(result, "disk_of_node", attributes.claim_node_id);
-    status_add_number(result, "disk_generation", attributes.claim_generation);
+    json_add_number(result, "inode", attributes.inode);
+    json_add_number(result, "generation", attributes.generation);
+    json_add_number(result, "mode", attributes.stat.st_mode);
+    json_add_number(result, "links", attributes.stat.st_nlink);
+    json_add_number(result, "size", (uint64_t)attributes.stat.st_size);
+    json_add_number(result, "allocated_bytes", (uint64_t)attributes.stat.st_blocks * 512);
+    json_add_number(result, "disk_of_node", attributes.claim_node_id);
+    json_add_number(result, "disk_generation", attributes.claim_generation);
     json_object_object_add(result, "extents", list.rows);
-    status_add_number(result, "extent_count", list.extent_count);
-    status_add_number(result, "mean_extent_bytes",
-                      list.extent_count > 0 ? list.bytes / list.extent_count : 0);
-    status_add_flag(result, "truncated", list.row_count > EXTENTS_MAX);
+    json_add_number(result, "extent_count", list.extent_count);
+    json_add_number(result, "mean_extent_bytes",
+                    list.extent_count > 0 ? list.bytes / list.extent_count : 0);
+    json_add_flag(result, "truncated", list.row_count > EXTENTS_MAX);
     return error;
 }
 
@@ -758,7 +752,7 @@ static const struct {
 // What was begun before a remount goes on, and can be watched and ended.
 static bool follows_job(struct json_object *arguments)
 {
-    const char *action = json_object_get_string(json_object_object_get(arguments, "action"));
+    const char *action = json_text_or(arguments, "action", NULL);
     return action != NULL && (strcmp(action, "look") == 0 || strcmp(action, "stop") == 0);
 }
 

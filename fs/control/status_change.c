@@ -2,10 +2,10 @@
 #include "fs/control/status_change.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/error.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/admin/volume_change.h"
 #include "fs/admin/volume_slots.h"
@@ -61,7 +61,7 @@ int status_add_superblocks(struct volume *volume, struct json_object *result, co
     int count = volume_spread_add(volume);
     if (count < 0)
         return explain(result, count, &sentence, why);
-    status_add_number(result, "copy_count", (uint64_t)count);
+    json_add_number(result, "copy_count", (uint64_t)count);
     return 0;
 }
 
@@ -78,7 +78,7 @@ int status_change_slots(struct volume *volume, struct json_object *arguments,
     uint64_t wanted = json_object_get_uint64(count);
     int error =
         volume_add_slots(volume, wanted < UINT32_MAX ? (uint32_t)wanted : UINT32_MAX, &sentence);
-    status_add_number(result, "slot_count", volume->geometry.slot_count);
+    json_add_number(result, "slot_count", volume->geometry.slot_count);
     return explain(result, error, &sentence, why);
 }
 
@@ -97,12 +97,12 @@ int status_trim(struct volume *volume, struct json_object *arguments, struct jso
     else if (strcmp(what, "stop") == 0)
         trim_stop(volume);
     trim_status_get(volume, &status);
-    status_add_flag(result, "running", status.is_running);
-    status_add_number(result, "group", status.group);
-    status_add_number(result, "group_count", status.group_count);
-    status_add_number(result, "bytes", status.block_count * BLOCK_BYTES);
+    json_add_flag(result, "running", status.is_running);
+    json_add_number(result, "group", status.group);
+    json_add_number(result, "group_count", status.group_count);
+    json_add_number(result, "bytes", status.block_count * BLOCK_BYTES);
     if (!status.is_running && status.ended != 0)
-        status_add_text(result, "ended_by", error_text(status.ended));
+        json_add_text(result, "ended_by", error_text(status.ended));
     return error == -EALREADY ? 0 : error;
 }
 
@@ -113,10 +113,10 @@ int status_change_size(struct volume *volume, struct json_object *arguments,
     TEXT(sentence, 256);
     (void)arguments;
     int error = volume_change_size(volume, &laggard, &sentence);
-    status_add_number(result, "size_bytes", geometry_size_bytes(&volume->geometry));
+    json_add_number(result, "size_bytes", geometry_size_bytes(&volume->geometry));
     if (error != -EAGAIN)
         return explain(result, error, &sentence, why);
-    status_add_text(result, "waits_for", laggard.node_name);
-    status_add_number(result, "sees_bytes", laggard.device_block_count * BLOCK_BYTES);
+    json_add_text(result, "waits_for", laggard.node_name);
+    json_add_number(result, "sees_bytes", laggard.device_block_count * BLOCK_BYTES);
     return 0;
 }

@@ -2,11 +2,11 @@
 #include "fs/control/status_devices.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/error.h"
+#include "base/json.h"
 #include "fs/admin/volume_luns.h"
 #include "fs/control/status_volume.h"
 #include "fs/guard/guard_luns.h"
@@ -16,20 +16,20 @@ static void add_last(const struct volume *volume, struct json_object *result)
 {
     struct volume_luns_status last;
     volume_luns_status_get(volume->luns, &last);
-    status_add_flag(result, "adding", last.is_adding);
+    json_add_flag(result, "adding", last.is_adding);
     if (last.lun_id == 0 && last.leaving_id == 0)
         return;
     if (last.leaving_id != 0) {
-        status_add_number(result, "copied_bytes", last.progress.copied_blocks * BLOCK_BYTES);
-        status_add_number(result, "all_bytes", last.progress.all_blocks * BLOCK_BYTES);
-        status_add_flag(result, "free", last.is_free);
+        json_add_number(result, "copied_bytes", last.progress.copied_blocks * BLOCK_BYTES);
+        json_add_number(result, "all_bytes", last.progress.all_blocks * BLOCK_BYTES);
+        json_add_flag(result, "free", last.is_free);
     }
     if (last.is_adding || last.result == 0)
         return;
-    status_add_text(result, "ended_by", last.why[0] != '\0' ? last.why : error_text(last.result));
-    status_add_flag(result, "free", last.is_free);
+    json_add_text(result, "ended_by", last.why[0] != '\0' ? last.why : error_text(last.result));
+    json_add_flag(result, "free", last.is_free);
     if (last.result == -EAGAIN)
-        status_add_text(result, "waits_for", last.node_name);
+        json_add_text(result, "waits_for", last.node_name);
 }
 
 // What lies behind the volume's end would be lost to it.
@@ -47,7 +47,7 @@ void status_devices(struct volume *volume, const char *first, const struct guard
     for (uint32_t i = 0; i < volume->lun_count; i++)
         paths[i + 1] = luns->luns[i].path;
     status_devices_add(result, &volume->geometry, paths);
-    status_add_flag(result, "must_grow", must_grow(volume));
+    json_add_flag(result, "must_grow", must_grow(volume));
     add_last(volume, result);
 }
 

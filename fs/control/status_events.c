@@ -3,11 +3,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/control/control_request.h"
@@ -16,7 +16,6 @@
 #include "fs/protocol/control_protocol.h"
 #include "fs/protocol/event_post.h"
 #include "fs/protocol/run_lock.h"
-#include "fs/protocol/status_json.h"
 #include "fs/volume/volume.h"
 
 static const uint64_t refresh_patience_ns = (uint64_t)600 * 1000 * 1000;
@@ -28,18 +27,6 @@ static const char *const text_names[EVENT_TEXT_COUNT] = {
     [EVENT_TEXT_NODE] = "node", [EVENT_TEXT_KIND] = "kind", [EVENT_TEXT_MESSAGE] = "message",
     [EVENT_TEXT_VM] = "vm",     [EVENT_TEXT_USER] = "user", [EVENT_TEXT_ORIGIN] = "origin",
 };
-
-// NULL unless the member is a string.
-static const char *text_of(struct json_object *arguments, const char *name)
-{
-    struct json_object *member = json_object_object_get(arguments, name);
-    return json_object_is_type(member, json_type_string) ? json_object_get_string(member) : NULL;
-}
-
-static uint64_t number_of(struct json_object *arguments, const char *name)
-{
-    return json_object_get_uint64(json_object_object_get(arguments, name));
-}
 
 // --- posting ---------------------------------------------------------------------------------
 
@@ -62,16 +49,16 @@ static bool parse_level(const char *name, uint8_t *level)
 static int add_posted(struct event_history *history, struct json_object *arguments,
                       const char **why)
 {
-    struct event_record record = {.id = number_of(arguments, "id"),
-                                  .time_ms = number_of(arguments, "time_ms")};
+    struct event_record record = {.id = json_number(arguments, "id"),
+                                  .time_ms = json_number(arguments, "time_ms")};
     for (enum event_text i = 0; i < EVENT_TEXT_COUNT; i++)
-        record.texts[i] = text_of(arguments, text_names[i]);
+        record.texts[i] = json_string(arguments, text_names[i]);
     const char *message = record.texts[EVENT_TEXT_MESSAGE];
     if (!is_kind(record.texts[EVENT_TEXT_KIND])) {
         *why = "invalid argument: kind must be 1 to 47 lowercase letters, digits, '.' and '-'";
     } else if (message == NULL || message[0] == '\0') {
         *why = "missing argument: message";
-    } else if (!parse_level(text_of(arguments, "level"), &record.level)) {
+    } else if (!parse_level(json_string(arguments, "level"), &record.level)) {
         *why = "invalid argument: level must be info, warning or error";
     } else if (record.time_ms > time_ms_max) {
         *why = "invalid argument: time_ms must be milliseconds since 1970";
@@ -126,11 +113,11 @@ static void add_event(void *context, const struct event_record *record)
     struct json_object *event = json_object_new_object();
     TEXT(id, 17);
     text_add(&id, "%016llx", (unsigned long long)record->id);
-    status_add_text(event, "id", id.bytes);
-    status_add_number(event, "time_ms", record->time_ms);
-    status_add_number(event, "order", record->order);
-    status_add_text(event, "volume", page->volume);
-    status_add_text(event, "level", event_level_name(record->level));
+    json_add_text(event, "id", id.bytes);
+    json_add_number(event, "time_ms", record->time_ms);
+    json_add_number(event, "order", record->order);
+    json_add_text(event, "volume", page->volume);
+    json_add_text(event, "level", event_level_name(record->level));
     for (enum event_text i = 0; i < EVENT_TEXT_COUNT; i++) {
         bool is_null = i > EVENT_TEXT_MESSAGE && record->texts[i][0] == '\0';
         json_object_object_add(event, text_names[i],
@@ -147,17 +134,17 @@ int status_events(struct status_source *source, struct json_object *arguments,
     struct event_history *history = source->events;
     uint64_t session = event_history_session(history);
     uint64_t cursor =
-        number_of(arguments, "session") == session ? number_of(arguments, "cursor") : 0;
+        json_number(arguments, "session") == session ? json_number(arguments, "cursor") : 0;
     (void)why;
     status_events_collect(history, source->volume);
-    if (json_object_get_boolean(json_object_object_get(arguments, "refresh")))
-        status_add_flag(result, "current", event_history_refresh(history, refresh_patience_ns));
+    if (json_flag(arguments, "refresh"))
+        json_add_flag(result, "current", event_history_refresh(history, refresh_patience_ns));
     struct page page = {json_object_new_array(), source->directory};
     bool has_more = event_history_list(history, &cursor, PAGE_EVENTS, add_event, &page);
     json_object_object_add(result, "events", page.events);
-    status_add_number(result, "session", session);
-    status_add_number(result, "cursor", cursor);
-    status_add_flag(result, "more", has_more);
-    status_add_number(result, "unsaved", event_history_unsaved_count(history));
+    json_add_number(result, "session", session);
+    json_add_number(result, "cursor", cursor);
+    json_add_flag(result, "more", has_more);
+    json_add_number(result, "unsaved", event_history_unsaved_count(history));
     return 0;
 }

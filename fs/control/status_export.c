@@ -2,9 +2,9 @@
 #include "fs/control/status_export.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
 #include "fs/export/export.h"
@@ -18,30 +18,30 @@ static void add_export(struct json_object *row, const struct export_status *stat
         [EXPORT_WAITING] = "waiting", [EXPORT_REFUSED] = "refused",
     };
     status_export_add_options(row, status->options);
-    status_add_text(row, "ownership", ownerships[status->ownership]);
-    status_add_number(row, "size_bytes", status->size_bytes);
-    status_add_number(row, "generation", status->generation);
-    status_add_flag(row, "connected", status->is_connected);
-    status_add_number(row, "lane_reads", status->lane_reads);
-    status_add_number(row, "lane_writes", status->lane_writes);
-    status_add_number(row, "lane_read_bytes", status->lane_read_bytes);
-    status_add_number(row, "lane_write_bytes", status->lane_write_bytes);
-    status_add_number(row, "lane_errors", status->lane_errors);
-    status_add_number(row, "core_requests", status->core_requests);
+    json_add_text(row, "ownership", ownerships[status->ownership]);
+    json_add_number(row, "size_bytes", status->size_bytes);
+    json_add_number(row, "generation", status->generation);
+    json_add_flag(row, "connected", status->is_connected);
+    json_add_number(row, "lane_reads", status->lane_reads);
+    json_add_number(row, "lane_writes", status->lane_writes);
+    json_add_number(row, "lane_read_bytes", status->lane_read_bytes);
+    json_add_number(row, "lane_write_bytes", status->lane_write_bytes);
+    json_add_number(row, "lane_errors", status->lane_errors);
+    json_add_number(row, "core_requests", status->core_requests);
     if (status->options->block[0] != '\0') {
-        status_add_flag(row, "resizable", status->can_resize);
-        status_add_flag(row, "direct", status->direct_obstacle == NULL);
+        json_add_flag(row, "resizable", status->can_resize);
+        json_add_flag(row, "direct", status->direct_obstacle == NULL);
         if (status->direct_obstacle != NULL)
-            status_add_text(row, "not_direct_reason", status->direct_obstacle);
-        status_add_number(row, "direct_reads", status->direct_reads);
-        status_add_number(row, "direct_writes", status->direct_writes);
+            json_add_text(row, "not_direct_reason", status->direct_obstacle);
+        json_add_number(row, "direct_reads", status->direct_reads);
+        json_add_number(row, "direct_writes", status->direct_writes);
     }
-    status_add_number(row, "waiting_for_space", status->waiting_count);
-    status_add_number(row, "waiting_since", status->waiting_since_s);
-    status_add_flag(row, "io_controlled", status->is_controlled);
-    status_add_flag(row, "throttled", status->is_throttled);
-    status_add_number(row, "latency_us", status->latency_ns / 1000);
-    status_add_number(row, "delayed_requests", status->delayed_requests);
+    json_add_number(row, "waiting_for_space", status->waiting_count);
+    json_add_number(row, "waiting_since", status->waiting_since_s);
+    json_add_flag(row, "io_controlled", status->is_controlled);
+    json_add_flag(row, "throttled", status->is_throttled);
+    json_add_number(row, "latency_us", status->latency_ns / 1000);
+    json_add_number(row, "delayed_requests", status->delayed_requests);
 }
 
 // --- verbs ---------------------------------------------------------------------------------------
@@ -59,7 +59,7 @@ int status_export_create(struct exports *exports, struct json_object *arguments,
         add_export(result, &status);
     if (error != -ESTALE || options.after == 0)
         return error;
-    status_add_flag(result, "taken", true); // an answer that is final, as no error is
+    json_add_flag(result, "taken", true); // an answer that is final, as no error is
     return 0;
 }
 
@@ -70,7 +70,7 @@ int status_export_offer(struct exports *exports, struct json_object *arguments,
     (void)result;
     if (!status_export_take_inode(arguments, &inode, why))
         return -EINVAL;
-    int error = exports_offer(exports, inode, status_export_take_number(arguments, "generation"));
+    int error = exports_offer(exports, inode, json_number(arguments, "generation"));
     if (error == -ENOENT)
         *why = "this node does not export such a disk: `lunfs export list --json` shows the "
                "generations";
@@ -114,7 +114,7 @@ int status_export_delete(struct exports *exports, struct json_object *arguments,
     (void)result;
     if (!status_export_take_inode(arguments, &inode, why))
         return -EINVAL;
-    const char *socket = json_object_get_string(json_object_object_get(arguments, "socket"));
+    const char *socket = json_text_or(arguments, "socket", NULL);
     int error = exports_delete(exports, inode, socket != NULL && *socket != '\0' ? socket : NULL);
     if (error == -ENOENT)
         *why = "the file is not exported by this node";
@@ -132,7 +132,7 @@ int status_export_resize(struct exports *exports, struct json_object *arguments,
     (void)result;
     if (!status_export_take_inode(arguments, &inode, why))
         return -EINVAL;
-    int error = exports_resize(exports, inode, status_export_take_number(arguments, "size_bytes"));
+    int error = exports_resize(exports, inode, json_number(arguments, "size_bytes"));
     if (error == -EBUSY)
         *why = "no VM is running on this export: resize the disk on the node where the VM runs, or "
                "with truncate if the VM is off";
@@ -165,7 +165,7 @@ int status_export_set(struct exports *exports, struct json_object *arguments,
     *why = "missing argument: shares";
     if (shares == 0)
         return -EINVAL;
-    const char *socket = json_object_get_string(json_object_object_get(arguments, "socket"));
+    const char *socket = json_text_or(arguments, "socket", NULL);
     int error = exports_set_shares(exports, inode, socket, shares);
     *why = error != -ENOENT ? NULL
            : socket != NULL ? "the file is not exported at that socket by this node"
@@ -175,38 +175,34 @@ int status_export_set(struct exports *exports, struct json_object *arguments,
 
 static void add_io_control(struct json_object *result, struct exports_io_control control)
 {
-    struct json_object *object = json_object_new_object();
-    status_add_number(object, "threshold_ms", control.threshold_ms);
-    status_add_number(object, "latency_us", control.latency_ns / 1000);
-    status_add_number(object, "hosts", control.host_count);
-    status_add_flag(object, "throttling", control.is_throttling);
-    json_object_object_add(result, "io_control", object);
+    struct json_object *object = json_add_object(result, "io_control");
+    json_add_number(object, "threshold_ms", control.threshold_ms);
+    json_add_number(object, "latency_us", control.latency_ns / 1000);
+    json_add_number(object, "hosts", control.host_count);
+    json_add_flag(object, "throttling", control.is_throttling);
 }
 
 static void add_row(void *context, const struct export_status *status)
 {
-    struct json_object *row = json_object_new_object();
+    struct json_object *row = json_append_object(context);
     add_export(row, status);
-    json_object_array_add(context, row);
 }
 
 static void add_unrestored(void *rows, const struct export_options *options, bool is_lost,
                            const char *why)
 {
-    struct json_object *row = json_object_new_object();
+    struct json_object *row = json_append_object(rows);
     status_export_add_options(row, options);
-    status_add_flag(row, "lost", is_lost);
-    status_add_text(row, "reason", why);
-    json_object_array_add(rows, row);
+    json_add_flag(row, "lost", is_lost);
+    json_add_text(row, "reason", why);
 }
 
 int status_export_list(struct exports *exports, struct json_object *arguments,
                        struct json_object *result, const char **why)
 {
-    struct json_object *rows = json_object_new_array();
+    struct json_object *rows = json_add_array(result, "exports");
     (void)arguments, (void)why;
     exports_visit(exports, add_row, rows);
-    json_object_object_add(result, "exports", rows);
     rows = json_object_new_array();
     exports_visit_unrestored(exports, add_unrestored, rows);
     json_object_object_add(result, "unrestored", rows);

@@ -2,10 +2,10 @@
 #include "fs/control/status_file_job.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/error.h"
+#include "base/json.h"
 #include "fs/control/status_volume.h"
 
 static const char *reason_of(int error)
@@ -26,10 +26,10 @@ static void look(const struct file_jobs *jobs, struct json_object *result)
 {
     struct file_job_status status;
     file_jobs_status_get(jobs, &status);
-    status_add_flag(result, "running", status.is_running);
-    status_add_number(result, "offset", status.offset);
+    json_add_flag(result, "running", status.is_running);
+    json_add_number(result, "offset", status.offset);
     if (!status.is_running && status.result != 0 && status.result != -ECANCELED)
-        status_add_text(result, "ended_by", reason_of(status.result));
+        json_add_text(result, "ended_by", reason_of(status.result));
 }
 
 int status_file_job(struct file_jobs *jobs, enum file_job_kind kind, struct json_object *arguments,

@@ -2,9 +2,9 @@
 #include "fs/control/status_freeze.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 
 #include "base/error.h"
+#include "base/json.h"
 #include "fs/control/status_volume.h"
 #include "fs/locks/freeze.h"
 #include "fs/volume/volume.h"
@@ -55,12 +55,12 @@ int status_freeze_end(struct volume *volume, struct json_object *arguments,
     freeze_status_get(volume->freeze, &status);
     if (status.state == FREEZE_OTHER) {
         freeze_ask_end(volume->freeze);
-        status_add_flag(result, "asked", true);
+        json_add_flag(result, "asked", true);
         return 0;
     }
     int error = freeze_end(volume->freeze);
-    status_add_flag(result, "held", error == 0);
-    status_add_number(result, "for_ms", status.for_ns / ms);
+    json_add_flag(result, "held", error == 0);
+    json_add_number(result, "for_ms", status.for_ns / ms);
     if (error != 0)
         *why = ended_text(error);
     return error;
@@ -76,11 +76,10 @@ void status_freeze_add(struct json_object *result, struct volume *volume)
     if (volume->freeze == NULL)
         return;
     freeze_status_get(volume->freeze, &status);
-    struct json_object *freeze = json_object_new_object();
-    status_add_text(freeze, "state", states[status.state]);
-    status_add_number(freeze, "for_ms", status.for_ns / ms);
-    status_add_number(freeze, "left_ms", status.left_ns / ms);
+    struct json_object *freeze = json_add_object(result, "freeze");
+    json_add_text(freeze, "state", states[status.state]);
+    json_add_number(freeze, "for_ms", status.for_ns / ms);
+    json_add_number(freeze, "left_ms", status.left_ns / ms);
     if (status.state == FREEZE_NONE && status.ended != 0 && status.ended != -ENODATA)
-        status_add_text(freeze, "ended", ended_text(status.ended));
-    json_object_object_add(result, "freeze", freeze);
+        json_add_text(freeze, "ended", ended_text(status.ended));
 }

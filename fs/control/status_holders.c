@@ -2,17 +2,16 @@
 #include "fs/control/status_holders.h"
 
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "fs/control/status.h"
 #include "fs/export/export.h"
 #include "fs/fuse/fuse_server.h"
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/lock_types.h"
-#include "fs/protocol/status_json.h"
 #include "fs/query/process_usage.h"
 #include "fs/volume/volume.h"
 
@@ -55,12 +54,12 @@ static void add_export(void *context, const struct export_status *status)
     const struct export_options *options = status->options;
     struct json_object *row = json_object_new_object();
     if ((options->inode & EXPORT_DEVICE) == 0)
-        status_add_number(row, "inode", options->inode);
-    status_add_text(row, "file", options->file);
-    status_add_flag(row, "read_only", options->is_read_only);
-    status_add_flag(row, "owner", status->ownership == EXPORT_OWNER);
-    status_add_text(row, "while_locked", options->lock);
-    status_add_number(row, "pid", status->client_pid);
+        json_add_number(row, "inode", options->inode);
+    json_add_text(row, "file", options->file);
+    json_add_flag(row, "read_only", options->is_read_only);
+    json_add_flag(row, "owner", status->ownership == EXPORT_OWNER);
+    json_add_text(row, "while_locked", options->lock);
+    json_add_number(row, "pid", status->client_pid);
     json_object_array_add(holders->exports, row);
     note_process(holders, status->client_pid);
 }
@@ -114,12 +113,11 @@ static void add_locks(struct holders *holders, struct dlm_service *locks, uint64
         dlm_core_visit_name(dlm_service_core(locks), lock_name_ranges(inode), note_lock, holders);
     for (size_t i = 0; i < holders->lock_count; i++) {
         const struct file_lock *lock = &holders->locks[i];
-        struct json_object *row = json_object_new_object();
-        status_add_number(row, "inode", inode);
-        status_add_text(row, "kind", lock->is_flock ? "flock" : "fcntl");
-        status_add_flag(row, "exclusive", lock->is_exclusive);
-        status_add_number(row, "pid", lock->pid);
-        json_object_array_add(rows, row);
+        struct json_object *row = json_append_object(rows);
+        json_add_number(row, "inode", inode);
+        json_add_text(row, "kind", lock->is_flock ? "flock" : "fcntl");
+        json_add_flag(row, "exclusive", lock->is_exclusive);
+        json_add_number(row, "pid", lock->pid);
         note_process(holders, lock->pid);
     }
 }
@@ -138,10 +136,9 @@ static void add_files(struct holders *holders, struct status_source *source,
         const struct open_handle *handle = &holders->handles[i];
         if (i > 0 && handle->inode == holders->handles[i - 1].inode)
             continue;
-        struct json_object *row = json_object_new_object();
-        status_add_number(row, "inode", handle->inode);
-        status_add_flag(row, "writable", handle->is_writable);
-        json_object_array_add(files, row);
+        struct json_object *row = json_append_object(files);
+        json_add_number(row, "inode", handle->inode);
+        json_add_flag(row, "writable", handle->is_writable);
         add_locks(holders, source->locks, handle->inode, locks);
         coroutine_pause_in_loop(scheduler, json_object_array_length(files));
     }
@@ -156,13 +153,12 @@ static void add_processes(const struct holders *holders, struct json_object *res
         const struct process_usage *process = &holders->processes[i];
         if (!process->is_known)
             continue;
-        struct json_object *row = json_object_new_object();
-        status_add_number(row, "pid", process->pid);
-        status_add_text(row, "command", process->command);
-        status_add_text(row, "guest", process->guest);
-        status_add_number(row, "cpu_ms", process->cpu_ms);
-        status_add_number(row, "memory_bytes", process->memory_bytes);
-        json_object_array_add(rows, row);
+        struct json_object *row = json_append_object(rows);
+        json_add_number(row, "pid", process->pid);
+        json_add_text(row, "command", process->command);
+        json_add_text(row, "guest", process->guest);
+        json_add_number(row, "cpu_ms", process->cpu_ms);
+        json_add_number(row, "memory_bytes", process->memory_bytes);
     }
     json_object_object_add(result, "processes", rows);
 }
@@ -172,12 +168,12 @@ void status_holders_add(struct status_source *source, struct process_reader *rea
 {
     CLEANUP_FREE struct holders *holders = memory_new(sizeof(*holders));
     holders->exports = json_object_new_array();
-    status_add_text(result, "mount", source->directory);
+    json_add_text(result, "mount", source->directory);
     if (source->exports != NULL)
         exports_visit(source->exports, add_export, holders);
     json_object_object_add(result, "exports", holders->exports);
     add_files(holders, source, result);
     process_reader_read(reader, holders->processes, holders->process_count);
     add_processes(holders, result);
-    status_add_flag(result, "truncated", holders->is_truncated);
+    json_add_flag(result, "truncated", holders->is_truncated);
 }

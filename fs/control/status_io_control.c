@@ -2,12 +2,11 @@
 #include "fs/control/status_io_control.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 
+#include "base/json.h"
 #include "fs/admin/io_control.h"
 #include "fs/control/status.h"
 #include "fs/protocol/control_protocol.h"
-#include "fs/protocol/status_json.h"
 
 int status_io_control(struct status_source *source, struct json_object *arguments,
                       struct json_object *result, const char **why)
@@ -16,7 +15,7 @@ int status_io_control(struct status_source *source, struct json_object *argument
     (void)arguments;
     int error = io_control_read(source->volume, &threshold_ms);
     if (error == 0)
-        status_add_number(result, "threshold_ms", threshold_ms);
+        json_add_number(result, "threshold_ms", threshold_ms);
     else if (error == -EBADMSG)
         *why = "the stored threshold is invalid: set it again, or turn I/O control off";
     return error;
@@ -34,7 +33,7 @@ int status_io_control_set(struct status_source *source, struct json_object *argu
     }
     int error = io_control_write(source->volume, (uint32_t)threshold_ms);
     if (error == 0)
-        status_add_number(result, "threshold_ms", (uint64_t)threshold_ms);
+        json_add_number(result, "threshold_ms", (uint64_t)threshold_ms);
     else if (error == -EBUSY)
         *why = "the volume is frozen: run lunfs thaw first";
     else if (error == -EPERM)

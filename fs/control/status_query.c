@@ -2,11 +2,11 @@
 #include "fs/control/status_query.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
@@ -19,7 +19,6 @@
 #include "fs/files/claim_witness.h"
 #include "fs/guard/guard_luns.h"
 #include "fs/locks/lock_statistics.h"
-#include "fs/protocol/status_json.h"
 #include "fs/query/process_usage.h"
 #include "fs/query/query_exchange.h"
 #include "fs/query/stats_history.h"
@@ -119,9 +118,9 @@ static char *answer_history(struct status_source *source, struct status_queries 
 {
     struct json_object *answer = json_object_new_object(), *devices = json_object_new_array();
     CLEANUP_FREE char *samples = stats_history_to_text(&queries->history);
-    json_object_array_add(devices, json_object_new_string(source->device));
+    json_append_text(devices, source->device);
     for (uint32_t number = 1; number < atomic_load(&source->lun_map->count); number++)
-        json_object_array_add(devices, json_object_new_string(source->luns->luns[number - 1].path));
+        json_append_text(devices, source->luns->luns[number - 1].path);
     json_object_object_add(answer, "devices", devices);
     json_object_object_add(answer, "samples", verbatim(samples));
     return to_text(source, answer);
@@ -189,14 +188,8 @@ static const char *problem_of(const struct query_reply *reply)
 
 static struct dlm_node node_of(struct json_object *member)
 {
-    return (struct dlm_node){
-        (uint32_t)json_object_get_uint64(json_object_object_get(member, "node_id")),
-        json_object_get_uint64(json_object_object_get(member, "incarnation"))};
-}
-
-static bool has_flag(struct json_object *object, const char *name)
-{
-    return json_object_get_boolean(json_object_object_get(object, name));
+    return (struct dlm_node){(uint32_t)json_number(member, "node_id"),
+                             json_number(member, "incarnation")};
 }
 
 // One row a host: a dead incarnation is left out if the host is back.
@@ -207,19 +200,18 @@ static void add_row(struct json_object *rows, struct json_object *node, const ch
         if (node_of(json_object_array_get_idx(rows, i)).node_id == node_of(node).node_id)
             return;
     }
-    bool is_member = has_flag(node, "member");
+    bool is_member = json_flag(node, "member");
     const struct query_reply *reply = is_member ? query_round_find(round, node_of(node)) : NULL;
     const char *problem = is_member ? problem_of(reply) : "it has failed, and has not rejoined";
-    struct json_object *row = json_object_new_object();
+    struct json_object *row = json_append_object(rows);
     json_object_object_add(row, "node", json_object_get(json_object_object_get(node, "name")));
-    status_add_number(row, "node_id", node_of(node).node_id);
-    status_add_text(row, "state", state);
-    status_add_flag(row, "self", has_flag(node, "self"));
+    json_add_number(row, "node_id", node_of(node).node_id);
+    json_add_text(row, "state", state);
+    json_add_flag(row, "self", json_flag(node, "self"));
     json_object_object_add(row, "answer",
                            reply != NULL && problem == NULL ? verbatim(reply->text) : NULL);
     json_object_object_add(row, "problem",
                            problem != NULL ? json_object_new_string(problem) : NULL);
-    json_object_array_add(rows, row);
 }
 
 static struct json_object *rows_of(struct json_object *view, const struct query_round *round)
@@ -229,9 +221,9 @@ static struct json_object *rows_of(struct json_object *view, const struct query_
     struct json_object *rows = json_object_new_array();
     for (size_t i = 0; i < json_object_array_length(nodes); i++) {
         struct json_object *node = json_object_array_get_idx(nodes, i);
-        add_row(rows, node, json_object_get_string(json_object_object_get(node, "state")), round);
+        add_row(rows, node, json_text_or(node, "state", NULL), round);
     }
-    for (size_t i = 0; fenced != NULL && i < json_object_array_length(fenced); i++)
+    for (size_t i = 0; i < json_length(fenced); i++)
         add_row(rows, json_object_array_get_idx(fenced, i), "fenced", round);
     return rows;
 }
@@ -244,10 +236,10 @@ static uint32_t list_members(struct json_object *view, struct dlm_node members[D
     bool has_self = false;
     for (size_t i = 0; i < json_object_array_length(nodes); i++) {
         struct json_object *node = json_object_array_get_idx(nodes, i);
-        if (has_flag(node, "self")) {
+        if (json_flag(node, "self")) {
             members[0] = node_of(node);
             has_self = true;
-        } else if (has_flag(node, "member") && count < DLM_NODES_MAX) {
+        } else if (json_flag(node, "member") && count < DLM_NODES_MAX) {
             members[count++] = node_of(node);
         }
     }
@@ -256,7 +248,7 @@ static uint32_t list_members(struct json_object *view, struct dlm_node members[D
 
 static unsigned find_question(struct json_object *arguments)
 {
-    const char *name = json_object_get_string(json_object_object_get(arguments, "question"));
+    const char *name = json_text_or(arguments, "question", NULL);
     unsigned question = 0;
     while (question < QUESTION_COUNT &&
            (name == NULL || strcmp(name, questions[question].name) != 0))

@@ -2,13 +2,13 @@
 #include "fs/control/status_quota.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format.h"
 #include "fs/quota/quota.h"
@@ -132,26 +132,21 @@ static uint64_t bytes_of(uint64_t blocks)
     return blocks > UINT64_MAX / BLOCK_BYTES ? UINT64_MAX : blocks * BLOCK_BYTES;
 }
 
-static void add_signed(struct json_object *object, const char *name, int64_t number)
-{
-    json_object_object_add(object, name, json_object_new_int64(number));
-}
-
 static void fill_row(struct json_object *object, const struct quota_row *row)
 {
     const struct quota_limits *limits = &row->limits;
-    status_add_text(object, "kind", kind_words[row->owner.kind]);
-    status_add_number(object, "id", row->owner.id);
-    add_signed(object, "bytes", row->blocks * BLOCK_BYTES);
-    status_add_number(object, "bytes_soft", bytes_of(limits->block_soft));
-    status_add_number(object, "bytes_hard", bytes_of(limits->block_hard));
-    status_add_number(object, "bytes_grace_s", limits->block_grace_s);
-    status_add_number(object, "bytes_until_s", row->block_until_s);
-    add_signed(object, "inodes", row->inodes);
-    status_add_number(object, "inodes_soft", limits->inode_soft);
-    status_add_number(object, "inodes_hard", limits->inode_hard);
-    status_add_number(object, "inodes_grace_s", limits->inode_grace_s);
-    status_add_number(object, "inodes_until_s", row->inode_until_s);
+    json_add_text(object, "kind", kind_words[row->owner.kind]);
+    json_add_number(object, "id", row->owner.id);
+    json_add_signed(object, "bytes", row->blocks * BLOCK_BYTES);
+    json_add_number(object, "bytes_soft", bytes_of(limits->block_soft));
+    json_add_number(object, "bytes_hard", bytes_of(limits->block_hard));
+    json_add_number(object, "bytes_grace_s", limits->block_grace_s);
+    json_add_number(object, "bytes_until_s", row->block_until_s);
+    json_add_signed(object, "inodes", row->inodes);
+    json_add_number(object, "inodes_soft", limits->inode_soft);
+    json_add_number(object, "inodes_hard", limits->inode_hard);
+    json_add_number(object, "inodes_grace_s", limits->inode_grace_s);
+    json_add_number(object, "inodes_until_s", row->inode_until_s);
 }
 
 int status_quota_report(struct volume *volume, struct json_object *arguments,
@@ -169,14 +164,12 @@ int status_quota_report(struct volume *volume, struct json_object *arguments,
     int error = quota_report(volume->quota, kind, (uint32_t)first, rows, ROWS_MAX, &count);
     if (error != 0)
         return explain(error, why);
-    struct json_object *list = json_object_new_array();
+    struct json_object *list = json_add_array(result, "rows");
     for (size_t i = 0; i < count; i++) {
-        struct json_object *row = json_object_new_object();
+        struct json_object *row = json_append_object(list);
         fill_row(row, &rows[i]);
-        json_object_array_add(list, row);
     }
-    json_object_object_add(result, "rows", list);
-    status_add_flag(result, "more", count == ROWS_MAX && rows[count - 1].owner.id != UINT32_MAX);
+    json_add_flag(result, "more", count == ROWS_MAX && rows[count - 1].owner.id != UINT32_MAX);
     return 0;
 }
 
@@ -229,10 +222,10 @@ int status_quota_state(struct volume *volume, struct json_object *arguments,
     int error = quota_get_status(volume->quota, &status);
     if (error != 0)
         return explain(error, why);
-    status_add_text(result, "phase", phases[status.phase]);
-    status_add_number(result, "counted", status.counted);
+    json_add_text(result, "phase", phases[status.phase]);
+    json_add_number(result, "counted", status.counted);
     if (status.ended != 0 && status.ended != -ENODATA)
-        status_add_text(result, "ended", error_text(status.ended));
+        json_add_text(result, "ended", error_text(status.ended));
     return 0;
 }
 

@@ -2,9 +2,9 @@
 #include "fs/control/status_remount.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <sys/mount.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/control/status.h"
 #include "fs/control/status_volume.h"
@@ -34,15 +34,15 @@ int status_remount(struct status_source *source, struct json_object *arguments,
 {
     struct volume *volume = source->volume;
     struct mount_options wanted = source->options;
-    const char *list = json_object_get_string(json_object_object_get(arguments, "options"));
+    const char *list = json_text_or(arguments, "options", NULL);
     TEXT(sentence, 600);
     if (!mount_options_change(&wanted, list != NULL ? list : "", &sentence)) {
         *why = status_keep_sentence(result, sentence.bytes);
         return -EINVAL;
     }
     int error = refuse_change(source, &wanted, why);
-    status_add_number(result, "kernel_flags", mount_options_kernel_flags(&wanted));
-    if (error != 0 || json_object_get_boolean(json_object_object_get(arguments, "dry_run")))
+    json_add_number(result, "kernel_flags", mount_options_kernel_flags(&wanted));
+    if (error != 0 || json_flag(arguments, "dry_run"))
         return error;
     source->options = wanted;
     if (source->mount_state != NULL) {

@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/control/status_stats.h"
 
-#include <json-c/json.h>
 #include <unistd.h>
 
 #include "base/block/io_meter.h"
+#include "base/json.h"
 #include "fs/cluster/cluster.h"
 #include "fs/cluster/node_statistics.h"
 #include "fs/control/status.h"
 #include "fs/export/export_meters.h"
 #include "fs/guard/guard_luns.h"
 #include "fs/locks/lock_statistics.h"
-#include "fs/protocol/status_json.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 
@@ -23,24 +22,9 @@ enum {
     DISKS_BETWEEN_PAUSES = 16,
 };
 
-static struct json_object *add_object(struct json_object *parent, const char *name)
-{
-    struct json_object *object = json_object_new_object();
-    json_object_object_add(parent, name, object);
-    return object;
-}
-
-static struct json_object *add_array(struct json_object *parent, const char *name)
-{
-    struct json_object *array = json_object_new_array();
-    json_object_object_add(parent, name, array);
-    return array;
-}
-
 static struct json_object *add_row(struct json_object *array)
 {
-    struct json_object *row = json_object_new_object();
-    json_object_array_add(array, row);
+    struct json_object *row = json_append_object(array);
     return row;
 }
 
@@ -48,10 +32,10 @@ static struct json_object *add_row(struct json_object *array)
 static void add_histogram(struct json_object *parent, const char *name,
                           const struct histogram *histogram)
 {
-    struct json_object *object = add_object(parent, name);
-    status_add_number(object, "count", histogram_count(histogram));
-    status_add_number(object, "sum_us", histogram->sum_ns / 1000);
-    struct json_object *buckets = add_array(object, "buckets");
+    struct json_object *object = json_add_object(parent, name);
+    json_add_number(object, "count", histogram_count(histogram));
+    json_add_number(object, "sum_us", histogram->sum_ns / 1000);
+    struct json_object *buckets = json_add_array(object, "buckets");
     for (unsigned i = 0; i < HISTOGRAM_BUCKETS; i++)
         json_object_array_add(buckets, json_object_new_uint64(histogram->buckets[i]));
 }
@@ -60,12 +44,12 @@ static void add_meter(struct json_object *row, const struct io_meter *meter)
 {
     static const char *const names[IO_KIND_COUNT] = {"read", "write", "flush"};
     for (unsigned kind = 0; kind < IO_KIND_COUNT; kind++) {
-        struct json_object *io = add_object(row, names[kind]);
-        status_add_number(io, "requests", histogram_count(&meter->of[kind].latency));
-        status_add_number(io, "bytes", meter->of[kind].bytes);
+        struct json_object *io = json_add_object(row, names[kind]);
+        json_add_number(io, "requests", histogram_count(&meter->of[kind].latency));
+        json_add_number(io, "bytes", meter->of[kind].bytes);
         add_histogram(io, "latency", &meter->of[kind].latency);
     }
-    status_add_number(row, "errors", meter->errors);
+    json_add_number(row, "errors", meter->errors);
 }
 
 // --- the node ------------------------------------------------------------------------------------
@@ -90,10 +74,10 @@ static void add_identity(struct status_source *source, struct json_object *resul
         if (status.nodes[i].is_self)
             self = status.nodes[i];
     }
-    status_add_text(result, "node", self.name);
-    status_add_number(result, "node_id", self.node_id);
-    status_add_text(result, "state", self.state);
-    status_add_flag(result, "quorate", status.is_running);
+    json_add_text(result, "node", self.name);
+    json_add_number(result, "node_id", self.node_id);
+    json_add_text(result, "state", self.state);
+    json_add_flag(result, "quorate", status.is_running);
 }
 
 static void add_incidents(struct status_source *source, struct json_object *result)
@@ -104,11 +88,11 @@ static void add_incidents(struct status_source *source, struct json_object *resu
     else if (source->solo != NULL)
         statistics = solo_statistics(source->solo);
     node_statistics_observe(statistics, source->volume);
-    status_add_flag(result, "suspended", statistics->is_suspended);
-    status_add_number(result, "suspensions", statistics->suspensions);
-    status_add_number(result, "suspended_ms", statistics->suspended_ns / 1000000);
-    status_add_number(result, "fences", statistics->fences);
-    status_add_number(result, "recoveries", statistics->recoveries);
+    json_add_flag(result, "suspended", statistics->is_suspended);
+    json_add_number(result, "suspensions", statistics->suspensions);
+    json_add_number(result, "suspended_ms", statistics->suspended_ns / 1000000);
+    json_add_number(result, "fences", statistics->fences);
+    json_add_number(result, "recoveries", statistics->recoveries);
 }
 
 static void add_times(const struct volume *volume, struct json_object *result)
@@ -116,12 +100,12 @@ static void add_times(const struct volume *volume, struct json_object *result)
     struct environment *environment = volume->environment;
     uint64_t now_ns = environment_boot_ns(environment);
     uint64_t beat_ns = atomic_load(&volume->gate->beat_ns);
-    status_add_number(result, "clock_ms", now_ns / 1000000);
-    status_add_number(result, "time_ms", (uint64_t)environment_wall_ns(environment) / 1000000);
+    json_add_number(result, "clock_ms", now_ns / 1000000);
+    json_add_number(result, "time_ms", (uint64_t)environment_wall_ns(environment) / 1000000);
     if (beat_ns != 0)
-        status_add_number(result, "heartbeat_age_ms",
-                          now_ns > beat_ns ? (now_ns - beat_ns) / 1000000 : 0);
-    struct json_object *bounds = add_array(result, "latency_bounds_us");
+        json_add_number(result, "heartbeat_age_ms",
+                        now_ns > beat_ns ? (now_ns - beat_ns) / 1000000 : 0);
+    struct json_object *bounds = json_add_array(result, "latency_bounds_us");
     for (unsigned i = 0; i < HISTOGRAM_BOUNDS; i++)
         json_object_array_add(bounds, json_object_new_uint64(histogram_bounds_ns[i] / 1000));
 }
@@ -131,16 +115,16 @@ static void add_times(const struct volume *volume, struct json_object *result)
 static void add_luns(const struct status_source *source, struct json_object *result)
 {
     const struct lun_map *map = source->lun_map;
-    struct json_object *luns = add_array(result, "luns");
+    struct json_object *luns = json_add_array(result, "luns");
     for (uint32_t number = 0; map != NULL && number < atomic_load(&map->count); number++) {
         if (lun_map_descriptor(map, number) < 0)
             continue; // removed: its data is on the others
         struct io_meter total = {0};
         struct json_object *row = add_row(luns);
         lun_meters_sum(map->meters, number, &total);
-        status_add_number(row, "index", number);
-        status_add_text(row, "device",
-                        number == 0 ? source->device : source->luns->luns[number - 1].path);
+        json_add_number(row, "index", number);
+        json_add_text(row, "device",
+                      number == 0 ? source->device : source->luns->luns[number - 1].path);
         add_meter(row, &total);
     }
 }
@@ -150,33 +134,33 @@ static void add_locks(const struct volume *volume, struct json_object *result)
     static const struct lock_statistics none;
     const struct lock_statistics *statistics =
         volume->locks != NULL ? lock_table_statistics(volume->locks) : &none;
-    struct json_object *locks = add_object(result, "locks");
-    struct json_object *types = add_array(locks, "types");
+    struct json_object *locks = json_add_object(result, "locks");
+    struct json_object *types = json_add_array(locks, "types");
     uint64_t held = 0;
     for (uint32_t type = 1; type < LOCK_TYPE_COUNT; type++) {
         const struct lock_type_statistics *counted = &statistics->types[type];
         struct json_object *row = add_row(types);
-        status_add_text(row, "type", lock_type_of(type)->name);
-        status_add_number(row, "held", counted->held);
-        status_add_number(row, "waits", counted->waits);
-        status_add_number(row, "wait_us", counted->wait_ns / 1000);
+        json_add_text(row, "type", lock_type_of(type)->name);
+        json_add_number(row, "held", counted->held);
+        json_add_number(row, "waits", counted->waits);
+        json_add_number(row, "wait_us", counted->wait_ns / 1000);
         held += counted->held;
     }
-    status_add_number(locks, "held", held);
-    status_add_number(locks, "waiting", statistics->waiting);
-    status_add_number(locks, "requests", statistics->acquisitions);
+    json_add_number(locks, "held", held);
+    json_add_number(locks, "waiting", statistics->waiting);
+    json_add_number(locks, "requests", statistics->acquisitions);
     add_histogram(locks, "waits", &statistics->waits);
 }
 
 static void add_journal(const struct volume *volume, struct json_object *result)
 {
     struct journal_status status = {0};
-    struct json_object *journal = add_object(result, "journal");
+    struct json_object *journal = json_add_object(result, "journal");
     if (volume->journal != NULL)
         journal_status_get(volume->journal, &status);
-    status_add_number(journal, "size_bytes", (uint64_t)status.ring_block_count * BLOCK_BYTES);
-    status_add_number(journal, "used_bytes", (uint64_t)status.used_block_count * BLOCK_BYTES);
-    status_add_number(journal, "commits", status.commit_count);
+    json_add_number(journal, "size_bytes", (uint64_t)status.ring_block_count * BLOCK_BYTES);
+    json_add_number(journal, "used_bytes", (uint64_t)status.used_block_count * BLOCK_BYTES);
+    json_add_number(journal, "commits", status.commit_count);
 }
 
 // --- disks ---------------------------------------------------------------------------------------
@@ -194,7 +178,7 @@ static void add_disks(const struct status_source *source, bool is_wanted,
                       struct json_object *result)
 {
     struct scheduler *scheduler = source->volume->scheduler;
-    struct json_object *rows = add_array(result, "disks");
+    struct json_object *rows = json_add_array(result, "disks");
     struct disk_meters disks = {0};
     size_t shown = 0, bytes = 0;
     if (is_wanted && source->exports != NULL)
@@ -205,14 +189,14 @@ static void add_disks(const struct status_source *source, bool is_wanted,
         if (bytes > DISKS_BYTES_MAX)
             break;
         struct json_object *row = add_row(rows);
-        status_add_number(row, "inode", disk->inode);
-        status_add_text(row, "file", disk->file);
+        json_add_number(row, "inode", disk->inode);
+        json_add_text(row, "file", disk->file);
         add_meter(row, &disk->meter);
         if (shown % DISKS_BETWEEN_PAUSES == DISKS_BETWEEN_PAUSES - 1 &&
             coroutine_current(scheduler) != NULL)
             coroutine_pause(scheduler);
     }
-    status_add_number(result, "disks_omitted", disks.count - shown);
+    json_add_number(result, "disks_omitted", disks.count - shown);
     disk_meters_deinit(&disks);
 }
 

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/control/status_volume.h"
 
-#include <json-c/json.h>
-
+#include "base/json.h"
 #include "base/text.h"
 
 const char *status_keep_sentence(struct json_object *result, const char *sentence)
 {
-    status_add_text(result, "why", sentence);
-    return json_object_get_string(json_object_object_get(result, "why"));
+    json_add_text(result, "why", sentence);
+    return json_text_or(result, "why", NULL);
 }
 
 void status_volume_add(struct json_object *result, const struct geometry *geometry)
@@ -18,25 +17,24 @@ void status_volume_add(struct json_object *result, const struct geometry *geomet
     text_add_uuid(&uuid, geometry->uuid);
     for (int i = 0; i < 16; i++)
         text_add(&format_id, "%02x", geometry->format_id[i]);
-    status_add_text(result, "uuid", uuid.bytes);
-    status_add_text(result, "label", geometry->label);
-    status_add_text(result, "format_id", format_id.bytes);
-    status_add_number(result, "size_bytes", geometry_size_bytes(geometry));
-    status_add_number(result, "slot_count", geometry->slot_count);
-    status_add_number(result, "journal_bytes",
-                      (uint64_t)geometry->journal_block_count * BLOCK_BYTES);
-    status_add_number(result, "group_count", geometry->ag_count);
-    status_add_number(result, "group_bytes", (uint64_t)BLOCK_BYTES << geometry->ag_block_shift);
-    status_add_number(result, "protocol_version", geometry->protocol_version);
-    status_add_number(result, "created_ns", geometry->created_ns);
-    status_add_flag(result, "needs_fsck", geometry->state != 0);
+    json_add_text(result, "uuid", uuid.bytes);
+    json_add_text(result, "label", geometry->label);
+    json_add_text(result, "format_id", format_id.bytes);
+    json_add_number(result, "size_bytes", geometry_size_bytes(geometry));
+    json_add_number(result, "slot_count", geometry->slot_count);
+    json_add_number(result, "journal_bytes", (uint64_t)geometry->journal_block_count * BLOCK_BYTES);
+    json_add_number(result, "group_count", geometry->ag_count);
+    json_add_number(result, "group_bytes", (uint64_t)BLOCK_BYTES << geometry->ag_block_shift);
+    json_add_number(result, "protocol_version", geometry->protocol_version);
+    json_add_number(result, "created_ns", geometry->created_ns);
+    json_add_flag(result, "needs_fsck", geometry->state != 0);
 }
 
 static void add_id(struct json_object *object, const char *name, uint64_t id)
 {
     TEXT(text, 20);
     text_add(&text, "%016llx", (unsigned long long)id);
-    status_add_text(object, name, text.bytes);
+    json_add_text(object, name, text.bytes);
 }
 
 // Block addresses count over all LUNs: each ends where the next one begins.
@@ -47,19 +45,18 @@ void status_devices_add(struct json_object *result, const struct geometry *geome
     for (uint32_t i = 0; i <= geometry->further_lun_count; i++) {
         if (i > 0 && geometry_lun_is_indirect(geometry, i - 1))
             continue;
-        struct json_object *entry = json_object_new_object();
+        struct json_object *entry = json_append_object(list);
         uint64_t start = i > 0 ? geometry->further_luns[i - 1].start_block : 0;
         uint64_t end = i < geometry->further_lun_count ? geometry->further_luns[i].start_block
                                                        : geometry->block_count;
         if (paths[i] != NULL)
-            status_add_text(entry, "device", paths[i]);
+            json_add_text(entry, "device", paths[i]);
         if (i > 0)
             add_id(entry, "id", geometry->further_luns[i - 1].id);
-        status_add_number(entry, "size_bytes", (end - start) * BLOCK_BYTES);
-        status_add_flag(entry, "striped", i < geometry->stripe_lun_count);
-        status_add_flag(entry, "joins", i > 0 && start == geometry->block_count);
-        status_add_flag(entry, "leaves", i > 0 && i == geometry->moving_lun);
-        json_object_array_add(list, entry);
+        json_add_number(entry, "size_bytes", (end - start) * BLOCK_BYTES);
+        json_add_flag(entry, "striped", i < geometry->stripe_lun_count);
+        json_add_flag(entry, "joins", i > 0 && start == geometry->block_count);
+        json_add_flag(entry, "leaves", i > 0 && i == geometry->moving_lun);
     }
     json_object_object_add(result, "devices", list);
 }

@@ -5,7 +5,6 @@
 #include <stdint.h>
 
 #include "fs/format/format.h"
-#include "fs/protocol/status_json.h"
 
 struct json_object;
 

@@ -12,6 +12,7 @@
 #include "base/block/block_device_file.h"
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/check.h"
 #include "fs/doctor/task.h"
@@ -63,7 +64,7 @@ static void sample(const struct lun *lun, struct peer *peer)
 {
     struct format_heartbeat heartbeat;
     struct timespec now;
-    if (!read_heartbeat(lun, (uint32_t)tool_number(peer->node, "slot"), &heartbeat))
+    if (!read_heartbeat(lun, (uint32_t)json_number(peer->node, "slot"), &heartbeat))
         return;
     clock_gettime(CLOCK_REALTIME, &now);
     long long offset_ms =
@@ -103,7 +104,7 @@ static bool open_lun(const char *path, struct lun *lun)
 
 static void report_peer(const struct peer *peer)
 {
-    const char *name = tool_text(peer->node, "name");
+    const char *name = json_text(peer->node, "name");
     if (peer->sample_count == 0) {
         check_finding(CHECK_SKIPPED, "no heartbeat of %s was seen", name);
     } else if (!agrees(peer)) {
@@ -122,12 +123,12 @@ static void check_skew(const struct host_facts *host, const struct volume_facts 
     struct lun lun;
     unsigned count = 0;
     (void)host;
-    for (unsigned i = 0; i < tool_count(nodes, "nodes") && count < FORMAT_SLOT_COUNT_MAX; i++) {
-        struct json_object *node = tool_element(nodes, "nodes", i);
-        if (tool_flag(node, "member") && !tool_flag(node, "self"))
+    for (unsigned i = 0; i < json_count(nodes, "nodes") && count < FORMAT_SLOT_COUNT_MAX; i++) {
+        struct json_object *node = json_element(nodes, "nodes", i);
+        if (json_flag(node, "member") && !json_flag(node, "self"))
             peers[count++] = (struct peer){.node = node};
     }
-    if (count == 0 || !open_lun(tool_text(volume->answers, "device"), &lun))
+    if (count == 0 || !open_lun(json_text(volume->answers, "device"), &lun))
         return;
     watch(&lun, peers, count);
     block_device_close(lun.device);

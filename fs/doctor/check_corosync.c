@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whether corosync runs, has quorum and sees all hosts.
-#include <json-c/json.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/check.h"
 
 static void check_running(const struct host_facts *host, const struct volume_facts *volume)
 {
-    const char *state = tool_text(host->corosync, "state");
+    const char *state = json_text(host->corosync, "state");
     (void)volume;
     if (strcmp(state, "denied") == 0) {
         check_denied();
@@ -25,7 +25,7 @@ static void check_running(const struct host_facts *host, const struct volume_fac
 
 static void check_key(const struct host_facts *host, const struct volume_facts *volume)
 {
-    const char *error = tool_text(host->corosync, "key_error");
+    const char *error = json_text(host->corosync, "key_error");
     (void)volume;
     if (error[0] == '\0')
         return;
@@ -45,7 +45,7 @@ static void check_quorate(const struct host_facts *host, const struct volume_fac
         check_finding(CHECK_ERROR, "corosync's vote quorum service is not available");
         check_remedy("Set provider: corosync_votequorum in the quorum section of corosync.conf on "
                      "all hosts, and restart corosync.");
-    } else if (!tool_flag(host->corosync, "quorate")) {
+    } else if (!json_flag(host->corosync, "quorate")) {
         check_finding(CHECK_ERROR, "this host has no quorum: mounts and fencing wait");
         check_remedy("Start corosync on more hosts, or repair the network to them. "
                      "corosync-quorumtool -s shows the votes.");
@@ -55,11 +55,11 @@ static void check_quorate(const struct host_facts *host, const struct volume_fac
 static void check_members(const struct host_facts *host, const struct volume_facts *volume)
 {
     (void)volume;
-    for (unsigned i = 0; i < tool_count(host->corosync, "nodes"); i++) {
-        struct json_object *node = tool_element(host->corosync, "nodes", i);
-        if (!tool_flag(node, "joined"))
+    for (unsigned i = 0; i < json_count(host->corosync, "nodes"); i++) {
+        struct json_object *node = json_element(host->corosync, "nodes", i);
+        if (!json_flag(node, "joined"))
             check_finding(CHECK_WARNING, "%s is in corosync.conf, but not in the cluster",
-                          tool_text(node, "name"));
+                          json_text(node, "name"));
     }
     check_remedy(
         "Start corosync there. If it is running, check that its UDP port (5405 by default) "
@@ -69,9 +69,9 @@ static void check_members(const struct host_facts *host, const struct volume_fac
 static void check_two_nodes(const struct host_facts *host, const struct volume_facts *volume)
 {
     (void)volume;
-    if (tool_count(host->corosync, "nodes") != 2 ||
-        tool_number(host->corosync, "expected_votes") != 2 ||
-        tool_flag(host->corosync, "two_node") || tool_flag(host->corosync, "has_qdevice"))
+    if (json_count(host->corosync, "nodes") != 2 ||
+        json_number(host->corosync, "expected_votes") != 2 ||
+        json_flag(host->corosync, "two_node") || json_flag(host->corosync, "has_qdevice"))
         return;
     check_finding(CHECK_WARNING,
                   "quorum needs both of the two hosts, so neither can fence the other");

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whether each mount is served, and what it is waiting for.
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/check.h"
 
 static void check_responds(const struct host_facts *host, const struct volume_facts *volume)
 {
-    int error = (int)tool_number(volume->answers, "errno");
+    int error = (int)json_number(volume->answers, "errno");
     (void)host;
     if (volume_facts_answer(volume, "info") != NULL)
         return;
@@ -37,20 +37,20 @@ static void check_state(const struct host_facts *host, const struct volume_facts
     struct json_object *nodes = volume_facts_answer(volume, "nodes");
     TEXT(reasons, 1024);
     (void)host;
-    if (tool_text(info, "failure")[0] != '\0')
-        text_add(&reasons, ": %s", tool_text(info, "failure"));
-    for (unsigned i = 0; i < tool_count(nodes, "why"); i++)
+    if (json_text(info, "failure")[0] != '\0')
+        text_add(&reasons, ": %s", json_text(info, "failure"));
+    for (unsigned i = 0; i < json_count(nodes, "why"); i++)
         text_add(&reasons, "%s %s", reasons.length > 0 ? ";" : ":",
-                 json_object_get_string(tool_element(nodes, "why", i)));
-    if (strcmp(tool_text(info, "state"), "running") != 0)
-        check_finding(CHECK_ERROR, "the mount's state is %s%s", tool_text(info, "state"),
+                 json_object_get_string(json_element(nodes, "why", i)));
+    if (strcmp(json_text(info, "state"), "running") != 0)
+        check_finding(CHECK_ERROR, "the mount's state is %s%s", json_text(info, "state"),
                       reasons.bytes);
     else if (reasons.length > 0)
         check_finding(CHECK_WARNING, "some requests may have to wait%s", reasons.bytes);
-    for (unsigned i = 0; i < tool_count(nodes, "nodes"); i++) {
-        struct json_object *node = tool_element(nodes, "nodes", i);
-        if (!tool_flag(node, "self") && strcmp(tool_text(node, "state"), "stalled") == 0)
-            check_finding(CHECK_WARNING, "%s cannot reach the LUN", tool_text(node, "name"));
+    for (unsigned i = 0; i < json_count(nodes, "nodes"); i++) {
+        struct json_object *node = json_element(nodes, "nodes", i);
+        if (!json_flag(node, "self") && strcmp(json_text(node, "state"), "stalled") == 0)
+            check_finding(CHECK_WARNING, "%s cannot reach the LUN", json_text(node, "name"));
     }
     check_remedy("Repair what the paths, quorum and fencing checks report on each host, and read "
                  "the log: journalctl -t lunfsd.");
@@ -60,12 +60,12 @@ static void check_frozen(const struct host_facts *host, const struct volume_fact
 {
     struct json_object *freeze =
         json_object_object_get(volume_facts_answer(volume, "nodes"), "freeze");
-    const char *state = tool_text(freeze, "state");
+    const char *state = json_text(freeze, "state");
     (void)host;
     if (strcmp(state, "holds") != 0 && strcmp(state, "other") != 0)
         return;
     check_finding(CHECK_WARNING, "the volume has been frozen for %llu s: changes wait",
-                  tool_number(freeze, "for_ms") / 1000);
+                  json_number(freeze, "for_ms") / 1000);
     check_remedy("If no backup or array snapshot needs that, run lunfs thaw %s.",
                  volume->directory);
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whether this host's block exports are on the direct path, and what exports have left behind.
 #include <glob.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/check.h"
@@ -17,11 +17,11 @@ enum { NAMED_MAX = 5, SEARCH_MS = 3000 };
 static void report(struct json_object *list)
 {
     unsigned count = 0;
-    for (unsigned i = 0; i < tool_count(list, "exports"); i++) {
-        struct json_object *row = tool_element(list, "exports", i);
-        const char *reason = tool_text(row, "not_direct_reason");
+    for (unsigned i = 0; i < json_count(list, "exports"); i++) {
+        struct json_object *row = json_element(list, "exports", i);
+        const char *reason = json_text(row, "not_direct_reason");
         if (reason[0] != '\0' && count++ < NAMED_MAX)
-            check_finding(CHECK_NOTE, "%s is not on the direct path: %s", tool_text(row, "file"),
+            check_finding(CHECK_NOTE, "%s is not on the direct path: %s", json_text(row, "file"),
                           reason);
     }
     if (count > NAMED_MAX)
@@ -36,7 +36,7 @@ static void check_direct(const struct host_facts *host, const struct volume_fact
     struct json_object *list;
     TEXT(why, 512);
     (void)host;
-    if (control_client_call(tool_text(volume->answers, "socket"), "export-list", NULL, &list,
+    if (control_client_call(json_text(volume->answers, "socket"), "export-list", NULL, &list,
                             &why) != 0) {
         check_finding(CHECK_SKIPPED, "%s", why.bytes);
         return;
@@ -68,13 +68,13 @@ static void check_owners(const struct host_facts *host, const struct volume_fact
         return;
     }
     struct json_object *found =
-        tool_export_owners_find(volume->directory, tool_text(volume->answers, "socket"), SEARCH_MS);
-    unsigned count = tool_count(found, "disks");
+        tool_export_owners_find(volume->directory, json_text(volume->answers, "socket"), SEARCH_MS);
+    unsigned count = json_count(found, "disks");
     for (unsigned i = 0; i < count && i < NAMED_MAX; i++) {
-        struct json_object *disk = tool_element(found, "disks", i);
+        struct json_object *disk = json_element(found, "disks", i);
         TEXT(line, PATH_MAX + 300);
         tool_export_owners_describe(disk, &line);
-        check_finding(strcmp(tool_text(disk, "state"), "ended") == 0 ? CHECK_NOTE : CHECK_WARNING,
+        check_finding(strcmp(json_text(disk, "state"), "ended") == 0 ? CHECK_NOTE : CHECK_WARNING,
                       "%s", line.bytes);
     }
     if (count > NAMED_MAX)
@@ -83,7 +83,7 @@ static void check_owners(const struct host_facts *host, const struct volume_fact
         "If such a host runs, mount the volume there. If it is off, a new export gets the disk, "
         "and `lunfs export release FILE` frees it. Otherwise make sure that the VM is off, and "
         "take the disk with `lunfs export create FILE --force`.");
-    if (!tool_flag(found, "complete"))
+    if (!json_flag(found, "complete"))
         check_finding(CHECK_SKIPPED, "not all files were searched within %d s", SEARCH_MS / 1000);
     json_object_put(found);
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whether a failed host can be fenced, and whether one is waiting for it.
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/cluster/fencing/fence.h"
 #include "fs/doctor/check.h"
@@ -24,7 +24,7 @@ static bool has_only_lease(const struct volume_facts *volume)
 
 static void check_method(const struct host_facts *host, const struct volume_facts *volume)
 {
-    const char *methods = tool_text(volume_facts_answer(volume, "nodes"), "fenced_by");
+    const char *methods = json_text(volume_facts_answer(volume, "nodes"), "fenced_by");
     (void)host;
     if (methods[0] == '\0') {
         check_finding(CHECK_SKIPPED, "this host has not joined the volume yet");
@@ -48,8 +48,8 @@ static void check_reservations(const struct host_facts *host, const struct volum
                                  : CHECK_NOTE;
     (void)host;
     unsigned count = 0;
-    for (unsigned i = 0; i < tool_count(nodes, "warnings"); i++) {
-        const char *warning = json_object_get_string(tool_element(nodes, "warnings", i));
+    for (unsigned i = 0; i < json_count(nodes, "warnings"); i++) {
+        const char *warning = json_object_get_string(json_element(nodes, "warnings", i));
         if (strcmp(warning, FENCE_NONE_IS_SAFE) == 0) // fencing.method says that
             continue;
         check_finding(level, "%s", warning);
@@ -94,15 +94,15 @@ static void check_pending(const struct host_facts *host, const struct volume_fac
 {
     struct json_object *nodes = volume_facts_answer(volume, "nodes");
     (void)host;
-    for (unsigned i = 0; i < tool_count(nodes, "nodes"); i++) {
-        struct json_object *node = tool_element(nodes, "nodes", i);
-        if (tool_flag(node, "member") || strstr(tool_text(node, "state"), "being fenced") == NULL)
+    for (unsigned i = 0; i < json_count(nodes, "nodes"); i++) {
+        struct json_object *node = json_element(nodes, "nodes", i);
+        if (json_flag(node, "member") || strstr(json_text(node, "state"), "being fenced") == NULL)
             continue;
         check_finding(CHECK_ERROR, "%s has failed and is not fenced yet: its files are locked",
-                      tool_text(node, "name"));
+                      json_text(node, "name"));
         check_remedy("lunfs nodes %s shows the progress. To end the wait, power the host off, and "
                      "only then run lunfs fence confirm %s %s.",
-                     volume->directory, tool_text(node, "name"), volume->directory);
+                     volume->directory, json_text(node, "name"), volume->directory);
     }
 }
 

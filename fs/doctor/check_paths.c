@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/check.h"
 #include "fs/doctor/host_file.h"
@@ -22,7 +23,7 @@ static void check_device(const struct host_facts *host, const struct volume_fact
         return;
     }
     check_finding(CHECK_ERROR, "cannot use %s: %s", volume->source,
-                  tool_text(volume->answers, "error"));
+                  json_text(volume->answers, "error"));
     check_remedy("Check the name, and that the array presents the LUN to this host: lsblk, "
                  "multipath -ll, iscsiadm -m session or nvme list-subsys.");
 }

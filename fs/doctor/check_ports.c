@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -24,21 +25,21 @@ struct probes {
 
 static bool is_peer(const struct host_facts *host, struct json_object *node)
 {
-    return tool_flag(node, "joined") &&
-           tool_number(node, "node_id") != tool_number(host->corosync, "node_id");
+    return json_flag(node, "joined") &&
+           json_number(node, "node_id") != json_number(host->corosync, "node_id");
 }
 
 // On the node's first `link_count` links, except for those that ports.corosync reports.
 static void add_probes(struct probes *probes, struct json_object *node, unsigned link_count,
                        unsigned port)
 {
-    for (unsigned i = 0; i < link_count && i < tool_count(node, "links"); i++) {
-        struct json_object *link = tool_element(node, "links", i);
-        if (tool_flag(link, "down"))
+    for (unsigned i = 0; i < link_count && i < json_count(node, "links"); i++) {
+        struct json_object *link = json_element(node, "links", i);
+        if (json_flag(link, "down"))
             continue;
         probes->each = memory_resize(probes->each, probes->count + 1, sizeof(*probes->each));
         probes->each[probes->count++] =
-            (struct port_probe){tool_text(node, "name"), tool_text(link, "address"), port, 0};
+            (struct port_probe){json_text(node, "name"), json_text(link, "address"), port, 0};
     }
 }
 
@@ -58,15 +59,15 @@ static void run_probes(struct probes *probes, enum check_level level, bool must_
 static void check_corosync(const struct host_facts *host, const struct volume_facts *volume)
 {
     (void)volume;
-    for (unsigned i = 0; i < tool_count(host->corosync, "nodes"); i++) {
-        struct json_object *node = tool_element(host->corosync, "nodes", i);
-        for (unsigned j = 0; is_peer(host, node) && j < tool_count(node, "links"); j++) {
-            struct json_object *link = tool_element(node, "links", j);
-            if (tool_flag(link, "down"))
+    for (unsigned i = 0; i < json_count(host->corosync, "nodes"); i++) {
+        struct json_object *node = json_element(host->corosync, "nodes", i);
+        for (unsigned j = 0; is_peer(host, node) && j < json_count(node, "links"); j++) {
+            struct json_object *link = json_element(node, "links", j);
+            if (json_flag(link, "down"))
                 check_finding(CHECK_WARNING,
                               "corosync's link %llu to %s (%s, UDP port %llu) is down",
-                              tool_number(link, "number"), tool_text(node, "name"),
-                              tool_text(link, "address"), tool_number(link, "port"));
+                              json_number(link, "number"), json_text(node, "name"),
+                              json_text(link, "address"), json_number(link, "port"));
         }
     }
     check_remedy("Check that network, and open the port on both hosts. corosync-cfgtool -s shows "
@@ -77,11 +78,11 @@ static void check_corosync(const struct host_facts *host, const struct volume_fa
 static unsigned lock_port_of(const struct volume_facts *volume, struct json_object *node)
 {
     struct json_object *nodes = volume_facts_answer(volume, "nodes");
-    for (unsigned i = 0; i < tool_count(nodes, "nodes"); i++) {
-        struct json_object *member = tool_element(nodes, "nodes", i);
-        if (tool_flag(member, "member") &&
-            tool_number(member, "node_id") == tool_number(node, "node_id"))
-            return (unsigned)tool_number(member, "port");
+    for (unsigned i = 0; i < json_count(nodes, "nodes"); i++) {
+        struct json_object *member = json_element(nodes, "nodes", i);
+        if (json_flag(member, "member") &&
+            json_number(member, "node_id") == json_number(node, "node_id"))
+            return (unsigned)json_number(member, "port");
     }
     return 0;
 }
@@ -89,11 +90,11 @@ static unsigned lock_port_of(const struct volume_facts *volume, struct json_obje
 static void check_locks(const struct host_facts *host, const struct volume_facts *volume)
 {
     struct probes mounted = {0}, others = {0};
-    for (unsigned i = 0; i < tool_count(host->corosync, "nodes"); i++) {
-        struct json_object *node = tool_element(host->corosync, "nodes", i);
+    for (unsigned i = 0; i < json_count(host->corosync, "nodes"); i++) {
+        struct json_object *node = json_element(host->corosync, "nodes", i);
         unsigned port = lock_port_of(volume, node);
         if (is_peer(host, node))
-            add_probes(port != 0 ? &mounted : &others, node, tool_count(node, "links"),
+            add_probes(port != 0 ? &mounted : &others, node, json_count(node, "links"),
                        port != 0 ? port : volume->options.port);
     }
     run_probes(&mounted, CHECK_ERROR, true);
@@ -126,8 +127,8 @@ static void check_lunvm(const struct host_facts *host, const struct volume_facts
         }
         return;
     }
-    for (unsigned i = 0; i < tool_count(host->corosync, "nodes"); i++) {
-        struct json_object *node = tool_element(host->corosync, "nodes", i);
+    for (unsigned i = 0; i < json_count(host->corosync, "nodes"); i++) {
+        struct json_object *node = json_element(host->corosync, "nodes", i);
         if (is_peer(host, node))
             add_probes(&probes, node, 1, LUNVM_PORT);
     }

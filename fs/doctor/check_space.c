@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whether the volume has room, and is undamaged.
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/client/tool_promised.h"
@@ -20,7 +20,7 @@ enum { PERCENT_TIGHT = 75, PERCENT_NEARLY_FULL = 90, PERCENT_FULL = 98 };
 static struct json_object *get_space(const struct volume_facts *volume)
 {
     struct json_object *space = volume_facts_answer(volume, "df");
-    if (tool_number(space, "size_bytes") > 0)
+    if (json_number(space, "size_bytes") > 0)
         return space;
     check_finding(CHECK_SKIPPED, "the daemon cannot report the free space now");
     return NULL;
@@ -28,8 +28,8 @@ static struct json_object *get_space(const struct volume_facts *volume)
 
 static unsigned percent_used(struct json_object *space)
 {
-    double size = (double)tool_number(space, "size_bytes");
-    return (unsigned)(100 * (size - (double)tool_number(space, "available_bytes")) / size);
+    double size = (double)json_number(space, "size_bytes");
+    return (unsigned)(100 * (size - (double)json_number(space, "available_bytes")) / size);
 }
 
 static void check_full(const struct host_facts *host, const struct volume_facts *volume)
@@ -39,7 +39,7 @@ static void check_full(const struct host_facts *host, const struct volume_facts 
     (void)host;
     if (space == NULL || percent_used(space) < PERCENT_NEARLY_FULL)
         return;
-    text_add_size(&available, tool_number(space, "available_bytes"));
+    text_add_size(&available, json_number(space, "available_bytes"));
     check_finding(percent_used(space) >= PERCENT_FULL ? CHECK_ERROR : CHECK_WARNING,
                   "the volume is %u%% full, with %s available", percent_used(space),
                   available.bytes);
@@ -50,11 +50,11 @@ static void check_full(const struct host_facts *host, const struct volume_facts 
 static bool can_walk(const struct volume_facts *volume)
 {
     struct json_object *nodes = volume_facts_answer(volume, "nodes");
-    for (unsigned i = 0; i < tool_count(nodes, "nodes"); i++) {
-        if (strcmp(tool_text(tool_element(nodes, "nodes", i), "state"), "stalled") == 0)
+    for (unsigned i = 0; i < json_count(nodes, "nodes"); i++) {
+        if (strcmp(json_text(json_element(nodes, "nodes", i), "state"), "stalled") == 0)
             return false;
     }
-    return tool_flag(nodes, "running") && tool_count(nodes, "why") == 0;
+    return json_flag(nodes, "running") && json_count(nodes, "why") == 0;
 }
 
 // Thin provisioning is usually intended, and snapshots add to the sum, so this is a problem only
@@ -63,10 +63,10 @@ static void report_provisioned(struct json_object *space)
 {
     TEXT(provisioned, 32);
     TEXT(size, 32);
-    if (tool_number(space, "promised_bytes") <= tool_number(space, "size_bytes"))
+    if (json_number(space, "promised_bytes") <= json_number(space, "size_bytes"))
         return;
-    text_add_size(&provisioned, tool_number(space, "promised_bytes"));
-    text_add_size(&size, tool_number(space, "size_bytes"));
+    text_add_size(&provisioned, json_number(space, "promised_bytes"));
+    text_add_size(&size, json_number(space, "size_bytes"));
     check_finding(percent_used(space) >= PERCENT_TIGHT ? CHECK_WARNING : CHECK_NOTE,
                   "the volume is overcommitted: files are provisioned with %s of its %s, and it is "
                   "%u%% full",
@@ -96,11 +96,11 @@ static void check_overcommitted(const struct host_facts *host, const struct volu
 static void check_damage(const struct host_facts *host, const struct volume_facts *volume)
 {
     (void)host;
-    if (!tool_flag(volume_facts_answer(volume, "info"), "needs_fsck"))
+    if (!json_flag(volume_facts_answer(volume, "info"), "needs_fsck"))
         return;
     check_finding(CHECK_ERROR, "the volume is marked as damaged");
     check_remedy("Back up what you can, unmount it on all hosts, and run fsck.lunfs %s.",
-                 tool_text(volume->answers, "device"));
+                 json_text(volume->answers, "device"));
 }
 
 const struct check space_checks[] = {

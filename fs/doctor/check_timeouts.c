@@ -6,6 +6,7 @@
 
 #include "base/block/device_timeouts.h"
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/check.h"
 #include "fs/doctor/lun_paths.h"
@@ -65,7 +66,7 @@ static void check_nvme(const struct host_facts *host, const struct volume_facts 
 static bool read_timeouts(const struct volume_facts *volume, struct device_timeouts *timeouts,
                           struct text *layers)
 {
-    const char *device = tool_text(volume->answers, "device");
+    const char *device = json_text(volume->answers, "device");
     if (volume_facts_fences_by(volume, "reservation") || volume_facts_fences_by(volume, "command"))
         return false;
     // Only root can read a multipath table, and one that cannot be read counts as queueing.
@@ -119,9 +120,9 @@ static void check_lease(const struct host_facts *host, const struct volume_facts
 static void check_token(const struct host_facts *host, const struct volume_facts *volume)
 {
     const struct mount_options *options = &volume->options;
-    unsigned long long token_ms = tool_number(host->corosync, "token_ms");
-    unsigned long long reform_ms = token_ms + tool_number(host->corosync, "consensus_ms");
-    unsigned grace_ms = !options->has_network_grace && tool_flag(host->corosync, "two_node")
+    unsigned long long token_ms = json_number(host->corosync, "token_ms");
+    unsigned long long reform_ms = token_ms + json_number(host->corosync, "consensus_ms");
+    unsigned grace_ms = !options->has_network_grace && json_flag(host->corosync, "two_node")
                             ? MOUNT_NETWORK_GRACE_MS_TWO_NODE
                             : options->network_grace_ms;
     if (grace_ms == 0 || reform_ms < grace_ms)

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/cli/version.h"
 #include "base/host/local_socket.h"
+#include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/check.h"
 
@@ -33,14 +34,14 @@ static bool read_program(const char *socket, char program[PATH_MAX])
 
 static void check_daemon(const struct host_facts *host, const struct volume_facts *volume)
 {
-    const char *version = tool_text(volume_facts_answer(volume, "info"), "version");
+    const char *version = json_text(volume_facts_answer(volume, "info"), "version");
     char program[PATH_MAX];
     (void)host;
     if (strcmp(version, LUNFS_VERSION) != 0) {
         check_finding(CHECK_WARNING, "the daemon is %s%s, but %s is installed",
                       version[0] != '\0' ? "version " : "of an earlier release", version,
                       LUNFS_VERSION);
-    } else if (!read_program(tool_text(volume->answers, "socket"), program)) {
+    } else if (!read_program(json_text(volume->answers, "socket"), program)) {
         if (errno == EACCES)
             check_denied();
         else
@@ -61,18 +62,18 @@ static void check_nodes(const struct host_facts *host, const struct volume_facts
     struct json_object *nodes = volume_facts_answer(volume, "nodes");
     unsigned long long newest = 0;
     (void)host;
-    for (unsigned i = 0; i < tool_count(nodes, "nodes"); i++) {
-        unsigned long long protocol = tool_number(tool_element(nodes, "nodes", i), "protocol_max");
+    for (unsigned i = 0; i < json_count(nodes, "nodes"); i++) {
+        unsigned long long protocol = json_number(json_element(nodes, "nodes", i), "protocol_max");
         newest = protocol > newest ? protocol : newest;
     }
-    for (unsigned i = 0; i < tool_count(nodes, "nodes"); i++) {
-        struct json_object *node = tool_element(nodes, "nodes", i);
-        unsigned long long protocol = tool_number(node, "protocol_max");
+    for (unsigned i = 0; i < json_count(nodes, "nodes"); i++) {
+        struct json_object *node = json_element(nodes, "nodes", i);
+        unsigned long long protocol = json_number(node, "protocol_max");
         if (protocol != 0 && protocol < newest)
             check_finding(
                 CHECK_WARNING,
                 "%s runs an older release: it has cluster protocol %llu, others have %llu",
-                tool_text(node, "name"), protocol, newest);
+                json_text(node, "name"), protocol, newest);
     }
     check_remedy("Upgrade lunfs there. Until then all hosts use the older protocol.");
 }

@@ -2,15 +2,14 @@
 #include "fs/doctor/corosync_facts.h"
 
 #include <corosync/votequorum.h>
-#include <json-c/json.h>
 #include <netdb.h>
 #include <stdarg.h>
 #include <string.h>
 
 #include "base/host/corosync_map.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/doctor/json_lines.h"
-#include "fs/protocol/status_json.h"
 
 enum { KNET_PORT_DEFAULT = 5405, NAME_BYTES = 256 };
 
@@ -58,15 +57,15 @@ static struct json_object *describe_link(const struct maps *maps, uint32_t node_
     if (corosync_map_resolve(maps->config, host, &address))
         getnameinfo((struct sockaddr *)&address, sizeof(address), numeric, sizeof(numeric), NULL, 0,
                     NI_NUMERICHOST);
-    status_add_number(link, "number", number);
-    status_add_text(link, "address", numeric);
-    status_add_flag(link, "down",
-                    maps->has_statistics &&
-                        get_number(maps->statistics, 1, "stats.knet.node%u.link%u.connected",
-                                   node_id, number) == 0);
-    status_add_number(link, "port",
-                      get_number(maps->config, KNET_PORT_DEFAULT + number,
-                                 "totem.interface.%u.mcastport", number));
+    json_add_number(link, "number", number);
+    json_add_text(link, "address", numeric);
+    json_add_flag(link, "down",
+                  maps->has_statistics &&
+                      get_number(maps->statistics, 1, "stats.knet.node%u.link%u.connected", node_id,
+                                 number) == 0);
+    json_add_number(link, "port",
+                    get_number(maps->config, KNET_PORT_DEFAULT + number,
+                               "totem.interface.%u.mcastport", number));
     return link;
 }
 
@@ -88,9 +87,9 @@ static struct json_object *describe_node(const struct maps *maps, unsigned index
         if (get_text(maps->config, host, "nodelist.node.%u.ring%u_addr", index, link))
             json_object_array_add(links, describe_link(maps, node_id, link, host));
     }
-    status_add_number(node, "node_id", node_id);
-    status_add_text(node, "name", name);
-    status_add_flag(node, "joined", strcmp(status, "joined") == 0);
+    json_add_number(node, "node_id", node_id);
+    json_add_text(node, "name", name);
+    json_add_flag(node, "joined", strcmp(status, "joined") == 0);
     json_object_object_add(node, "links", links);
     return node;
 }
@@ -102,12 +101,11 @@ static void add_quorum(struct json_object *facts)
     if (votequorum_initialize(&handle, NULL) != CS_OK)
         return;
     if (votequorum_getinfo(handle, 0, &info) == CS_OK) {
-        status_add_number(facts, "node_id", info.node_id);
-        status_add_number(facts, "expected_votes", info.node_expected_votes);
-        status_add_flag(facts, "quorate", (info.flags & VOTEQUORUM_INFO_QUORATE) != 0);
-        status_add_flag(facts, "two_node", (info.flags & VOTEQUORUM_INFO_TWONODE) != 0);
-        status_add_flag(facts, "has_qdevice",
-                        (info.flags & VOTEQUORUM_INFO_QDEVICE_REGISTERED) != 0);
+        json_add_number(facts, "node_id", info.node_id);
+        json_add_number(facts, "expected_votes", info.node_expected_votes);
+        json_add_flag(facts, "quorate", (info.flags & VOTEQUORUM_INFO_QUORATE) != 0);
+        json_add_flag(facts, "two_node", (info.flags & VOTEQUORUM_INFO_TWONODE) != 0);
+        json_add_flag(facts, "has_qdevice", (info.flags & VOTEQUORUM_INFO_QDEVICE_REGISTERED) != 0);
     }
     votequorum_finalize(handle);
 }
@@ -118,7 +116,7 @@ static void add_key_error(cmap_handle_t config, struct json_object *facts)
     TEXT(why, 512);
     corosync_map_key(config, key, &why);
     explicit_bzero(key, sizeof(key));
-    status_add_text(facts, "key_error", why.bytes);
+    json_add_text(facts, "key_error", why.bytes);
 }
 
 int corosync_facts_print(const void *unused)
@@ -135,11 +133,11 @@ int corosync_facts_print(const void *unused)
     struct json_object *facts = json_object_new_object(), *nodes = json_object_new_array(), *node;
     for (unsigned i = 0; (node = describe_node(&maps, i)) != NULL; i++)
         json_object_array_add(nodes, node);
-    status_add_text(facts, "state", "running");
+    json_add_text(facts, "state", "running");
     json_object_object_add(facts, "nodes", nodes);
-    status_add_number(facts, "token_ms", get_number(maps.config, 0, "runtime.config.totem.token"));
-    status_add_number(facts, "consensus_ms",
-                      get_number(maps.config, 0, "runtime.config.totem.consensus"));
+    json_add_number(facts, "token_ms", get_number(maps.config, 0, "runtime.config.totem.token"));
+    json_add_number(facts, "consensus_ms",
+                    get_number(maps.config, 0, "runtime.config.totem.consensus"));
     add_quorum(facts);
     add_key_error(maps.config, facts);
     json_lines_print(facts);

@@ -1,18 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/doctor/examine.h"
 
-#include <json-c/json.h>
 #include <stdarg.h>
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/check.h"
 #include "fs/doctor/json_lines.h"
 #include "fs/doctor/task.h"
-#include "fs/protocol/status_json.h"
 
 enum { CHECK_TIMEOUT_MS = 10000, SENTENCE_BYTES = 2048 };
 
@@ -53,7 +52,7 @@ void check_finding(enum check_level level, const char *format, ...)
     text_add_arguments(&finding, format, arguments);
     va_end(arguments);
     struct json_object *line = tool_result_text("finding", finding.bytes);
-    status_add_number(line, "level", level);
+    json_add_number(line, "level", level);
     json_lines_print(line);
 }
 
@@ -95,7 +94,7 @@ static bool has_volume_facts(const struct volume_facts *volume, unsigned flags)
 
 static bool has_corosync(const struct host_facts *host)
 {
-    const char *state = tool_text(host->corosync, "state");
+    const char *state = json_text(host->corosync, "state");
     if (strcmp(state, "running") == 0)
         return true;
     if (strcmp(state, "denied") == 0)
@@ -150,7 +149,7 @@ static bool is_in_cluster(const struct host_facts *host)
         if (!host->volumes[i].is_bind && volume_facts_is_clustered(&host->volumes[i]))
             return true;
     }
-    return host->volume_count == 0 && strcmp(tool_text(host->corosync, "state"), "stopped") != 0;
+    return host->volume_count == 0 && strcmp(json_text(host->corosync, "state"), "stopped") != 0;
 }
 
 static bool applies(const struct job *job)
@@ -194,33 +193,32 @@ static void add_entry(struct json_object *result, const struct job *job, enum ch
                       const char *finding)
 {
     struct json_object *entry = tool_result_text("name", job->check->name);
-    status_add_text(entry, "volume", job->volume != NULL ? volume_facts_name(job->volume) : "");
-    status_add_text(entry, "status", levels[level].status);
-    status_add_text(entry, "finding", finding);
-    status_add_text(entry, "remedy", "");
+    json_add_text(entry, "volume", job->volume != NULL ? volume_facts_name(job->volume) : "");
+    json_add_text(entry, "status", levels[level].status);
+    json_add_text(entry, "finding", finding);
+    json_add_text(entry, "remedy", "");
     json_object_array_add(json_object_object_get(result, "checks"), entry);
-    status_add_number(result, levels[level].counter,
-                      tool_number(result, levels[level].counter) + 1);
+    json_add_number(result, levels[level].counter, json_number(result, levels[level].counter) + 1);
 }
 
 static void add_entries(struct json_object *result, const struct job *job, const struct task *task)
 {
-    unsigned first = tool_count(result, "checks"), without_remedy = first;
+    unsigned first = json_count(result, "checks"), without_remedy = first;
     const char *cursor = task->output;
     struct json_object *line;
     while ((line = json_lines_next(&cursor)) != NULL) {
-        const char *remedy = tool_text(line, "remedy");
-        if (remedy[0] == '\0' && tool_number(line, "level") <= CHECK_ERROR)
-            add_entry(result, job, tool_number(line, "level"), tool_text(line, "finding"));
-        while (remedy[0] != '\0' && without_remedy < tool_count(result, "checks"))
-            status_add_text(tool_element(result, "checks", without_remedy++), "remedy", remedy);
+        const char *remedy = json_text(line, "remedy");
+        if (remedy[0] == '\0' && json_number(line, "level") <= CHECK_ERROR)
+            add_entry(result, job, json_number(line, "level"), json_text(line, "finding"));
+        while (remedy[0] != '\0' && without_remedy < json_count(result, "checks"))
+            json_add_text(json_element(result, "checks", without_remedy++), "remedy", remedy);
         json_object_put(line);
     }
     if (task->end == TASK_TIMED_OUT)
         add_entry(result, job, CHECK_SKIPPED, "the check timed out");
     else if (task->end != TASK_EXITED || task->exit_code != 0)
         add_entry(result, job, CHECK_SKIPPED, "the check's process failed");
-    else if (tool_count(result, "checks") == first)
+    else if (json_count(result, "checks") == first)
         add_entry(result, job, CHECK_OK, "");
 }
 
@@ -231,8 +229,8 @@ struct json_object *examine_run(const struct host_facts *host, const struct exam
     CLEANUP_FREE struct task *tasks = memory_new((count + 1) * sizeof(*tasks));
     struct json_object *result = json_object_new_object();
     for (int level = CHECK_ERROR; level >= CHECK_OK; level--)
-        status_add_number(result, levels[level].counter, 0);
-    json_object_object_add(result, "checks", json_object_new_array());
+        json_add_number(result, levels[level].counter, 0);
+    json_add_array(result, "checks");
     for (size_t i = 0; i < count; i++)
         task_start(&tasks[i], run_job, &jobs[i]);
     task_wait_all(tasks, count, CHECK_TIMEOUT_MS);
@@ -249,7 +247,7 @@ struct json_object *examine_list(void)
     struct json_object *result = json_object_new_object(), *list = json_object_new_array();
     for (size_t i = 0; (check = check_at(i)) != NULL; i++) {
         struct json_object *entry = tool_result_text("name", check->name);
-        status_add_text(entry, "summary", check->summary);
+        json_add_text(entry, "summary", check->summary);
         json_object_array_add(list, entry);
     }
     json_object_object_add(result, "checks", list);

@@ -4,43 +4,44 @@
 #include <string.h>
 
 #include "base/escape.h"
+#include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/examine.h"
 
 static bool is_same(struct json_object *entry, struct json_object *other, const char *member)
 {
-    return strcmp(tool_text(entry, member), tool_text(other, member)) == 0;
+    return strcmp(json_text(entry, member), json_text(other, member)) == 0;
 }
 
 static bool has_status(struct json_object *entry, const char *status)
 {
-    return strcmp(tool_text(entry, "status"), status) == 0;
+    return strcmp(json_text(entry, "status"), status) == 0;
 }
 
 static void print_entries(struct json_object *result, const char *status)
 {
-    unsigned count = tool_count(result, "checks");
+    unsigned count = json_count(result, "checks");
     for (unsigned i = 0; i < count; i++) {
-        struct json_object *entry = tool_element(result, "checks", i);
-        struct json_object *next = i + 1 < count ? tool_element(result, "checks", i + 1) : NULL;
-        const char *volume = tool_text(entry, "volume"), *finding = tool_text(entry, "finding");
+        struct json_object *entry = json_element(result, "checks", i);
+        struct json_object *next = i + 1 < count ? json_element(result, "checks", i + 1) : NULL;
+        const char *volume = json_text(entry, "volume"), *finding = json_text(entry, "finding");
         if (!has_status(entry, status))
             continue;
-        escape_printf("%-8s %s%s%s%s%s\n", status, tool_text(entry, "name"),
+        escape_printf("%-8s %s%s%s%s%s\n", status, json_text(entry, "name"),
                       volume[0] != '\0' ? " " : "", volume, finding[0] != '\0' ? ": " : "",
                       finding);
         bool shares_remedy = has_status(next, status) && is_same(entry, next, "remedy");
-        if (tool_text(entry, "remedy")[0] != '\0' && !shares_remedy)
-            escape_printf("%-8s %s\n", "", tool_text(entry, "remedy"));
+        if (json_text(entry, "remedy")[0] != '\0' && !shares_remedy)
+            escape_printf("%-8s %s\n", "", json_text(entry, "remedy"));
     }
 }
 
 // Whether a skipped entry before `end` has the same reason and, if asked, the same name.
 static bool is_repeated(struct json_object *result, unsigned end, bool with_name)
 {
-    struct json_object *entry = tool_element(result, "checks", end);
+    struct json_object *entry = json_element(result, "checks", end);
     for (unsigned i = 0; i < end; i++) {
-        struct json_object *other = tool_element(result, "checks", i);
+        struct json_object *other = json_element(result, "checks", i);
         if (has_status(other, "skipped") && is_same(entry, other, "finding") &&
             (!with_name || is_same(entry, other, "name")))
             return true;
@@ -51,25 +52,25 @@ static bool is_repeated(struct json_object *result, unsigned end, bool with_name
 // One line for each reason, because one cause usually stops many checks.
 static void print_skipped(struct json_object *result)
 {
-    unsigned count = tool_count(result, "checks");
+    unsigned count = json_count(result, "checks");
     for (unsigned i = 0; i < count; i++) {
-        struct json_object *entry = tool_element(result, "checks", i);
+        struct json_object *entry = json_element(result, "checks", i);
         if (!has_status(entry, "skipped") || is_repeated(result, i, false))
             continue;
-        escape_printf("%-8s %s", "skipped", tool_text(entry, "name"));
+        escape_printf("%-8s %s", "skipped", json_text(entry, "name"));
         for (unsigned j = i + 1; j < count; j++) {
-            struct json_object *other = tool_element(result, "checks", j);
+            struct json_object *other = json_element(result, "checks", j);
             if (has_status(other, "skipped") && is_same(entry, other, "finding") &&
                 !is_repeated(result, j, true))
-                escape_printf(", %s", tool_text(other, "name"));
+                escape_printf(", %s", json_text(other, "name"));
         }
-        escape_printf(": %s\n", tool_text(entry, "finding"));
+        escape_printf(": %s\n", json_text(entry, "finding"));
     }
 }
 
 static void print_total(struct json_object *result, const char *counter, const char *noun)
 {
-    unsigned long long count = tool_number(result, counter);
+    unsigned long long count = json_number(result, counter);
     if (count > 0)
         printf("%llu %s%s, ", count, noun, count == 1 ? "" : "s");
 }
@@ -82,12 +83,12 @@ void examine_print(struct json_object *result, bool shows_all)
     print_skipped(result);
     if (shows_all)
         print_entries(result, "ok");
-    if (tool_number(result, "errors") + tool_number(result, "warnings") == 0)
+    if (json_number(result, "errors") + json_number(result, "warnings") == 0)
         printf("No problems found: ");
     print_total(result, "errors", "error");
     print_total(result, "warnings", "warning");
     print_total(result, "notes", "note");
-    if (tool_number(result, "skipped") > 0)
-        printf("%llu skipped, ", tool_number(result, "skipped"));
-    printf("%llu passed.\n", tool_number(result, "passed"));
+    if (json_number(result, "skipped") > 0)
+        printf("%llu skipped, ", json_number(result, "skipped"));
+    printf("%llu passed.\n", json_number(result, "passed"));
 }

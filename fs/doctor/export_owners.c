@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/doctor/export_owners.h"
 
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/task.h"
 #include "fs/export/export_witness.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/peek.h"
-#include "fs/protocol/status_json.h"
 #include "fs/trees/tool_tree.h"
 
 enum { DEPTH_MAX = 64 };
@@ -43,9 +42,9 @@ static void ask_batch(struct batch *batch, const struct tool_directory *director
         memcpy(&node_id, answer->bytes, sizeof(node_id));
         tool_tree_add_path(&path, directory, name);
         struct json_object *row = json_object_new_object();
-        status_add_text(row, "file", path.bytes);
-        status_add_number(row, "inode", answer->inode);
-        status_add_number(row, "node_id", node_id);
+        json_add_text(row, "file", path.bytes);
+        json_add_number(row, "inode", answer->inode);
+        json_add_number(row, "node_id", node_id);
         json_object_array_add(batch->search->owned, row);
     }
     paths_deinit(&batch->names);
@@ -83,15 +82,15 @@ static void search_in(struct search *search, const struct tool_directory *direct
 // NULL: the node has the export, or cannot tell.
 static const char *judge(struct json_object *disk, struct json_object *answers)
 {
-    for (unsigned i = 0; i < tool_count(answers, "nodes"); i++) {
-        struct json_object *node = tool_element(answers, "nodes", i);
-        if (tool_number(node, "node_id") != tool_number(disk, "node_id"))
+    for (unsigned i = 0; i < json_count(answers, "nodes"); i++) {
+        struct json_object *node = json_element(answers, "nodes", i);
+        if (json_number(node, "node_id") != json_number(disk, "node_id"))
             continue;
-        status_add_text(disk, "node", tool_text(node, "node"));
-        if (strcmp(tool_text(node, "state"), "fenced") == 0)
+        json_add_text(disk, "node", json_text(node, "node"));
+        if (strcmp(json_text(node, "state"), "fenced") == 0)
             return "away";
         bool has_ended = export_witness_denies(json_object_object_get(node, "answer"),
-                                               tool_number(disk, "inode"));
+                                               json_number(disk, "inode"));
         return has_ended ? "ended" : NULL;
     }
     return "away";
@@ -101,7 +100,7 @@ static struct json_object *ask_nodes(const char *socket)
 {
     struct json_object *question = json_object_new_object(), *answers = NULL;
     TEXT(ignored, 1);
-    status_add_text(question, "question", "exported");
+    json_add_text(question, "question", "exported");
     control_client_call(socket, "query", question, &answers, &ignored);
     json_object_put(question);
     return answers;
@@ -122,12 +121,12 @@ struct json_object *tool_export_owners_find(const char *mount, const char *socke
         const char *state = judge(disk, answers);
         if (state == NULL)
             continue;
-        status_add_text(disk, "state", state);
+        json_add_text(disk, "state", state);
         json_object_array_add(disks, json_object_get(disk));
     }
     json_object_object_add(result, "disks", disks);
-    status_add_flag(result, "complete",
-                    top.fd >= 0 && search.is_complete && (count == 0 || answers != NULL));
+    json_add_flag(result, "complete",
+                  top.fd >= 0 && search.is_complete && (count == 0 || answers != NULL));
     json_object_put(answers);
     json_object_put(search.owned);
     return result;
@@ -135,12 +134,12 @@ struct json_object *tool_export_owners_find(const char *mount, const char *socke
 
 void tool_export_owners_describe(struct json_object *disk, struct text *text)
 {
-    text_add(text, "%s: owned without an export by ", tool_text(disk, "file"));
-    if (*tool_text(disk, "node") != '\0')
-        text_add(text, "%s", tool_text(disk, "node"));
+    text_add(text, "%s: owned without an export by ", json_text(disk, "file"));
+    if (*json_text(disk, "node") != '\0')
+        text_add(text, "%s", json_text(disk, "node"));
     else
-        text_add(text, "node %llu", tool_number(disk, "node_id"));
+        text_add(text, "node %llu", json_number(disk, "node_id"));
     text_add(text, "%s",
-             strcmp(tool_text(disk, "state"), "ended") == 0 ? "; the next VM or writer takes it"
+             strcmp(json_text(disk, "state"), "ended") == 0 ? "; the next VM or writer takes it"
                                                             : ", which is not a member");
 }

@@ -2,12 +2,12 @@
 #include "fs/doctor/facts.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <sys/select.h>
 
 #include "base/cleanup.h"
 #include "base/host/descriptors.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -40,12 +40,12 @@ bool volume_facts_is_clustered(const struct volume_facts *volume)
 
 bool volume_facts_fences_by(const struct volume_facts *volume, const char *method)
 {
-    return strstr(tool_text(volume_facts_answer(volume, "nodes"), "fenced_by"), method) != NULL;
+    return strstr(json_text(volume_facts_answer(volume, "nodes"), "fenced_by"), method) != NULL;
 }
 
 bool volume_facts_is_denied(const struct volume_facts *volume)
 {
-    int error = (int)tool_number(volume->answers, "errno");
+    int error = (int)json_number(volume->answers, "errno");
     return error == EACCES || error == EPERM;
 }
 
@@ -76,7 +76,7 @@ static int find_sockets(const void *context)
 static int ask_daemon(const struct volume_facts *volume)
 {
     static const char *const requests[] = {"info", "nodes", "device-list", "df"};
-    const char *socket = tool_text(volume->answers, "socket");
+    const char *socket = json_text(volume->answers, "socket");
     json_lines_print_member("device", json_object_new_string(volume->source));
     if (socket[0] == '\0')
         return geteuid() == 0 ? print_error(ESRCH, "its daemon is not running")
@@ -151,8 +151,8 @@ static void add_sockets(struct host_facts *host)
     struct json_object *sockets = run_bounded(find_sockets, host);
     for (size_t i = 0; i < host->volume_count; i++) {
         struct volume_facts *volume = &host->volumes[i];
-        if (tool_text(sockets, volume->directory)[0] != '\0')
-            status_add_text(volume->answers, "socket", tool_text(sockets, volume->directory));
+        if (json_text(sockets, volume->directory)[0] != '\0')
+            json_add_text(volume->answers, "socket", json_text(sockets, volume->directory));
     }
     json_object_put(sockets);
 }
@@ -160,7 +160,7 @@ static void add_sockets(struct host_facts *host)
 static bool is_named(const struct volume_facts *volume, const char *name, const char *socket)
 {
     return host_file_is_below(name, volume->directory) || strcmp(name, volume->source) == 0 ||
-           (socket[0] != '\0' && strcmp(socket, tool_text(volume->answers, "socket")) == 0);
+           (socket[0] != '\0' && strcmp(socket, json_text(volume->answers, "socket")) == 0);
 }
 
 // Drops all other volumes and returns true, if any has that name or socket. A volume keeps its
@@ -193,13 +193,13 @@ static bool keep_only(struct host_facts *host, const char *only, struct text *wh
     if (strstr(only, "/..") == NULL && keep_named(host, only, ""))
         return true;
     struct json_object *found = run_bounded(find_named, only);
-    const char *name = tool_text(found, "name"), *error = tool_text(found, "error");
+    const char *name = json_text(found, "name"), *error = json_text(found, "error");
     bool is_found = name[0] != '\0';
     if (!is_found && error[0] != '\0') {
         text_add(why, "%s", error);
     } else if (!is_found) {
         text_add(why, "%s did not respond within %d s", only, STEP_TIMEOUT_MS / 1000);
-    } else if (!keep_named(host, name, tool_text(found, "socket"))) {
+    } else if (!keep_named(host, name, json_text(found, "socket"))) {
         host_facts_deinit(host);
         text_copy(volume_list_add(host)->source, PATH_MAX, name);
     }
@@ -213,12 +213,12 @@ static void take_answers(struct volume_facts *volume, const struct task *task)
     json_lines_merge(task->output, volume->answers);
     struct json_object *info = volume_facts_answer(volume, "info");
     if (info == NULL && volume_facts_answer(volume, "errno") == NULL) {
-        status_add_number(volume->answers, "errno", ETIMEDOUT);
-        status_add_text(volume->answers, "error", "it does not respond");
+        json_add_number(volume->answers, "errno", ETIMEDOUT);
+        json_add_text(volume->answers, "error", "it does not respond");
     }
-    if (tool_text(info, "options")[0] != '\0') {
+    if (json_text(info, "options")[0] != '\0') {
         mount_options_init(&volume->options);
-        mount_options_parse(&volume->options, tool_text(info, "options"), &ignored);
+        mount_options_parse(&volume->options, json_text(info, "options"), &ignored);
     }
 }
 

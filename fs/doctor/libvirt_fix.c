@@ -3,12 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <stdarg.h>
 #include <string.h>
 #include <sys/file.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/config_replace.h"
 #include "fs/client/tool.h"
@@ -16,7 +16,6 @@
 #include "fs/doctor/json_lines.h"
 #include "fs/doctor/libvirt_host.h"
 #include "fs/doctor/task.h"
-#include "fs/protocol/status_json.h"
 
 enum { FIX_TIMEOUT_MS = 30000, MESSAGE_BYTES = 2 * PATH_MAX };
 
@@ -34,7 +33,7 @@ __attribute__((format(printf, 2, 3))) static void say(struct fix *fix, const cha
     va_start(arguments, format);
     text_add_arguments(&message, format, arguments);
     va_end(arguments);
-    json_object_array_add(fix->messages, json_object_new_string(message.bytes));
+    json_append_text(fix->messages, message.bytes);
 }
 
 // A missing directory would hide the entries after it from libvirt. For the same reason new
@@ -136,9 +135,9 @@ struct json_object *libvirt_fix(const struct host_facts *host)
     task_wait_all(&task, 1, FIX_TIMEOUT_MS);
     json_lines_merge(task.output, result);
     if (task.end != TASK_EXITED)
-        status_add_text(result, "error",
-                        "editing " LIBVIRT_QEMU_CONF " did not finish: check that the directories "
-                        "in its " LIBVIRT_SHARED " respond");
+        json_add_text(result, "error",
+                      "editing " LIBVIRT_QEMU_CONF " did not finish: check that the directories "
+                      "in its " LIBVIRT_SHARED " respond");
     task_deinit(&task);
     return result;
 }

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/facts.h"
@@ -184,9 +185,9 @@ unsigned lun_paths_visit(const struct volume_facts *volume, lun_paths_visitor *v
 {
     struct walk walk = {volume, visit, 0};
     struct json_object *devices = volume_facts_answer(volume, "device-list");
-    if (tool_count(devices, "devices") == 0)
-        visit_device(&walk, tool_text(volume->answers, "device"));
-    for (unsigned i = 0; i < tool_count(devices, "devices"); i++)
-        visit_device(&walk, tool_text(tool_element(devices, "devices", i), "device"));
+    if (json_count(devices, "devices") == 0)
+        visit_device(&walk, json_text(volume->answers, "device"));
+    for (unsigned i = 0; i < json_count(devices, "devices"); i++)
+        visit_device(&walk, json_text(json_element(devices, "devices", i), "device"));
     return walk.count;
 }

@@ -1,56 +1,55 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/export/export_json.h"
 
-#include <json-c/json.h>
 #include <string.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/export/blockdev/blockdev_node.h"
 #include "fs/export/export.h"
-#include "fs/protocol/status_json.h"
 
 static void add_block(struct json_object *object, const struct export_options *options)
 {
-    status_add_text(object, "block", options->block);
-    status_add_flag(object, "no_image_lock", options->has_no_image_lock);
-    status_add_flag(object, "no_direct", options->avoids_direct);
-    status_add_flag(object, "transient", options->is_transient);
+    json_add_text(object, "block", options->block);
+    json_add_flag(object, "no_image_lock", options->has_no_image_lock);
+    json_add_flag(object, "no_direct", options->avoids_direct);
+    json_add_flag(object, "transient", options->is_transient);
     if (options->block_number == EXPORT_NO_BLOCK_NUMBER)
         return;
-    status_add_text(object, "block_device",
-                    blockdev_node_of(options->block_kind, options->block_number).path);
+    json_add_text(object, "block_device",
+                  blockdev_node_of(options->block_kind, options->block_number).path);
 }
 
 void status_export_add_options(struct json_object *object, const struct export_options *options)
 {
-    status_add_text(object, "file", options->file);
+    json_add_text(object, "file", options->file);
     if ((options->inode & EXPORT_DEVICE) != 0)
-        status_add_number(object, "device", options->inode & ~EXPORT_DEVICE);
+        json_add_number(object, "device", options->inode & ~EXPORT_DEVICE);
     else
-        status_add_number(object, "inode", options->inode);
-    status_add_text(object, "format", export_format_name(options->format));
-    status_add_number(object, "folder", options->folder);
-    status_add_text(object, "socket", options->path);
+        json_add_number(object, "inode", options->inode);
+    json_add_text(object, "format", export_format_name(options->format));
+    json_add_number(object, "folder", options->folder);
+    json_add_text(object, "socket", options->path);
     if (options->block[0] != '\0')
         add_block(object, options);
     if (options->has_access) {
-        status_add_number(object, "socket_owner", options->access.owner);
-        status_add_number(object, "socket_group", options->access.group);
-        status_add_number(object, "socket_mode", options->access.mode);
+        json_add_number(object, "socket_owner", options->access.owner);
+        json_add_number(object, "socket_group", options->access.group);
+        json_add_number(object, "socket_mode", options->access.mode);
     }
     if (options->changes[0] != '\0')
-        status_add_text(object, "changes", options->changes);
+        json_add_text(object, "changes", options->changes);
     if (options->lock[0] != '\0')
-        status_add_text(object, "while_locked", options->lock);
-    status_add_number(object, "queues", options->queues);
-    status_add_flag(object, "read_only", options->is_read_only);
-    status_add_flag(object, "migratable", options->is_migratable);
-    status_add_text(object, "serial", options->serial);
-    status_add_number(object, "requests_per_s", options->requests_per_s);
-    status_add_number(object, "bytes_per_s", options->bytes_per_s);
-    status_add_number(object, "burst_ms", options->burst_ms);
-    status_add_number(object, "shares", export_shares_of(options));
-    status_add_text(object, "no_space", options->fails_when_full ? "fail" : "wait");
+        json_add_text(object, "while_locked", options->lock);
+    json_add_number(object, "queues", options->queues);
+    json_add_flag(object, "read_only", options->is_read_only);
+    json_add_flag(object, "migratable", options->is_migratable);
+    json_add_text(object, "serial", options->serial);
+    json_add_number(object, "requests_per_s", options->requests_per_s);
+    json_add_number(object, "bytes_per_s", options->bytes_per_s);
+    json_add_number(object, "burst_ms", options->burst_ms);
+    json_add_number(object, "shares", export_shares_of(options));
+    json_add_text(object, "no_space", options->fails_when_full ? "fail" : "wait");
 }
 
 // --- arguments -----------------------------------------------------------------------------------
@@ -66,12 +65,6 @@ static bool take_text(struct json_object *arguments, const char *name, char *to,
         return false;
     text_copy(to, capacity, bytes);
     return true;
-}
-
-uint64_t status_export_take_number(struct json_object *arguments, const char *name)
-{
-    struct json_object *number;
-    return json_object_object_get_ex(arguments, name, &number) ? json_object_get_uint64(number) : 0;
 }
 
 bool status_export_take_inode(struct json_object *arguments, uint64_t *inode, const char **why)
@@ -117,9 +110,9 @@ static bool take_access(struct json_object *arguments, struct export_options *op
                         const char **why)
 {
     bool has_mode = json_object_object_get_ex(arguments, "socket_mode", NULL);
-    uint64_t owner = status_export_take_number(arguments, "socket_owner");
-    uint64_t group = status_export_take_number(arguments, "socket_group");
-    uint64_t mode = has_mode ? status_export_take_number(arguments, "socket_mode") : 0600;
+    uint64_t owner = json_number(arguments, "socket_owner");
+    uint64_t group = json_number(arguments, "socket_group");
+    uint64_t mode = has_mode ? json_number(arguments, "socket_mode") : 0600;
     options->has_access = has_mode || json_object_object_get_ex(arguments, "socket_owner", NULL) ||
                           json_object_object_get_ex(arguments, "socket_group", NULL);
     options->access = (struct local_socket_access){(uid_t)owner, (gid_t)group, (mode_t)mode};
@@ -158,16 +151,15 @@ bool status_export_take_options(struct json_object *arguments, struct export_opt
         options->is_migratable = json_object_get_boolean(member);
     if (json_object_object_get_ex(arguments, "no_image_lock", &member))
         options->has_no_image_lock = json_object_get_boolean(member);
-    options->avoids_direct =
-        json_object_get_boolean(json_object_object_get(arguments, "no_direct"));
-    options->is_transient = json_object_get_boolean(json_object_object_get(arguments, "transient"));
-    options->inode_generation = status_export_take_number(arguments, "inode_generation");
-    options->folder = status_export_take_number(arguments, "folder");
-    options->requests_per_s = status_export_take_number(arguments, "requests_per_s");
-    options->bytes_per_s = status_export_take_number(arguments, "bytes_per_s");
-    options->after = status_export_take_number(arguments, "generation");
-    options->ticket = status_export_take_number(arguments, "ticket");
-    options->burst_ms = status_export_take_number(arguments, "burst_ms");
+    options->avoids_direct = json_flag(arguments, "no_direct");
+    options->is_transient = json_flag(arguments, "transient");
+    options->inode_generation = json_number(arguments, "inode_generation");
+    options->folder = json_number(arguments, "folder");
+    options->requests_per_s = json_number(arguments, "requests_per_s");
+    options->bytes_per_s = json_number(arguments, "bytes_per_s");
+    options->after = json_number(arguments, "generation");
+    options->ticket = json_number(arguments, "ticket");
+    options->burst_ms = json_number(arguments, "burst_ms");
     if (json_object_object_get_ex(arguments, "force", &member))
         options->is_forced = json_object_get_boolean(member);
     *why = "argument too long: the limit is 107 bytes for the path of a socket, lock file or "

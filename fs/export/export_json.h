@@ -16,7 +16,5 @@ bool status_export_take_options(struct json_object *object, struct export_option
 
 // The member "inode" or "device"; false with a sentence in *why if both are missing.
 bool status_export_take_inode(struct json_object *arguments, uint64_t *inode, const char **why);
-// 0 if the member is missing.
-uint64_t status_export_take_number(struct json_object *arguments, const char *name);
 // `*shares` is 0 if the member is missing. False with a sentence in *why if it is invalid.
 bool status_export_take_shares(struct json_object *arguments, uint64_t *shares, const char **why);

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,10 +13,10 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "fs/export/export_json.h"
 #include "fs/files/receipts.h"
 #include "fs/protocol/run_lock.h"
-#include "fs/protocol/status_json.h"
 
 enum { STATE_BYTES_MAX = 32768 };
 
@@ -37,30 +36,29 @@ static void add_claim(struct json_object *state, const struct disk_claim *claim)
     char id[33];
     for (int i = 0; i < 16; i++)
         snprintf(id + 2 * i, 3, "%02x", claim->export_id[i]);
-    status_add_text(state, "claim_export", id);
-    status_add_number(state, "claim_generation", claim->generation);
-    status_add_number(state, "claim_node_id", claim->node_id);
+    json_add_text(state, "claim_export", id);
+    json_add_number(state, "claim_generation", claim->generation);
+    json_add_number(state, "claim_node_id", claim->node_id);
 }
 
 static void add_block(struct json_object *state, const struct export_options *options)
 {
-    status_add_number(state, "block_kind", options->block_kind);
-    status_add_number(state, "block_number", options->block_number);
-    status_add_number(state, "block_tag", options->block_tag);
-    status_add_number(state, "writer_pid", (uint64_t)options->writer.pid);
-    status_add_number(state, "writer_start", options->writer.start_ticks);
-    status_add_number(state, "writer_uses_locks", options->writer_uses_locks);
+    json_add_number(state, "block_kind", options->block_kind);
+    json_add_number(state, "block_number", options->block_number);
+    json_add_number(state, "block_tag", options->block_tag);
+    json_add_number(state, "writer_pid", (uint64_t)options->writer.pid);
+    json_add_number(state, "writer_start", options->writer.start_ticks);
+    json_add_number(state, "writer_uses_locks", options->writer_uses_locks);
 }
 
 // An inode and its generation for each.
 static void add_parents(struct json_object *state, const struct export_parents *parents)
 {
-    struct json_object *numbers = json_object_new_array();
+    struct json_object *numbers = json_add_array(state, "parents");
     for (unsigned i = 0; i < parents->count; i++) {
         json_object_array_add(numbers, json_object_new_uint64(parents->each[i].inode));
         json_object_array_add(numbers, json_object_new_uint64(parents->each[i].generation));
     }
-    json_object_object_add(state, "parents", numbers);
 }
 
 // In one write, padded to the old length: a worker that is killed here leaves the old state or the
@@ -90,9 +88,9 @@ int export_state_save(const uint8_t run_id[16], const struct export_options *opt
     add_claim(state, claim);
     if (options->block[0] != '\0')
         add_block(state, options);
-    status_add_number(state, "inode_generation", options->inode_generation);
+    json_add_number(state, "inode_generation", options->inode_generation);
     if (options->own_key != 0)
-        status_add_number(state, "own_key", options->own_key);
+        json_add_number(state, "own_key", options->own_key);
     if (options->parents.count > 0)
         add_parents(state, &options->parents);
     const char *text = json_object_to_json_string_ext(state, JSON_C_TO_STRING_PLAIN);
@@ -154,13 +152,13 @@ static bool take_claim(struct json_object *state, struct disk_claim *claim)
 
 static void take_block(struct json_object *state, struct export_options *options)
 {
-    bool is_direct = status_export_take_number(state, "block_kind") == BLOCKDEV_DIRECT;
+    bool is_direct = json_number(state, "block_kind") == BLOCKDEV_DIRECT;
     options->block_kind = is_direct ? BLOCKDEV_DIRECT : BLOCKDEV_UBLK;
-    options->block_number = (uint32_t)status_export_take_number(state, "block_number");
-    options->block_tag = (uint32_t)status_export_take_number(state, "block_tag");
-    options->writer.pid = (pid_t)status_export_take_number(state, "writer_pid");
-    options->writer.start_ticks = status_export_take_number(state, "writer_start");
-    options->writer_uses_locks = status_export_take_number(state, "writer_uses_locks") != 0;
+    options->block_number = (uint32_t)json_number(state, "block_number");
+    options->block_tag = (uint32_t)json_number(state, "block_tag");
+    options->writer.pid = (pid_t)json_number(state, "writer_pid");
+    options->writer.start_ticks = json_number(state, "writer_start");
+    options->writer_uses_locks = json_number(state, "writer_uses_locks") != 0;
 }
 
 static void take_parents(struct json_object *state, struct export_parents *parents)
@@ -190,7 +188,7 @@ static bool load(const char *path, struct export_options *options, struct disk_c
     if (is_good && options->block[0] != '\0')
         take_block(state, options);
     if (is_good) {
-        options->own_key = status_export_take_number(state, "own_key");
+        options->own_key = json_number(state, "own_key");
         take_parents(state, &options->parents);
     }
     json_object_put(state);

@@ -8,7 +8,6 @@
 // The mount becomes lunfsd, which returns when the mount is live. The unmount returns when lunfsd
 // has left the cluster, so that whoever comes next (fsck, a shutdown) finds a volume at rest.
 #include <errno.h>
-#include <json-c/json.h>
 #include <limits.h>
 #include <stdarg.h>
 #include <stdbool.h>
@@ -20,6 +19,7 @@
 
 #include "base/cli/cli.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/mount/mount_source.h"
 #include "fs/protocol/control_client.h"
@@ -123,8 +123,8 @@ static int ask_for_remount(const char *socket, const char *options, bool is_dry_
 {
     struct json_object *arguments = json_object_new_object(), *answer = NULL;
     int error = -EBUSY;
-    json_object_object_add(arguments, "options", json_object_new_string(options));
-    json_object_object_add(arguments, "dry_run", json_object_new_boolean(is_dry_run));
+    json_add_text(arguments, "options", options);
+    json_add_flag(arguments, "dry_run", is_dry_run);
     for (int i = 0; i < REMOUNT_TRIES && error == -EBUSY; i++) {
         text_init(why, why->bytes, why->capacity);
         error = control_client_call(socket, "remount", arguments, &answer, why);
@@ -132,7 +132,7 @@ static int ask_for_remount(const char *socket, const char *options, bool is_dry_
     json_object_put(arguments);
     if (error != 0)
         return error;
-    *flags = json_object_get_uint64(json_object_object_get(answer, "kernel_flags"));
+    *flags = json_number(answer, "kernel_flags");
     json_object_put(answer);
     return 0;
 }

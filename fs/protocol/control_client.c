@@ -2,7 +2,6 @@
 #include "fs/protocol/control_client.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
+#include "base/json.h"
 #include "base/text.h"
 
 enum { ANSWER_SECONDS_MAX = 5, CHUNK_BYTES = 65536 };
@@ -26,7 +26,7 @@ static void limit_patience(int descriptor)
 static int send_request(int descriptor, const char *verb, struct json_object *arguments)
 {
     struct json_object *request = json_object_new_object();
-    json_object_object_add(request, "verb", json_object_new_string(verb));
+    json_add_text(request, "verb", verb);
     if (arguments != NULL)
         json_object_object_add(request, "arguments", json_object_get(arguments));
     const char *text = json_object_to_json_string_ext(request, JSON_C_TO_STRING_PLAIN);

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <poll.h>
 #include <pwd.h>
 #include <stdlib.h>
@@ -19,10 +18,10 @@
 #include "base/cleanup.h"
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/control_protocol.h"
 #include "fs/protocol/run_lock.h"
-#include "fs/protocol/status_json.h"
 
 enum { PATIENCE_MS = 1000 };
 
@@ -62,7 +61,7 @@ static void add_member(struct json_object *object, const char *name, const char 
     if (text == NULL || text[0] == '\0')
         return;
     text_copy(cut, sizeof(cut), text);
-    status_add_text(object, name, cut);
+    json_add_text(object, name, cut);
 }
 
 static int64_t clock_ms(clockid_t clock)
@@ -80,8 +79,8 @@ static struct json_object *request_of(const struct event_post *event)
     event_post_add_user(&user);
     uint64_t id;
     if (getrandom(&id, sizeof(id), GRND_NONBLOCK) == sizeof(id))
-        status_add_number(arguments, "id", id);
-    status_add_number(arguments, "time_ms", (uint64_t)clock_ms(CLOCK_REALTIME));
+        json_add_number(arguments, "id", id);
+    json_add_number(arguments, "time_ms", (uint64_t)clock_ms(CLOCK_REALTIME));
     add_member(arguments, "kind", event->kind);
     add_member(arguments, "level", event_level_name(event->level));
     add_member(arguments, "message", event->message);
@@ -89,7 +88,7 @@ static struct json_object *request_of(const struct event_post *event)
     add_member(arguments, "user", event->user != NULL ? event->user : user.bytes);
     add_member(arguments, "origin",
                event->origin != NULL ? event->origin : variable(EVENT_ORIGIN_VARIABLE));
-    status_add_text(request, "verb", "event-post");
+    json_add_text(request, "verb", "event-post");
     json_object_object_add(request, "arguments", arguments);
     return request;
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/protocol/mount_health.h"
 
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/run_lock.h"
@@ -38,11 +38,6 @@ static bool is_in_mount_table(const char *directory)
     return false;
 }
 
-static bool flag_of(struct json_object *object, const char *name)
-{
-    return json_object_get_boolean(json_object_object_get(object, name));
-}
-
 static enum mount_state state_of(const char *state)
 {
     if (strcmp(state, "running") == 0)
@@ -59,20 +54,21 @@ static void interpret(struct json_object *answer, struct mount_health *health)
     struct json_object *nodes = json_object_object_get(answer, "nodes");
     struct json_object *why = json_object_object_get(answer, "why");
     bool all_respond = true;
-    for (size_t i = 0; nodes != NULL && i < json_object_array_length(nodes); i++) {
+    for (size_t i = 0; i < json_length(nodes); i++) {
         struct json_object *node = json_object_array_get_idx(nodes, i);
-        const char *state = json_object_get_string(json_object_object_get(node, "state"));
+        const char *state = json_text_or(node, "state", NULL);
         if (state == NULL)
             continue;
-        if (flag_of(node, "self"))
+        if (json_flag(node, "self"))
             health->state = state_of(state);
-        if (!flag_of(node, "member") || flag_of(node, "absent") || strcmp(state, "stalled") == 0)
+        if (!json_flag(node, "member") || json_flag(node, "absent") ||
+            strcmp(state, "stalled") == 0)
             all_respond = false;
     }
     if (why != NULL && json_object_array_length(why) > 0)
         text_copy(health->reason, sizeof(health->reason),
                   json_object_get_string(json_object_array_get_idx(why, 0)));
-    health->needs_fsck = flag_of(answer, "needs_fsck");
+    health->needs_fsck = json_flag(answer, "needs_fsck");
     health->is_fully_responsive = health->state == MOUNT_RUNNING && all_respond;
 }
 

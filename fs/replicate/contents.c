@@ -11,12 +11,12 @@
 #include "base/cleanup.h"
 #include "base/host/changes.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/file_identity.h"
-#include "fs/protocol/status_json.h"
 #include "fs/replicate/states.h"
 #include "fs/trees/tool_clone_tree.h"
 
@@ -40,8 +40,8 @@ static struct json_object *ask_stat(const struct replicated *replicated, int fil
     CLEANUP_JSON struct json_object *arguments = json_object_new_object();
     int result = fstat(file, &status) == 0 ? 0 : -errno;
     if (result == 0) {
-        status_add_number(arguments, "inode", status.st_ino);
-        status_add_number(arguments, "from", from);
+        json_add_number(arguments, "inode", status.st_ino);
+        json_add_number(arguments, "from", from);
         result = control_client_call(replicated->volume.socket, "stat", arguments, &answer, &cause);
     }
     if (result == 0)
@@ -129,7 +129,7 @@ static bool check_entry_idle(void *context, const struct tool_directory *parent,
         return tool_tree_fail(replicated->why, parent, name, "cannot tell whether it is in use");
     CLEANUP_JSON struct json_object *answer = ask_stat(replicated, file, INT64_MAX);
     return answer != NULL &&
-           ((lock.l_type == F_UNLCK && tool_number(answer, "disk_of_node") == 0) ||
+           ((lock.l_type == F_UNLCK && json_number(answer, "disk_of_node") == 0) ||
             tool_tree_refuse(replicated->why, parent, name,
                              "it is in use; stop its VM or program first"));
 }

@@ -10,11 +10,11 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/mount_health.h"
-#include "fs/protocol/status_json.h"
 #include "fs/replicate/roles.h"
 #include "fs/replicate/states.h"
 #include "fs/replicate/tree_stream.h"
@@ -89,7 +89,7 @@ static bool create_path(struct receiver *receiver, const char *path)
 
 static bool open_target(struct receiver *receiver, bool creates, bool may_be_missing)
 {
-    const char *path = tool_text(receiver->hello, "directory");
+    const char *path = json_text(receiver->hello, "directory");
     if (!is_valid_path(path))
         return wire_refuse(&receiver->wire,
                            "the target's path must be absolute, without . or .. or reserved names");
@@ -119,8 +119,8 @@ static bool keep_foreign_state(struct replicated *target, const char *state)
 static bool admit(struct receiver *receiver)
 {
     struct replicated *target = receiver->target;
-    const char *family = tool_text(receiver->hello, "family");
-    bool overwrites = tool_flag(receiver->hello, "overwrite");
+    const char *family = json_text(receiver->hello, "family");
+    bool overwrites = json_flag(receiver->hello, "overwrite");
     CLEANUP_JSON struct json_object *files = names_of(&target->directory, target->why);
     CLEANUP_JSON struct json_object *states = files != NULL ? states_list(target) : NULL;
     if (states == NULL)
@@ -128,22 +128,22 @@ static bool admit(struct receiver *receiver)
     bool has_files = json_object_array_length(files) > 0;
     bool has_states = json_object_array_length(states) > 0;
     bool is_replica = replicated_is(target, ROLE_REPLICA);
-    bool is_new = tool_text(target->record, "family")[0] == '\0'; // also after an interrupted seed
-    bool is_ours = strcmp(tool_text(target->record, "family"), family) == 0;
+    bool is_new = json_text(target->record, "family")[0] == '\0'; // also after an interrupted seed
+    bool is_ours = strcmp(json_text(target->record, "family"), family) == 0;
     if (family[0] == '\0' || strlen(family) > FAMILY_BYTES_MAX)
         return wire_refuse(&receiver->wire, "the source has no identity");
     if (is_replica && is_ours)
         return true;
     if (replicated_is(target, ROLE_PROMOTING))
         return replicated_refuse(target, "its promotion was interrupted; repeat it");
-    if (is_new && (has_files || has_states) && !overwrites && !tool_flag(receiver->hello, "seed"))
+    if (is_new && (has_files || has_states) && !overwrites && !json_flag(receiver->hello, "seed"))
         return replicated_refuse(target, "it is not empty; if it is a copy of the source, use "
                                          "`lunfs replicate run --seed`");
     if (!is_new && !overwrites)
         return replicated_refuse(target, "it is %s; `lunfs replicate run --overwrite` replaces it",
                                  is_replica ? "a replica of another source"
                                             : "primary, and may have changes of its own");
-    if (has_files && !tool_flag(receiver->hello, "ignore_vms") && !roles_check_users(target))
+    if (has_files && !json_flag(receiver->hello, "ignore_vms") && !roles_check_users(target))
         return false;
     if (has_files && !roles_demote_keeping(target))
         return false;
@@ -159,15 +159,15 @@ static bool answer(struct receiver *receiver)
 {
     const struct replicated *target = receiver->target;
     struct json_object *states = states_list(target);
-    const char *seed = tool_text(target->record, "seed");
+    const char *seed = json_text(target->record, "seed");
     if (states == NULL)
         return false;
     struct json_object *message = json_object_new_object();
     json_object_object_add(message, "states", states);
-    status_add_text(message, "role", replicated_role(target));
-    status_add_flag(message, "takes_origins", true);
+    json_add_text(message, "role", replicated_role(target));
+    json_add_flag(message, "takes_origins", true);
     roles_add_stray(target, message);
-    status_add_flag(message, "has_seed", faccessat(target->snapshots.fd, seed, F_OK, 0) == 0);
+    json_add_flag(message, "has_seed", faccessat(target->snapshots.fd, seed, F_OK, 0) == 0);
     if (faccessat(target->snapshots.fd, REPLICATED_INCOMING "/" TREE, F_OK, 0) == 0)
         json_object_object_add(message, "incoming",
                                json_object_get(json_object_object_get(target->record, "incoming")));
@@ -189,8 +189,8 @@ static bool checkpoint(struct receiver *receiver)
         *position = receiver->saved;
         return replicated_refuse(target, "cannot write the new state: %s", strerror(errno));
     }
-    status_add_number(incoming, "entry", position->entry);
-    status_add_number(incoming, "offset", position->offset);
+    json_add_number(incoming, "entry", position->entry);
+    json_add_number(incoming, "offset", position->offset);
     receiver->saved = *position;
     return tool_tree_sync(&target->snapshots, target->why) && replicated_save(target);
 }
@@ -206,7 +206,7 @@ static bool goes_on(void *context)
 
 static bool is_same_text(struct json_object *left, struct json_object *right, const char *name)
 {
-    return strcmp(tool_text(left, name), tool_text(right, name)) == 0;
+    return strcmp(json_text(left, name), json_text(right, name)) == 0;
 }
 
 static bool open_staging(struct receiver *receiver, struct json_object *begin,
@@ -215,7 +215,7 @@ static bool open_staging(struct receiver *receiver, struct json_object *begin,
     struct replicated *target = receiver->target;
     struct json_object *incoming = json_object_object_get(target->record, "incoming");
     receiver->saved =
-        (struct tree_position){tool_number(begin, "entry"), tool_number(begin, "offset")};
+        (struct tree_position){json_number(begin, "entry"), json_number(begin, "offset")};
     if (receiver->saved.entry != 0) {
         if (incoming == NULL || !is_same_text(incoming, begin, "state") ||
             !is_same_text(incoming, begin, "base") || !is_same_text(incoming, begin, "entry") ||
@@ -226,9 +226,9 @@ static bool open_staging(struct receiver *receiver, struct json_object *begin,
                 tool_tree_refuse(target->why, staging, NULL, "it was replaced; remove it"));
     }
     incoming = json_object_new_object();
-    status_add_text(incoming, "state", tool_text(begin, "state"));
-    status_add_text(incoming, "base", tool_text(begin, "base"));
-    status_add_flag(incoming, "compares", tool_flag(begin, "compares"));
+    json_add_text(incoming, "state", json_text(begin, "state"));
+    json_add_text(incoming, "base", json_text(begin, "base"));
+    json_add_flag(incoming, "compares", json_flag(begin, "compares"));
     json_object_object_add(target->record, "incoming", incoming);
     return replicated_save(target) &&
            tool_tree_remove(&target->snapshots, REPLICATED_INCOMING, true, target->why) &&
@@ -280,7 +280,7 @@ static bool publish(struct replicated *target, const struct tool_directory *stag
 static bool receive_state(struct receiver *receiver, struct json_object *begin)
 {
     struct replicated *target = receiver->target;
-    const char *state = tool_text(begin, "state");
+    const char *state = json_text(begin, "state");
     struct state_name base_name;
     TOOL_DIRECTORY(base);
     TOOL_DIRECTORY(staging);
@@ -289,21 +289,21 @@ static bool receive_state(struct receiver *receiver, struct json_object *begin)
         return false;
     if (!state_name_is_valid(state) || strcmp(state, names_last(states)) <= 0)
         return wire_refuse(&receiver->wire, "the state's name is invalid, or not the newest");
-    text_copy(base_name.bytes, sizeof(base_name.bytes), tool_text(begin, "base"));
+    text_copy(base_name.bytes, sizeof(base_name.bytes), json_text(begin, "base"));
     if (base_name.bytes[0] != '\0' && !names_contain(states, base_name.bytes))
         return wire_refuse(&receiver->wire, "the base is not a state of this replica");
-    if (base_name.bytes[0] == '\0' && tool_flag(begin, "compares")) {
-        const char *seed = tool_text(target->record, "seed");
+    if (base_name.bytes[0] == '\0' && json_flag(begin, "compares")) {
+        const char *seed = json_text(target->record, "seed");
         bool has_seed = faccessat(target->snapshots.fd, seed, F_OK, 0) == 0;
         text_copy(base_name.bytes, sizeof(base_name.bytes), has_seed ? seed : names_last(states));
     }
-    status_add_number(target->record, "source_interval_seconds", tool_number(begin, "interval"));
+    json_add_number(target->record, "source_interval_seconds", json_number(begin, "interval"));
     if ((base_name.bytes[0] != '\0' &&
          !tool_tree_enter(&target->snapshots, base_name.bytes, &base, target->why)) ||
         !open_staging(receiver, begin, &staging) || !build(receiver, &staging, &base) ||
         !publish(target, &staging, state))
         return false;
-    states_prune(target, state, MIN(tool_number(begin, "keep"), REPLICATED_KEEP_MAX));
+    states_prune(target, state, MIN(json_number(begin, "keep"), REPLICATED_KEEP_MAX));
     return answer(receiver);
 }
 
@@ -313,14 +313,14 @@ static bool receive_state(struct receiver *receiver, struct json_object *begin)
 static bool promote(struct receiver *receiver)
 {
     struct replicated *target = receiver->target;
-    const char *state = tool_text(receiver->hello, "state");
+    const char *state = json_text(receiver->hello, "state");
     CLEANUP_JSON struct json_object *states = states_list(target);
     if (states == NULL)
         return false;
     if (!is_same_text(target->record, receiver->hello, "family"))
         return replicated_refuse(target, "it is not a replica of this source");
     if (replicated_is(target, ROLE_PRIMARY))
-        return strcmp(tool_text(target->record, "promoted"), state) == 0 ||
+        return strcmp(json_text(target->record, "promoted"), state) == 0 ||
                replicated_refuse(target, "it was promoted with another state than %s", state);
     if (strcmp(names_last(states), state) != 0)
         return replicated_refuse(target, "its newest state is not %s", state);
@@ -346,11 +346,11 @@ static bool receive_states(struct receiver *receiver)
 static bool converse(struct receiver *receiver)
 {
     struct replicated *target = receiver->target;
-    const char *request = tool_text(receiver->hello, "request");
+    const char *request = json_text(receiver->hello, "request");
     bool sends = strcmp(request, "send") == 0;
-    if (tool_number(receiver->hello, "version") != WIRE_VERSION)
+    if (json_number(receiver->hello, "version") != WIRE_VERSION)
         return wire_refuse(&receiver->wire, "unknown protocol version; upgrade the target");
-    if (!mount_health_check_path(tool_text(receiver->hello, "directory"), receiver->wire.why))
+    if (!mount_health_check_path(json_text(receiver->hello, "directory"), receiver->wire.why))
         return false;
     if (strcmp(request, "status") == 0)
         return open_target(receiver, false, true) && answer(receiver);

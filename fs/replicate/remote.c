@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
-#include "fs/protocol/status_json.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
@@ -65,7 +65,7 @@ bool remote_address_parse(const char *text, struct remote_address *address, stru
 static bool start_ssh(struct remote *remote, const struct replicated *source, const char *user,
                       struct text *why)
 {
-    const char *config = tool_text(source->record, "ssh_config");
+    const char *config = json_text(source->record, "ssh_config");
     const char *arguments[24] = {"ssh",
                                  "-T",
                                  "-oBatchMode=yes",
@@ -95,7 +95,7 @@ static bool start_ssh(struct remote *remote, const struct replicated *source, co
     fcntl(to[1], F_SETPIPE_SZ, WIRE_PAYLOAD_BYTES_MAX); // so that reading and sending overlap
     fcntl(to[1], F_SETFL, O_NONBLOCK);
     wire_init(&remote->wire, from[0], to[1], why);
-    remote->wire.bytes_per_s = tool_number(source->record, "bandwidth");
+    remote->wire.bytes_per_s = json_number(source->record, "bandwidth");
     return true;
 }
 
@@ -128,17 +128,17 @@ bool remote_open(struct remote *remote, const struct replicated *source, const c
     CLEANUP_JSON struct json_object *greeting = hello;
     struct remote_address address;
     unsigned first = 0;
-    bool changes_role = strcmp(request, "promote") == 0 || tool_flag(hello, "overwrite") ||
-                        tool_flag(hello, "seed");
+    bool changes_role = strcmp(request, "promote") == 0 || json_flag(hello, "overwrite") ||
+                        json_flag(hello, "seed");
     TEXT(reasons, TOOL_TREE_WHY_BYTES);
-    if (!remote_address_parse(tool_text(source->record, "target"), &address, source->why))
+    if (!remote_address_parse(json_text(source->record, "target"), &address, source->why))
         return false;
-    status_add_number(greeting, "version", WIRE_VERSION);
-    status_add_text(greeting, "request", request);
-    status_add_text(greeting, "directory", address.directory);
-    status_add_text(greeting, "family", tool_text(source->record, "family"));
+    json_add_number(greeting, "version", WIRE_VERSION);
+    json_add_text(greeting, "request", request);
+    json_add_text(greeting, "directory", address.directory);
+    json_add_text(greeting, "family", json_text(source->record, "family"));
     for (unsigned i = 0; i < address.host_count; i++) {
-        if (strcmp(address.hosts[i], tool_text(source->record, "host")) == 0)
+        if (strcmp(address.hosts[i], json_text(source->record, "host")) == 0)
             first = i;
     }
     for (unsigned i = 0; i < address.host_count; i++) {

@@ -11,10 +11,10 @@
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/control_client.h"
-#include "fs/protocol/status_json.h"
 #include "fs/trees/tool_clone_tree.h"
 #include "fs/trees/tool_path.h"
 
@@ -91,17 +91,17 @@ static bool ask_home(const struct tool_target *volume, struct replicated_home *h
         text_add(why, "%s: its daemon does not answer: %s", volume->name, cause.bytes);
         return false;
     }
-    text_copy(home->uuid, sizeof(home->uuid), tool_text(info, "uuid"));
-    home->is_copy = tool_flag(info, "is_copy");
+    text_copy(home->uuid, sizeof(home->uuid), json_text(info, "uuid"));
+    home->is_copy = json_flag(info, "is_copy");
     return true;
 }
 
 static void mark_if_copied(struct json_object *record, const struct replicated_home *home)
 {
-    const char *uuid = tool_text(record, "volume");
+    const char *uuid = json_text(record, "volume");
     json_object_object_del(record, "copied");
     if (uuid[0] != '\0' ? strcmp(uuid, home->uuid) != 0 : home->is_copy)
-        status_add_flag(record, "copied", true);
+        json_add_flag(record, "copied", true);
 }
 
 // An empty object if there is none.
@@ -118,7 +118,7 @@ static struct json_object *read_record(const struct tool_directory *control,
     }
     struct json_object *record = json_object_from_fd(file);
     if (json_object_is_type(record, json_type_object) &&
-        tool_number(record, "version") == RECORD_VERSION) {
+        json_number(record, "version") == RECORD_VERSION) {
         mark_if_copied(record, home);
         return record;
     }
@@ -253,10 +253,10 @@ bool replicated_should_yield(const struct replicated *replicated)
 bool replicated_save(struct replicated *replicated)
 {
     const struct tool_directory *control = &replicated->control;
-    status_add_number(replicated->record, "version", RECORD_VERSION);
-    status_add_text(replicated->record, "path", relative_path(replicated));
+    json_add_number(replicated->record, "version", RECORD_VERSION);
+    json_add_text(replicated->record, "path", relative_path(replicated));
     if (!replicated_is_copied(replicated->record))
-        status_add_text(replicated->record, "volume", replicated->home.uuid);
+        json_add_text(replicated->record, "volume", replicated->home.uuid);
     if (!replicated_holds_lock(replicated))
         return false;
     CLEANUP_CLOSE int file =
@@ -286,7 +286,7 @@ bool replicated_forget(struct replicated *replicated)
 
 const char *replicated_role(const struct replicated *replicated)
 {
-    const char *role = tool_text(replicated->record, "role");
+    const char *role = json_text(replicated->record, "role");
     return role[0] != '\0' ? role : ROLE_NONE;
 }
 
@@ -297,7 +297,7 @@ bool replicated_is(const struct replicated *replicated, const char *role)
 
 bool replicated_is_copied(struct json_object *record)
 {
-    return tool_flag(record, "copied");
+    return json_flag(record, "copied");
 }
 
 bool replicated_check_own(const struct replicated *replicated)
@@ -311,7 +311,7 @@ bool replicated_check_own(const struct replicated *replicated)
 void replicated_set(struct replicated *replicated, const char *name, const char *text)
 {
     if (text != NULL)
-        status_add_text(replicated->record, name, text);
+        json_add_text(replicated->record, name, text);
     else
         json_object_object_del(replicated->record, name);
 }
@@ -338,8 +338,8 @@ static bool list_one(void *context, const struct tool_directory *records, const 
         tool_fail(TOOL_EXIT_OK, "warning: %s", why.bytes);
     if (record == NULL || json_object_object_length(record) == 0)
         return true;
-    text_add(&path, "%s%s", records->parent->name, tool_text(record, "path"));
-    status_add_text(record, "directory", path.bytes);
+    text_add(&path, "%s%s", records->parent->name, json_text(record, "path"));
+    json_add_text(record, "directory", path.bytes);
     json_object_array_add(listing->list, json_object_get(record));
     return true;
 }

@@ -12,11 +12,11 @@
 // Functions that return false have put the reason into `why`.
 #pragma once
 
-#include <json-c/json.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/json.h"
 #include "fs/client/tool_target.h"
 #include "fs/trees/tool_tree.h"
 
@@ -32,12 +32,6 @@
 #define ROLE_COPY      "copy" // only shown: the record came with a copy of its volume (rule 79)
 
 enum { REPLICATED_KEEP_MAX = 1000, REPLICATED_LOCK_WAIT_S = 30 };
-
-static inline void cleanup_json(struct json_object **object)
-{
-    json_object_put(*object);
-}
-#define CLEANUP_JSON __attribute__((cleanup(cleanup_json)))
 
 // What a record is tied to.
 struct replicated_home {

@@ -10,11 +10,11 @@
 
 #include "base/cleanup.h"
 #include "base/host/file_users.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/event_post.h"
-#include "fs/protocol/status_json.h"
 #include "fs/replicate/contents.h"
 #include "fs/replicate/states.h"
 #include "fs/trees/tool_attributes.h"
@@ -38,7 +38,7 @@ static bool move_entries(const struct tool_directory *from, const struct tool_di
                          struct text *why)
 {
     CLEANUP_JSON struct json_object *names = names_of(from, why);
-    for (size_t i = 0; names != NULL && i < json_object_array_length(names); i++) {
+    for (size_t i = 0; i < json_length(names); i++) {
         const char *name = names_at(names, i);
         if (renameat2(from->fd, name, to->fd, name, RENAME_NOREPLACE) != 0)
             return tool_tree_fail(why, from, name, "cannot move it");
@@ -53,13 +53,13 @@ bool roles_recover(struct replicated *replicated)
     TOOL_DIRECTORY(aside);
     if (!replicated_is(replicated, ROLE_DEMOTING))
         return true;
-    text_copy(name.bytes, sizeof(name.bytes), tool_text(replicated->record, "aside"));
+    text_copy(name.bytes, sizeof(name.bytes), json_text(replicated->record, "aside"));
     if (exists(snapshots, name.bytes) &&
         !(tool_tree_enter(snapshots, name.bytes, &aside, replicated->why) &&
           move_entries(&aside, &replicated->directory, replicated->why)))
         return false;
     unlinkat(snapshots->fd, name.bytes, AT_REMOVEDIR);
-    replicated_set(replicated, "role", tool_text(replicated->record, "former_role"));
+    replicated_set(replicated, "role", json_text(replicated->record, "former_role"));
     return replicated_save(replicated);
 }
 
@@ -119,17 +119,17 @@ static bool stays_behind(const void *context, struct json_object *rows, struct j
                          const char *directory)
 {
     const struct leaving *leaving = context;
-    const char *vm = file_users_text(row, "directory");
+    const char *vm = json_text(row, "directory");
     (void)rows;
     if (is_within(vm, directory))
         return false;
     for (size_t i = 0; i < json_object_array_length(leaving->records); i++) {
         struct json_object *record = json_object_array_get_idx(leaving->records, i);
-        if (is_within(vm, tool_text(record, "directory")) &&
-            is_same_site(leaving->target, tool_text(record, "target"))) {
+        if (is_within(vm, json_text(record, "directory")) &&
+            is_same_site(leaving->target, json_text(record, "target"))) {
             tool_fail(TOOL_EXIT_OK,
                       "warning: the VM %s uses %s, and must follow it to the other site", vm,
-                      file_users_text(row, "file"));
+                      json_text(row, "file"));
             return false;
         }
     }
@@ -140,7 +140,7 @@ bool roles_check_users(const struct replicated *replicated)
 {
     CLEANUP_JSON struct json_object *records =
         replicated_list(replicated->volume.name, replicated->why);
-    const struct leaving leaving = {records, tool_text(replicated->record, "target")};
+    const struct leaving leaving = {records, json_text(replicated->record, "target")};
     return records != NULL && tool_snapshot_vm_check_users(&replicated->directory, stays_behind,
                                                            &leaving, replicated->why);
 }
@@ -244,7 +244,7 @@ void roles_add_stray(const struct replicated *replicated, struct json_object *ob
         return;
     CLEANUP_JSON struct json_object *files = names_of(&replicated->directory, &ignored);
     if (files != NULL && json_object_array_length(files) > 0)
-        status_add_text(object, "stray", names_at(files, 0));
+        json_add_text(object, "stray", names_at(files, 0));
 }
 
 // The volume may be full. An unfinished state loses its name first, so that no transfer resumes in
@@ -284,7 +284,7 @@ static bool begin_promotion(struct replicated *replicated, const char *state, bo
     replicated_set(replicated, "promoted", state);
     replicated_set(replicated, "incoming", NULL);
     replicated_set(replicated, "handover", NULL);
-    status_add_flag(replicated->record, "forced", is_forced);
+    json_add_flag(replicated->record, "forced", is_forced);
     return replicated_save(replicated);
 }
 
@@ -293,7 +293,7 @@ bool roles_promote(struct replicated *replicated, const char *state, bool is_for
     if (!replicated_is(replicated, ROLE_PROMOTING) &&
         !begin_promotion(replicated, state, is_forced))
         return false;
-    const char *promoted = tool_text(replicated->record, "promoted");
+    const char *promoted = json_text(replicated->record, "promoted");
     if (strcmp(promoted, state) != 0)
         return replicated_refuse(replicated, "the promotion of %s must be completed first",
                                  promoted);

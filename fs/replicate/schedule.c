@@ -10,10 +10,10 @@
 #include <unistd.h>
 
 #include "base/host/cached_result.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/control_client.h"
-#include "fs/protocol/status_json.h"
 #include "fs/replicate/states.h"
 
 enum {
@@ -32,42 +32,41 @@ struct json_object *schedule_describe(struct json_object *record)
                                         "keep",      "state",   "error",  "bandwidth",
                                         "forced",    "handover"};
     struct json_object *status = tool_result_text("role", ROLE_NONE), *member;
-    const char *state = tool_text(record, "state");
+    const char *state = json_text(record, "state");
     for (size_t i = 0; i < sizeof(shown) / sizeof(shown[0]); i++) {
         if (json_object_object_get_ex(record, shown[i], &member))
             json_object_object_add(status, shown[i], json_object_get(member));
     }
-    if (strcmp(tool_text(record, "role"), ROLE_REPLICA) == 0 &&
-        tool_number(record, "source_interval_seconds") != 0)
-        status_add_number(status, "interval_seconds",
-                          tool_number(record, "source_interval_seconds"));
+    if (strcmp(json_text(record, "role"), ROLE_REPLICA) == 0 &&
+        json_number(record, "source_interval_seconds") != 0)
+        json_add_number(status, "interval_seconds", json_number(record, "source_interval_seconds"));
     // A transfer cannot record this error, because it does not get as far as the record.
-    if (strcmp(tool_text(record, "role"), ROLE_PRIMARY) == 0 &&
-        replicated_is_missing(tool_text(record, "directory")))
-        status_add_text(status, "error", "the directory is missing: it was renamed or deleted");
+    if (strcmp(json_text(record, "role"), ROLE_PRIMARY) == 0 &&
+        replicated_is_missing(json_text(record, "directory")))
+        json_add_text(status, "error", "the directory is missing: it was renamed or deleted");
     if (replicated_is_copied(record))
-        status_add_text(status, "role", ROLE_COPY);
+        json_add_text(status, "role", ROLE_COPY);
     if (state_name_is_valid(state)) {
         time_t made = state_name_time(state);
-        status_add_number(status, "state_time", (uint64_t)made);
-        status_add_number(status, "age_seconds", (uint64_t)MAX(time(NULL) - made, 0));
-    } else if (tool_number(record, "added_time") != 0) {
-        status_add_number(status, "added_time", tool_number(record, "added_time"));
+        json_add_number(status, "state_time", (uint64_t)made);
+        json_add_number(status, "age_seconds", (uint64_t)MAX(time(NULL) - made, 0));
+    } else if (json_number(record, "added_time") != 0) {
+        json_add_number(status, "added_time", json_number(record, "added_time"));
     }
     return status;
 }
 
 bool schedule_is_due(struct json_object *record)
 {
-    const char *role = tool_text(record, "role");
-    time_t now = time(NULL), last = (time_t)tool_number(record, "attempt_time");
-    time_t wait_s = (time_t)tool_number(record, "interval_seconds");
+    const char *role = json_text(record, "role");
+    time_t now = time(NULL), last = (time_t)json_number(record, "attempt_time");
+    time_t wait_s = (time_t)json_number(record, "interval_seconds");
     if (strcmp(role, ROLE_DEMOTING) == 0)
         return true;
     if (replicated_is_copied(record) || strcmp(role, ROLE_PRIMARY) != 0 ||
-        tool_text(record, "target")[0] == '\0')
+        json_text(record, "target")[0] == '\0')
         return false;
-    if (tool_text(record, "error")[0] != '\0' || tool_text(record, "unsent")[0] != '\0')
+    if (json_text(record, "error")[0] != '\0' || json_text(record, "unsent")[0] != '\0')
         wait_s = MIN(wait_s, RETRY_S);
     return last > now + RETRY_S || now + EARLY_S >= last + wait_s;
 }
@@ -80,7 +79,7 @@ static struct json_object *find_mounts(void)
     FILE *table = setmntent("/proc/self/mounts", "re");
     for (struct mntent *entry; table != NULL && (entry = getmntent(table)) != NULL;) {
         if (strcmp(entry->mnt_type, "fuse.lunfs") == 0 && !names_contain(mounts, entry->mnt_dir))
-            json_object_array_add(mounts, json_object_new_string(entry->mnt_dir));
+            json_append_text(mounts, entry->mnt_dir);
     }
     if (table != NULL)
         endmntent(table);
@@ -90,15 +89,15 @@ static struct json_object *find_mounts(void)
 static bool add_described(struct json_object *list, const char *mount, struct text *why)
 {
     CLEANUP_JSON struct json_object *records = replicated_list(mount, why);
-    for (size_t i = 0; records != NULL && i < json_object_array_length(records); i++)
+    for (size_t i = 0; i < json_length(records); i++)
         json_object_array_add(list, schedule_describe(json_object_array_get_idx(records, i)));
     return records != NULL;
 }
 
 static int compare_directories(const void *left, const void *right)
 {
-    return strcmp(tool_text(*(struct json_object *const *)left, "directory"),
-                  tool_text(*(struct json_object *const *)right, "directory"));
+    return strcmp(json_text(*(struct json_object *const *)left, "directory"),
+                  json_text(*(struct json_object *const *)right, "directory"));
 }
 
 struct json_object *schedule_list(const char *mount, struct text *why)
@@ -108,7 +107,7 @@ struct json_object *schedule_list(const char *mount, struct text *why)
     struct tool_target volume;
     bool is_read = mount == NULL || (tool_target_of_file(mount, &volume, why) &&
                                      add_described(list, volume.name, why));
-    for (size_t i = 0; is_read && mounts != NULL && i < json_object_array_length(mounts); i++)
+    for (size_t i = 0; is_read && i < json_length(mounts); i++)
         is_read = add_described(list, names_at(mounts, i), why);
     json_object_array_sort(list, compare_directories);
     return is_read ? json_object_get(list) : NULL;
@@ -118,8 +117,7 @@ static struct json_object *produce(const void *mount)
 {
     TEXT(ignored, 1);
     CLEANUP_JSON struct json_object *result = json_object_new_object();
-    struct json_object *list = json_object_new_array();
-    json_object_object_add(result, "directories", list);
+    struct json_object *list = json_add_array(result, "directories");
     return add_described(list, mount, &ignored) ? json_object_get(result) : NULL;
 }
 
@@ -165,12 +163,12 @@ struct round {
 
 static void start_if_due(struct round *round, struct json_object *record)
 {
-    const char *directory = tool_text(record, "directory");
+    const char *directory = json_text(record, "directory");
     time_t now = time(NULL);
     if (round->running == JOBS_AT_ONCE || !schedule_is_due(record) ||
-        now < (time_t)tool_number(round->started, directory) + RETRY_S)
+        now < (time_t)json_number(round->started, directory) + RETRY_S)
         return;
-    status_add_number(round->started, directory, (uint64_t)now);
+    json_add_number(round->started, directory, (uint64_t)now);
     fflush(NULL);
     pid_t pid = fork();
     if (pid == 0)
@@ -183,8 +181,8 @@ static void start_if_due(struct round *round, struct json_object *record)
 
 static int compare_attempts(const void *left, const void *right)
 {
-    uint64_t first = tool_number(*(struct json_object *const *)left, "attempt_time");
-    uint64_t second = tool_number(*(struct json_object *const *)right, "attempt_time");
+    uint64_t first = json_number(*(struct json_object *const *)left, "attempt_time");
+    uint64_t second = json_number(*(struct json_object *const *)right, "attempt_time");
     return (first > second) - (first < second);
 }
 

@@ -5,10 +5,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/event_post.h"
-#include "fs/protocol/status_json.h"
 #include "fs/replicate/contents.h"
 #include "fs/replicate/remote.h"
 #include "fs/replicate/roles.h"
@@ -35,16 +35,16 @@ static bool send_state(struct replicated *source, struct remote *remote, struct 
     struct tree_sender tree = {
         .replicated = source,
         .wire = &remote->wire,
-        .compares = tool_flag(plan, "compares"),
-        .names_origins = tool_flag(remote->answer, "takes_origins"),
-        .resume = {tool_number(plan, "entry"), tool_number(plan, "offset")},
+        .compares = json_flag(plan, "compares"),
+        .names_origins = json_flag(remote->answer, "takes_origins"),
+        .resume = {json_number(plan, "entry"), json_number(plan, "offset")},
     };
     TOOL_DIRECTORY(state);
     TOOL_DIRECTORY(base);
-    text_copy(transfer->state.bytes, sizeof(transfer->state.bytes), tool_text(plan, "state"));
-    text_copy(transfer->base.bytes, sizeof(transfer->base.bytes), tool_text(plan, "base"));
-    status_add_number(plan, "keep", tool_number(source->record, "keep"));
-    status_add_number(plan, "interval", tool_number(source->record, "interval_seconds"));
+    text_copy(transfer->state.bytes, sizeof(transfer->state.bytes), json_text(plan, "state"));
+    text_copy(transfer->base.bytes, sizeof(transfer->base.bytes), json_text(plan, "base"));
+    json_add_number(plan, "keep", json_number(source->record, "keep"));
+    json_add_number(plan, "interval", json_number(source->record, "interval_seconds"));
     bool is_sent = tool_tree_enter(&source->snapshots, state_name, &state, source->why) &&
                    (base_name[0] == '\0' ||
                     tool_tree_enter(&source->snapshots, base_name, &base, source->why)) &&
@@ -70,8 +70,8 @@ static bool resume(struct replicated *source, struct remote *remote, struct tran
         return false;
     if (!json_object_is_type(plan, json_type_object))
         return true;
-    const char *base = tool_text(plan, "base");
-    if (tool_number(plan, "entry") == 0 || !names_contain(states, tool_text(plan, "state")) ||
+    const char *base = json_text(plan, "base");
+    if (json_number(plan, "entry") == 0 || !names_contain(states, json_text(plan, "state")) ||
         (base[0] != '\0' &&
          !(names_contain(states, base) && names_contain(remote_states(remote), base))))
         return true;
@@ -97,7 +97,7 @@ static const char *newest_common(struct json_object *local, struct json_object *
 static bool drop_unsent(struct replicated *source, const struct remote *remote,
                         struct json_object *states)
 {
-    const char *unsent = tool_text(source->record, "unsent");
+    const char *unsent = json_text(source->record, "unsent");
     return !names_contain(states, unsent) || names_contain(remote_states(remote), unsent) ||
            states_run(source, "delete", unsent);
 }
@@ -114,11 +114,11 @@ static bool send_new(struct replicated *source, struct remote *remote, struct tr
                                          "states; `lunfs replicate run --allow-empty` sends it");
     struct state_name name = state_name_next(states, remote_states(remote));
     const char *base = newest_common(states, remote_states(remote));
-    status_add_text(plan, "state", name.bytes);
-    status_add_text(plan, "base", base);
-    status_add_flag(plan, "compares",
-                    base[0] == '\0' && (tool_flag(remote->answer, "has_seed") ||
-                                        names_last(remote_states(remote))[0] != '\0'));
+    json_add_text(plan, "state", name.bytes);
+    json_add_text(plan, "base", base);
+    json_add_flag(plan, "compares",
+                  base[0] == '\0' && (json_flag(remote->answer, "has_seed") ||
+                                      names_last(remote_states(remote))[0] != '\0'));
     if (!state_name_is_valid(name.bytes))
         return replicated_refuse(source, "the numbers of its states are used up");
     replicated_set(source, "unsent", name.bytes);
@@ -133,13 +133,13 @@ static bool send_all(struct replicated *source, struct transfer *transfer)
 {
     struct remote remote;
     struct json_object *hello = json_object_new_object();
-    status_add_flag(hello, "seed", transfer->seeds);
-    status_add_flag(hello, "overwrite", transfer->overwrites);
-    status_add_flag(hello, "ignore_vms", transfer->ignores_vms);
+    json_add_flag(hello, "seed", transfer->seeds);
+    json_add_flag(hello, "overwrite", transfer->overwrites);
+    json_add_flag(hello, "ignore_vms", transfer->ignores_vms);
     if (!remote_open(&remote, source, "send", hello))
         return false;
     replicated_set(source, "host", remote.host);
-    const char *stray = transfer->precedes_handover ? tool_text(remote.answer, "stray") : "";
+    const char *stray = transfer->precedes_handover ? json_text(remote.answer, "stray") : "";
     bool is_sent =
         (*stray == '\0' ||
          replicated_refuse(source, "the replica must have no files; move %.255s away at the target",
@@ -159,7 +159,7 @@ static bool send_all(struct replicated *source, struct transfer *transfer)
 // Only a change is an event: a job may run, or fail, every minute.
 static void post_change(const struct replicated *source, bool is_sent)
 {
-    bool has_failed_before = tool_text(source->record, "error")[0] != '\0';
+    bool has_failed_before = json_text(source->record, "error")[0] != '\0';
     TEXT(message, EVENT_MESSAGE_BYTES);
     if (is_sent != has_failed_before)
         return;
@@ -174,7 +174,7 @@ static void post_change(const struct replicated *source, bool is_sent)
 
 static bool check_job(const struct replicated *source)
 {
-    if (tool_text(source->record, "target")[0] == '\0')
+    if (json_text(source->record, "target")[0] == '\0')
         return replicated_refuse(source, "it has no target; see `lunfs replicate add`");
     return replicated_is(source, ROLE_PRIMARY) ||
            replicated_refuse(source, "only a primary can send, and its role is %s",
@@ -187,7 +187,7 @@ bool sender_run(struct replicated *source, struct transfer *transfer)
     TEXT(ignored, 1);
     if (!check_job(source))
         return false;
-    status_add_number(source->record, "attempt_time", (uint64_t)time(NULL));
+    json_add_number(source->record, "attempt_time", (uint64_t)time(NULL));
     bool is_sent = send_all(source, transfer);
     post_change(source, is_sent);
     replicated_set(source, "error", is_sent ? NULL : why->bytes);
@@ -209,13 +209,13 @@ bool sender_hand_over(struct replicated *source, struct transfer *transfer)
 {
     struct remote remote;
     transfer->precedes_handover = true;
-    if (tool_text(source->record, "handover")[0] == '\0' &&
+    if (json_text(source->record, "handover")[0] == '\0' &&
         !(check_job(source) && contents_check_idle(source, &source->directory) &&
           (transfer->ignores_vms || roles_check_users(source)) && sender_run(source, transfer) &&
           roles_demote_unchanged(source, transfer->state.bytes)))
         return false;
     text_copy(transfer->state.bytes, sizeof(transfer->state.bytes),
-              tool_text(source->record, "handover"));
+              json_text(source->record, "handover"));
     if (!remote_open(&remote, source, "promote",
                      tool_result_text("state", transfer->state.bytes))) {
         text_add(source->why, "; %s is now a replica: repeat the handover", source->path);

@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/replicate/child.h"
@@ -66,11 +67,6 @@ struct state_name state_name_next(struct json_object *local, struct json_object 
     return state_name_unique(prefix.bytes);
 }
 
-static size_t names_count(struct json_object *names)
-{
-    return json_object_is_type(names, json_type_array) ? json_object_array_length(names) : 0;
-}
-
 const char *names_at(struct json_object *names, size_t index)
 {
     const char *name = json_object_get_string(json_object_array_get_idx(names, index));
@@ -79,12 +75,12 @@ const char *names_at(struct json_object *names, size_t index)
 
 const char *names_last(struct json_object *names)
 {
-    return names_count(names) > 0 ? names_at(names, names_count(names) - 1) : "";
+    return json_length(names) > 0 ? names_at(names, json_length(names) - 1) : "";
 }
 
 bool names_contain(struct json_object *names, const char *name)
 {
-    for (size_t i = 0; i < names_count(names); i++) {
+    for (size_t i = 0; i < json_length(names); i++) {
         if (strcmp(names_at(names, i), name) == 0)
             return true;
     }
@@ -96,7 +92,7 @@ static bool add_name(void *names, const struct tool_directory *directory, const 
 {
     (void)directory, (void)type;
     if (!tool_clone_is_left_out(name))
-        json_object_array_add(names, json_object_new_string(name));
+        json_append_text(names, name);
     return true;
 }
 
@@ -151,7 +147,7 @@ void states_prune(const struct replicated *replicated, const char *current, size
 {
     TEXT(why, TOOL_TREE_WHY_BYTES);
     CLEANUP_JSON struct json_object *states = collect(&replicated->snapshots, add_state, &why);
-    size_t others = names_count(states) - (names_contain(states, current) ? 1 : 0);
+    size_t others = json_length(states) - (names_contain(states, current) ? 1 : 0);
     for (size_t i = 0; others > keep && why.length == 0; i++) {
         if (strcmp(names_at(states, i), current) != 0 &&
             run_snapshot("delete", replicated->path, names_at(states, i), &why))

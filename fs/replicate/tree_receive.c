@@ -11,6 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -55,10 +56,10 @@ static bool set_metadata(struct tree_receiver *receiver, const struct entry *ent
     mode_t mask = receiver->is_confined && !S_ISDIR(entry->mode) ? 01777 : 07777;
     const struct timespec times[2] = {
         {.tv_nsec = UTIME_OMIT},
-        {json_object_get_int64(json_object_object_get(entry->fields, "seconds")),
-         (long)(tool_number(entry->fields, "nanoseconds") % 1000000000)}};
-    return (fchownat(directory, entry->name, (uid_t)tool_number(entry->fields, "uid"),
-                     (gid_t)tool_number(entry->fields, "gid"), AT_SYMLINK_NOFOLLOW) == 0 &&
+        {json_signed(entry->fields, "seconds"),
+         (long)(json_number(entry->fields, "nanoseconds") % 1000000000)}};
+    return (fchownat(directory, entry->name, (uid_t)json_number(entry->fields, "uid"),
+                     (gid_t)json_number(entry->fields, "gid"), AT_SYMLINK_NOFOLLOW) == 0 &&
             (S_ISLNK(entry->mode) ||
              fchmodat(directory, entry->name, entry->mode & mask, AT_SYMLINK_NOFOLLOW) == 0) &&
             utimensat(directory, entry->name, times, AT_SYMLINK_NOFOLLOW) == 0) ||
@@ -90,13 +91,13 @@ static bool finish(struct tree_receiver *receiver, const struct entry *entry, in
 
 static bool clone_base(struct tree_receiver *receiver, const struct entry *entry, int base)
 {
-    const char *from = tool_text(entry->fields, "from");
+    const char *from = json_text(entry->fields, "from");
     uint64_t token;
     if (from[0] == '\0')
         return true;
     errno = ENOENT;
     int folder = receiver->has_origin ? receiver->base : base;
-    const char *path = receiver->has_origin ? tool_text(entry->fields, "origin") : entry->name;
+    const char *path = receiver->has_origin ? json_text(entry->fields, "origin") : entry->name;
     CLEANUP_CLOSE int old = folder >= 0 ? path_beneath_open(folder, path, O_RDONLY, 0) : -1;
     if (old < 0)
         return strcmp(from, "seed") == 0 || fail(receiver, entry, "cannot open its previous state");
@@ -171,7 +172,7 @@ static bool receive_file(struct tree_receiver *receiver, const struct entry *ent
 {
     struct wire_frame frame;
     bool is_written = false;
-    receiver->has_origin = strcmp(tool_text(entry->fields, "from"), "origin") == 0;
+    receiver->has_origin = strcmp(json_text(entry->fields, "from"), "origin") == 0;
     if (!entry->is_done && !open_file(receiver, entry, base))
         return false;
     advance(receiver, entry->number, 0);
@@ -204,7 +205,7 @@ static bool receive_special(struct tree_receiver *receiver, const struct entry *
 {
     struct wire_frame frame;
     int directory = entry->parent->fd;
-    if (!entry->exists && (S_ISLNK(entry->mode) ? symlinkat(tool_text(entry->fields, "target"),
+    if (!entry->exists && (S_ISLNK(entry->mode) ? symlinkat(json_text(entry->fields, "target"),
                                                             directory, entry->name)
                                                 : mkfifoat(directory, entry->name, 0600)) != 0)
         return fail(receiver, entry, "cannot create it");
@@ -248,10 +249,10 @@ static bool receive_directory(struct tree_receiver *receiver, struct entry *entr
         CLEANUP_JSON struct json_object *fields = wire_json(wire, &frame);
         if (fields == NULL)
             return false;
-        struct entry child = {&directory, tool_text(fields, "name"), fields,
+        struct entry child = {&directory, json_text(fields, "name"), fields,
                               .depth = entry->depth + 1};
         if (!is_name(fields) ||
-            (previous != NULL && strcmp(tool_text(previous, "name"), child.name) >= 0))
+            (previous != NULL && strcmp(json_text(previous, "name"), child.name) >= 0))
             return wire_refuse(wire, "a name is invalid or out of order");
         if (!receive_entry(receiver, &child, base))
             return false;
@@ -265,8 +266,8 @@ static bool receive_directory(struct tree_receiver *receiver, struct entry *entr
 static bool receive_entry(struct tree_receiver *receiver, struct entry *entry, int base)
 {
     entry->number = ++receiver->entry;
-    entry->mode = (mode_t)tool_number(entry->fields, "mode");
-    entry->size = tool_number(entry->fields, "size");
+    entry->mode = (mode_t)json_number(entry->fields, "mode");
+    entry->size = json_number(entry->fields, "size");
     entry->exists = entry->number <= receiver->resume.entry;
     entry->is_done = entry->number < receiver->resume.entry;
     if (entry->number > ENTRIES_MAX || entry->size > INT64_MAX)

@@ -10,8 +10,8 @@
 #include "base/cleanup.h"
 #include "base/host/changes.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/memory.h"
-#include "fs/protocol/status_json.h"
 #include "fs/replicate/contents.h"
 #include "fs/replicate/origins.h"
 #include "fs/replicate/states.h"
@@ -118,13 +118,13 @@ static struct json_object *describe(struct tree_sender *sender, const char *name
 {
     struct json_object *entry = json_object_new_object();
     sender->entry++;
-    status_add_text(entry, "name", name);
-    status_add_number(entry, "mode", status->st_mode);
-    status_add_number(entry, "uid", status->st_uid);
-    status_add_number(entry, "gid", status->st_gid);
-    status_add_number(entry, "size", (uint64_t)status->st_size);
-    json_object_object_add(entry, "seconds", json_object_new_int64(status->st_mtim.tv_sec));
-    status_add_number(entry, "nanoseconds", (uint64_t)status->st_mtim.tv_nsec);
+    json_add_text(entry, "name", name);
+    json_add_number(entry, "mode", status->st_mode);
+    json_add_number(entry, "uid", status->st_uid);
+    json_add_number(entry, "gid", status->st_gid);
+    json_add_number(entry, "size", (uint64_t)status->st_size);
+    json_add_signed(entry, "seconds", status->st_mtim.tv_sec);
+    json_add_number(entry, "nanoseconds", (uint64_t)status->st_mtim.tv_nsec);
     return entry;
 }
 
@@ -147,8 +147,8 @@ static bool find_changes(struct tree_sender *sender, const struct source *source
         origin != NULL ? path_beneath_open(sender->origins->base->fd, origin, O_RDONLY, 0) : -1;
     if (old < 0)
         return true;
-    status_add_text(entry, "from", "origin");
-    status_add_text(entry, "origin", origin);
+    json_add_text(entry, "from", "origin");
+    json_add_text(entry, "origin", origin);
     changes_deinit(changes);
     return contents_changes(sender->replicated, old, source->fd, changes);
 }
@@ -167,7 +167,7 @@ static bool send_file(struct tree_sender *sender, const struct tool_directory *p
     posix_fadvise(file, 0, 0, POSIX_FADV_RANDOM); // read-ahead would read what has not changed
     __attribute__((cleanup(changes_deinit))) struct changes changes = {0};
     CLEANUP_JSON struct json_object *entry = describe(sender, name, status);
-    status_add_text(entry, "from", sender->compares ? "seed" : base >= 0 ? "base" : "");
+    json_add_text(entry, "from", sender->compares ? "seed" : base >= 0 ? "base" : "");
     uint64_t offset = sender->entry < sender->resume.entry    ? source.size
                       : sender->entry == sender->resume.entry ? sender->resume.offset
                                                               : 0;
@@ -191,7 +191,7 @@ static bool send_special(struct tree_sender *sender, const struct tool_directory
     if (S_ISLNK(status->st_mode) && readlinkat(parent->fd, name, target, PATH_MAX) < 0)
         return tool_tree_fail(sender->wire->why, parent, name, "cannot read the link");
     struct json_object *entry = describe(sender, name, status);
-    status_add_text(entry, "target", target);
+    json_add_text(entry, "target", target);
     return wire_send_json(sender->wire, WIRE_ENTRY, entry) && send_end(sender);
 }
 

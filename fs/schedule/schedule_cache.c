@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/schedule/schedule_cache.h"
 
-#include <json-c/json.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "base/cli/json.h"
 #include "base/host/cached_result.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/control_client.h"
@@ -17,15 +16,14 @@ enum { CACHE_INTERVAL_S = 30, CACHE_WAIT_MS = 200, CACHE_MODE = 0644 };
 
 static struct json_object *describe(const struct schedule *schedule)
 {
-    struct json_object *row = tool_result_text("name", tool_text(schedule->record, "name"));
-    uint64_t success = tool_number(schedule->record, "last_success");
+    struct json_object *row = tool_result_text("name", json_text(schedule->record, "name"));
+    uint64_t success = json_number(schedule->record, "last_success");
     TEXT(path, 2 * PATH_MAX);
     schedule_add_path(schedule, &path);
-    cli_json_add_text(row, "directory", path.bytes);
-    cli_json_add_number(row, "interval_seconds", tool_number(schedule->record, "interval_seconds"));
-    cli_json_add_number(row, "since",
-                        success != 0 ? success : tool_number(schedule->record, "added"));
-    cli_json_add_flag(row, "failed", tool_flag(schedule->record, "failed"));
+    json_add_text(row, "directory", path.bytes);
+    json_add_number(row, "interval_seconds", json_number(schedule->record, "interval_seconds"));
+    json_add_number(row, "since", success != 0 ? success : json_number(schedule->record, "added"));
+    json_add_flag(row, "failed", json_flag(schedule->record, "failed"));
     return row;
 }
 
@@ -38,7 +36,7 @@ static struct json_object *produce(const void *mount)
     if (schedule_store_open(&store, mount, false, &ignored) &&
         schedule_store_list(&store, &ids, &ignored)) {
         result = json_object_new_object();
-        json_object_object_add(result, "schedules", json_object_new_array());
+        json_add_array(result, "schedules");
     }
     for (size_t i = 0; result != NULL && i < ids.count; i++) {
         struct schedule schedule;

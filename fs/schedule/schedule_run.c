@@ -6,7 +6,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <spawn.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -16,9 +15,9 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/command_event.h"
@@ -44,26 +43,26 @@ struct run {
 
 uint64_t schedule_due_time(struct json_object *record)
 {
-    uint64_t interval = tool_number(record, "interval_seconds");
-    uint64_t last = tool_number(record, "last_success");
-    return last != 0 ? (last / interval + 1) * interval : tool_number(record, "added");
+    uint64_t interval = json_number(record, "interval_seconds");
+    uint64_t last = json_number(record, "last_success");
+    return last != 0 ? (last / interval + 1) * interval : json_number(record, "added");
 }
 
 // A node with a wrong clock would otherwise suspend the schedule without a sign.
 static bool is_from_the_future(struct json_object *record, uint64_t now)
 {
-    return schedule_due_time(record) > now + tool_number(record, "interval_seconds") + RETRY_S;
+    return schedule_due_time(record) > now + json_number(record, "interval_seconds") + RETRY_S;
 }
 
 static bool is_due(struct json_object *record, uint64_t now)
 {
     if (record == NULL)
         return false;
-    uint64_t attempt = tool_number(record, "last_attempt"), due = schedule_due_time(record);
-    uint64_t interval = tool_number(record, "interval_seconds");
-    bool has_just_failed = tool_flag(record, "failed") && now - attempt < RETRY_S &&
+    uint64_t attempt = json_number(record, "last_attempt"), due = schedule_due_time(record);
+    uint64_t interval = json_number(record, "interval_seconds");
+    bool has_just_failed = json_flag(record, "failed") && now - attempt < RETRY_S &&
                            now / interval == attempt / interval;
-    return *tool_text(record, "pending") != '\0' ||
+    return *json_text(record, "pending") != '\0' ||
            ((now >= due || is_from_the_future(record, now)) && !has_just_failed);
 }
 
@@ -134,15 +133,15 @@ static bool identify(const struct run *run, const char *name, struct text *ident
 // Lists the pending snapshot if it has come to be.
 static bool settle_pending(const struct run *run)
 {
-    const char *name = tool_text(run->record, "pending");
+    const char *name = json_text(run->record, "pending");
     TEXT(identity, IDENTITY_BYTES);
     if (!identify(run, name, &identity))
         return false;
     if (identity.length > 0) {
         struct json_object *entry = tool_result_text("name", name);
-        cli_json_add_text(entry, "identity", identity.bytes);
+        json_add_text(entry, "identity", identity.bytes);
         json_object_array_add(json_object_object_get(run->record, "snapshots"), entry);
-        cli_json_add_number(run->record, "last_success", tool_number(run->record, "last_attempt"));
+        json_add_number(run->record, "last_success", json_number(run->record, "last_attempt"));
     }
     json_object_object_del(run->record, "pending");
     return true;
@@ -152,7 +151,7 @@ static bool settle_pending(const struct run *run)
 static bool take_over(const struct run *run)
 {
     TEXT(ignored, 1);
-    if (*tool_text(run->record, "pending") == '\0')
+    if (*json_text(run->record, "pending") == '\0')
         return true;
     if (run->is_vm)
         run_program(run, (const char *const[]){"lunvm", "thaw", run->path, NULL}, &ignored);
@@ -168,15 +167,15 @@ static void choose_name(const struct run *run, struct text *name)
     CHECK(strftime(stamp, sizeof(stamp), "%Y%m%dT%H%M%SZ",
                    gmtime_r(&(time_t){(time_t)run->now}, &utc)) > 0);
     CHECK(getrandom(&random, sizeof(random), 0) == sizeof(random));
-    text_add(name, "%s-%s-%04x", tool_text(run->record, "name"), stamp, random);
+    text_add(name, "%s-%s-%04x", json_text(run->record, "name"), stamp, random);
 }
 
 static bool create(const struct run *run)
 {
     TEXT(name, NAME_MAX + 1);
     choose_name(run, &name);
-    cli_json_add_text(run->record, "pending", name.bytes);
-    cli_json_add_number(run->record, "last_attempt", run->now);
+    json_add_text(run->record, "pending", name.bytes);
+    json_add_number(run->record, "last_attempt", run->now);
     if (!schedule_save(run->schedule, run->message)) {
         json_object_object_del(run->record, "pending");
         return false;
@@ -198,14 +197,14 @@ static bool prune(const struct run *run)
     bool is_pruned = true;
     for (size_t i = json_object_array_length(snapshots); i-- > 0;) {
         struct json_object *entry = json_object_array_get_idx(snapshots, i);
-        const char *name = tool_text(entry, "name");
+        const char *name = json_text(entry, "name");
         TEXT(identity, IDENTITY_BYTES);
         if (!identify(run, name, &identity))
             return false;
         // Older releases recorded no birth time on Linux before 6.6. The name has a random part.
         bool is_ours = identity.length > 0 &&
-                       file_identity_texts_may_match(identity.bytes, tool_text(entry, "identity"));
-        if (is_ours && kept++ < tool_number(run->record, "keep"))
+                       file_identity_texts_may_match(identity.bytes, json_text(entry, "identity"));
+        if (is_ours && kept++ < json_number(run->record, "keep"))
             continue;
         if (!is_ours || ask_lunfs(run, "delete", name))
             json_object_array_del_idx(snapshots, i, 1);
@@ -219,10 +218,10 @@ static bool prune(const struct run *run)
 // ones.
 static bool check_not_emptied(const struct run *run)
 {
-    unsigned count = tool_count(run->record, "snapshots");
+    unsigned count = json_count(run->record, "snapshots");
     if (count == 0 ||
         !tool_is_emptied(run->folder,
-                         tool_text(tool_element(run->record, "snapshots", count - 1), "name")))
+                         json_text(json_element(run->record, "snapshots", count - 1), "name")))
         return true;
     text_add(run->message, "the directory has become empty, so its snapshots are kept as they are");
     return false;
@@ -232,7 +231,7 @@ static bool take_snapshot(struct run *run)
 {
     CLEANUP_CLOSE int volume = open(run->schedule->store->mount, O_PATH | O_DIRECTORY | O_CLOEXEC);
     CLEANUP_CLOSE int folder =
-        path_beneath_open(volume, tool_text(run->record, "directory"), O_PATH | O_DIRECTORY, 0);
+        path_beneath_open(volume, json_text(run->record, "directory"), O_PATH | O_DIRECTORY, 0);
     if (folder < 0) {
         text_add(run->message, "%s", path_beneath_error_text(folder));
         return false;
@@ -260,7 +259,7 @@ static void report_failure(const struct run *run)
     const struct timespec times[] = {{.tv_nsec = UTIME_OMIT},
                                      {.tv_sec = (time_t)run->now + EVENT_EVERY_S}};
     TEXT(sentence, PATH_MAX + MESSAGE_BYTES);
-    text_add(&sentence, "snapshot schedule %s of %s has failed: %s", tool_text(run->record, "name"),
+    text_add(&sentence, "snapshot schedule %s of %s has failed: %s", json_text(run->record, "name"),
              run->path, run->message->bytes);
     tool_fail(TOOL_EXIT_FAILURE, "%s", sentence.bytes);
     if (fstat(run->schedule->lock, &lock) == 0 && lock.st_mtime > time(NULL) + 1 &&
@@ -285,11 +284,11 @@ static bool run_locked(struct schedule *schedule, uint64_t now)
     struct run run = {schedule, schedule->record, path.bytes, -1, now, false, &message};
     bool is_done = take_snapshot(&run);
     gethostname(node, sizeof(node) - 1);
-    if (*tool_text(run.record, "pending") == '\0')
-        cli_json_add_number(run.record, "last_attempt", now);
-    cli_json_add_text(run.record, "node", node);
-    cli_json_add_text(run.record, "message", message.bytes);
-    cli_json_add_flag(run.record, "failed", !is_done);
+    if (*json_text(run.record, "pending") == '\0')
+        json_add_number(run.record, "last_attempt", now);
+    json_add_text(run.record, "node", node);
+    json_add_text(run.record, "message", message.bytes);
+    json_add_flag(run.record, "failed", !is_done);
     if (!schedule_save(schedule, &of_saving) && is_done) {
         run.message = &of_saving;
         is_done = false;

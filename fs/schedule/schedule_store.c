@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/trees/tool_tree_lock.h"
@@ -95,9 +95,9 @@ void schedule_deinit(struct schedule *schedule)
 
 static bool is_valid(struct json_object *record)
 {
-    return tool_number(record, "version") == 1 && *tool_text(record, "directory") != '\0' &&
-           *tool_text(record, "name") != '\0' && tool_number(record, "interval_seconds") > 0 &&
-           tool_number(record, "keep") > 0 &&
+    return json_number(record, "version") == 1 && *json_text(record, "directory") != '\0' &&
+           *json_text(record, "name") != '\0' && json_number(record, "interval_seconds") > 0 &&
+           json_number(record, "keep") > 0 &&
            json_object_is_type(json_object_object_get(record, "snapshots"), json_type_array);
 }
 
@@ -171,7 +171,7 @@ bool schedule_remove(const struct schedule *schedule, struct text *why)
 
 void schedule_add_path(const struct schedule *schedule, struct text *path)
 {
-    const char *directory = tool_text(schedule->record, "directory");
+    const char *directory = json_text(schedule->record, "directory");
     text_add(path, "%s", schedule->store->mount);
     if (strcmp(directory, ".") != 0)
         text_add(path, "/%s", directory);

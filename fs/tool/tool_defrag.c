@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs defrag: joins the pieces of a file while it is in use.
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -19,14 +18,14 @@ static bool look(const struct tool_file *file, struct text *text, struct json_ob
     struct json_object *answer = tool_file_ask(file, "stat", "look");
     if (answer == NULL)
         return false;
-    unsigned long long count = tool_number(answer, "extent_count");
-    unsigned long long mean_bytes = tool_number(answer, "mean_extent_bytes");
+    unsigned long long count = json_number(answer, "extent_count");
+    unsigned long long mean_bytes = json_number(answer, "mean_extent_bytes");
     json_object_put(answer);
     text_add(text, "%llu extent%s of ", count, plural_s(count));
     text_add_size(text, mean_bytes);
     text_add(text, " on average");
     struct json_object *figures = tool_result_number("extent_count", count);
-    cli_json_add_number(figures, "mean_extent_bytes", mean_bytes);
+    json_add_number(figures, "mean_extent_bytes", mean_bytes);
     json_object_object_add(result, name, figures);
     return true;
 }
@@ -41,7 +40,7 @@ static bool defragment(const struct cli_call *call, const struct tool_file *file
     bool is_good = tool_file_work(file, "defrag");
     if (!look(file, &after, result, "after"))
         return false;
-    cli_json_add_flag(result, "complete", is_good);
+    json_add_flag(result, "complete", is_good);
     tool_report(call, json_object_get(result), "%s: %s before, %s now", file->name, before.bytes,
                 after.bytes);
     return is_good;

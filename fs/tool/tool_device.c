@@ -4,7 +4,6 @@
 // mounted, lets the volume have it.
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/cli/table.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/client/tool_change.h"
 #include "fs/client/tool_lun.h"
@@ -50,12 +50,12 @@ static struct json_object *list_device(const struct tool_target *target)
 
 static void add_device(struct cli_table *table, struct json_object *device)
 {
-    const char *path = tool_text(device, "device"), *id = tool_text(device, "id");
-    cli_table_add_size(table, tool_number(device, "size_bytes"));
+    const char *path = json_text(device, "device"), *id = json_text(device, "id");
+    cli_table_add_size(table, json_number(device, "size_bytes"));
     cli_table_add(table, "%s", id[0] != '\0' ? id : "first");
     cli_table_add(table, "%s%s", path[0] != '\0' ? path : "not found",
-                  tool_flag(device, "joins")    ? "  (being added)"
-                  : tool_flag(device, "leaves") ? "  (being removed)"
+                  json_flag(device, "joins")    ? "  (being added)"
+                  : json_flag(device, "leaves") ? "  (being removed)"
                                                 : "");
 }
 
@@ -69,8 +69,8 @@ static int list(const struct tool_target *target, const struct cli_call *call)
         return tool_print_json(result);
     struct cli_table table;
     cli_table_init(&table, "\t\t");
-    for (unsigned i = 0; i < tool_count(result, "devices"); i++)
-        add_device(&table, tool_element(result, "devices", i));
+    for (unsigned i = 0; i < json_count(result, "devices"); i++)
+        add_device(&table, json_element(result, "devices", i));
     cli_table_finish(&table, stdout);
     json_object_put(result);
     return TOOL_EXIT_OK;
@@ -135,7 +135,7 @@ bool tool_device_format_id(const struct tool_target *target, uint8_t format_id[1
     struct json_object *info = tool_target_ask(target, "info", NULL);
     if (info == NULL)
         return false;
-    const char *text = tool_text(info, "format_id");
+    const char *text = json_text(info, "format_id");
     int got = 0;
     for (unsigned byte; got < 16 && sscanf(text + 2 * (size_t)got, "%2x", &byte) == 1; got++)
         format_id[got] = (uint8_t)byte;
@@ -150,9 +150,9 @@ struct json_object *tool_device_begin(const struct tool_target *target, const st
     struct json_object *arguments = json_object_new_object();
     TEXT(id, 20);
     text_add(&id, "%016llx", (unsigned long long)lun->label.lun_id);
-    status_add_text(arguments, "id", id.bytes);
+    json_add_text(arguments, "id", id.bytes);
     if (leaving_id != NULL)
-        status_add_text(arguments, "leaves", leaving_id);
+        json_add_text(arguments, "leaves", leaving_id);
     struct json_object *answer = tool_target_ask(target, "device-add", arguments);
     json_object_put(arguments);
     return answer;
@@ -163,7 +163,7 @@ static struct json_object *watch(const struct tool_target *target)
 {
     const struct timespec pause = {0, LOOK_EVERY_MS * 1000000L};
     struct json_object *state = tool_target_ask(target, "device-list", NULL);
-    while (state != NULL && tool_flag(state, "adding")) {
+    while (state != NULL && json_flag(state, "adding")) {
         json_object_put(state);
         nanosleep(&pause, NULL);
         state = tool_target_ask(target, "device-list", NULL);
@@ -174,35 +174,35 @@ static struct json_object *watch(const struct tool_target *target)
 static unsigned long long size_of(struct json_object *state)
 {
     unsigned long long size = 0;
-    for (unsigned i = 0; i < tool_count(state, "devices"); i++)
-        size += tool_number(tool_element(state, "devices", i), "size_bytes");
+    for (unsigned i = 0; i < json_count(state, "devices"); i++)
+        size += json_number(json_element(state, "devices", i), "size_bytes");
     return size;
 }
 
 static int blame(const struct tool_target *target, const struct tool_lun *lun,
                  struct json_object *state)
 {
-    const char *node = tool_text(state, "waits_for");
+    const char *node = json_text(state, "waits_for");
     if (node[0] != '\0')
         return tool_fail(TOOL_EXIT_FAILURE,
                          "%s: LUN not added: node %s cannot find or use %s; rescan for new LUNs on "
                          "that node, check its log, and try again",
                          target->name, node, lun->path);
     return tool_fail(TOOL_EXIT_FAILURE, "%s: LUN not added: %s", target->name,
-                     tool_text(state, "ended_by"));
+                     json_text(state, "ended_by"));
 }
 
 // Whether an addition was interrupted after the superblock had named this LUN. Sets its label.
 static bool is_half_added(struct json_object *state, struct tool_lun *lun)
 {
-    unsigned count = tool_count(state, "devices");
+    unsigned count = json_count(state, "devices");
     for (unsigned i = 0; i < count; i++) {
-        if (tool_flag(tool_element(state, "devices", i), "leaves"))
+        if (json_flag(json_element(state, "devices", i), "leaves"))
             return false;
     }
-    struct json_object *last = count > 0 ? tool_element(state, "devices", count - 1) : NULL;
-    lun->label.lun_id = strtoull(tool_text(last, "id"), NULL, 16);
-    return tool_flag(last, "joins") && !tool_flag(state, "adding") &&
+    struct json_object *last = count > 0 ? json_element(state, "devices", count - 1) : NULL;
+    lun->label.lun_id = strtoull(json_text(last, "id"), NULL, 16);
+    return json_flag(last, "joins") && !json_flag(state, "adding") &&
            tool_lun_has_label(lun->path, &lun->label);
 }
 
@@ -216,8 +216,8 @@ static bool is_named(const struct tool_target *target, const struct tool_lun *lu
 {
     struct json_object *state = tool_target_ask(target, "device-list", NULL);
     bool is_there = state == NULL;
-    for (unsigned i = 0; i < tool_count(state, "devices"); i++)
-        is_there |= strtoull(tool_text(tool_element(state, "devices", i), "id"), NULL, 16) ==
+    for (unsigned i = 0; i < json_count(state, "devices"); i++)
+        is_there |= strtoull(json_text(json_element(state, "devices", i), "id"), NULL, 16) ==
                     lun->label.lun_id;
     json_object_put(state);
     return is_there;
@@ -252,7 +252,7 @@ static int add_to_mount(const struct cli_call *call, const struct tool_target *t
     struct json_object *state = tool_target_ask(target, "device-list", NULL);
     if (state == NULL)
         return TOOL_EXIT_FAILURE;
-    bool is_repeated = is_half_added(state, lun), must_grow = tool_flag(state, "must_grow");
+    bool is_repeated = is_half_added(state, lun), must_grow = json_flag(state, "must_grow");
     json_object_put(state);
     if (is_repeated && !take_back(target, lun))
         return TOOL_EXIT_FAILURE;
@@ -269,11 +269,11 @@ static int add_to_mount(const struct cli_call *call, const struct tool_target *t
     state = watch(target);
     if (state == NULL) // nobody knows: the label stays
         return TOOL_EXIT_FAILURE;
-    if (tool_text(state, "ended_by")[0] == '\0') {
+    if (json_text(state, "ended_by")[0] == '\0') {
         exit_code = tool_report_size(call, target->name, size_of(state));
     } else {
         exit_code = blame(target, lun, state);
-        if (tool_flag(state, "free"))
+        if (json_flag(state, "free"))
             tool_lun_give_back(lun);
     }
     json_object_put(state);

@@ -2,15 +2,14 @@
 // lunfs device remove: what a LUN holds moves to the others, or to a new one, while the volume is
 // in use. The daemon does it (fs/admin/lun_move.h); this shows how far it is. Whoever asks again
 // after a node died in the middle has only that copied which differs.
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/block/block_device_file.h"
-#include "base/cli/json.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
+#include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/client/tool_lun.h"
 
@@ -33,9 +32,9 @@ static bool read_label(const char *path, struct lun_label *label)
 // such.
 static struct json_object *find(struct json_object *state, const char *path, const char *id)
 {
-    for (unsigned i = 1; i < tool_count(state, "devices"); i++) {
-        struct json_object *device = tool_element(state, "devices", i);
-        if (strcmp(tool_text(device, "id"), id) == 0 || strcmp(tool_text(device, "id"), path) == 0)
+    for (unsigned i = 1; i < json_count(state, "devices"); i++) {
+        struct json_object *device = json_element(state, "devices", i);
+        if (strcmp(json_text(device, "id"), id) == 0 || strcmp(json_text(device, "id"), path) == 0)
             return device;
     }
     return NULL;
@@ -74,9 +73,9 @@ static struct json_object *watch(const struct tool_target *target, struct stop_r
     progress_init(&progress);
     progress_begin(&progress, target->name, "MiB");
     struct json_object *state = tool_target_ask(target, "device-list", NULL);
-    while (state != NULL && tool_flag(state, "adding")) {
-        progress_update(&progress, now_ns(), tool_number(state, "copied_bytes") >> 20,
-                        tool_number(state, "all_bytes") >> 20);
+    while (state != NULL && json_flag(state, "adding")) {
+        progress_update(&progress, now_ns(), json_number(state, "copied_bytes") >> 20,
+                        json_number(state, "all_bytes") >> 20);
         json_object_put(state);
         nanosleep(&pause, NULL);
         if (stop_request_has_come(stop))
@@ -90,14 +89,14 @@ static struct json_object *watch(const struct tool_target *target, struct stop_r
 static int blame(const struct tool_target *target, const char *path, const char *onto,
                  struct json_object *state)
 {
-    const char *node = tool_text(state, "waits_for");
+    const char *node = json_text(state, "waits_for");
     if (node[0] != '\0')
         return tool_fail(TOOL_EXIT_FAILURE,
                          "%s: %s was not removed: node %s cannot find or write to %s; check its "
                          "log and try again",
                          target->name, path, node, onto);
     return tool_fail(TOOL_EXIT_FAILURE, "%s: %s was not removed: %s", target->name, path,
-                     tool_text(state, "ended_by"));
+                     json_text(state, "ended_by"));
 }
 
 // --- the verb ------------------------------------------------------------------------------------
@@ -125,7 +124,7 @@ static bool take_back(const struct tool_target *target, struct json_object *stat
 {
     struct tool_lun lun = {.path = onto};
     struct json_object *device = find_lun(state, onto, &lun.label);
-    if (device == NULL || !tool_flag(device, "joins") || tool_flag(state, "adding"))
+    if (device == NULL || !json_flag(device, "joins") || json_flag(state, "adding"))
         return true;
     struct json_object *answer = tool_target_ask(target, "device-cancel", NULL);
     if (answer == NULL)
@@ -150,7 +149,7 @@ static int report_removed(const struct cli_call *call, const struct tool_target 
                           const char *path, const char *onto)
 {
     struct json_object *result = tool_result_text("removed", path);
-    cli_json_add_text(result, "replaced_by", onto);
+    json_add_text(result, "replaced_by", onto);
     return tool_report(call, result, "%s was removed from %s; its data is now on %s", path,
                        target->name, onto != NULL ? onto : "the other LUNs");
 }
@@ -173,8 +172,8 @@ static int remove_found(const struct cli_call *call, const struct tool_target *t
     struct json_object *state = watch(target, &stop);
     if (state == NULL)
         return TOOL_EXIT_FAILURE;
-    bool is_done = tool_text(state, "ended_by")[0] == '\0';
-    if (tool_flag(state, "free") && (is_done || new->path != NULL))
+    bool is_done = json_text(state, "ended_by")[0] == '\0';
+    if (json_flag(state, "free") && (is_done || new->path != NULL))
         tool_lun_give_back(is_done ? old : new);
     int exit_code = is_done ? report_removed(call, target, old->path, new->path)
                             : blame(target, old->path, onto, state);
@@ -196,15 +195,15 @@ int tool_device_remove(const struct cli_call *call, const struct tool_target *ta
         return TOOL_EXIT_FAILURE;
     struct json_object *device = find_lun(state, path, &old.label);
     int exit_code;
-    if (device == NULL || (tool_flag(device, "joins") && tool_flag(state, "adding")))
+    if (device == NULL || (json_flag(device, "joins") && json_flag(state, "adding")))
         exit_code = refuse(target, path);
-    else if (tool_flag(device, "joins"))
+    else if (json_flag(device, "joins"))
         exit_code = take_back(target, state, path) ? report_removed(call, target, path, NULL)
                                                    : TOOL_EXIT_FAILURE;
     else if (onto != NULL && !take_back(target, state, onto))
         exit_code = TOOL_EXIT_FAILURE;
     else
-        exit_code = remove_found(call, target, &old, &new, tool_text(device, "id"));
+        exit_code = remove_found(call, target, &old, &new, json_text(device, "id"));
     json_object_put(state);
     return exit_code;
 }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Free space: from the daemon, or counted from the group headers of a device that is not mounted. A
 // group that no map bit calls initialised is free as a whole (rule 16).
-#include <json-c/json.h>
 #include <stdio.h>
 
 #include "base/block/block_device.h"
 #include "base/cleanup.h"
 #include "base/cli/table.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -87,30 +87,30 @@ static struct json_object *df_of_device(const struct tool_target *target)
     struct json_object *result = json_object_new_object();
     uint64_t removed =
         target->geometry.block_count * BLOCK_BYTES - geometry_size_bytes(&target->geometry);
-    status_add_number(result, "size_bytes", counting.blocks * BLOCK_BYTES - removed);
-    status_add_number(result, "free_bytes", counting.free_blocks * BLOCK_BYTES);
-    status_add_number(result, "available_bytes", counting.free_blocks * BLOCK_BYTES);
-    status_add_number(result, "bad_groups", counting.bad_groups);
-    status_add_flag(result, "needs_fsck", target->geometry.state != 0);
+    json_add_number(result, "size_bytes", counting.blocks * BLOCK_BYTES - removed);
+    json_add_number(result, "free_bytes", counting.free_blocks * BLOCK_BYTES);
+    json_add_number(result, "available_bytes", counting.free_blocks * BLOCK_BYTES);
+    json_add_number(result, "bad_groups", counting.bad_groups);
+    json_add_flag(result, "needs_fsck", target->geometry.state != 0);
     return result;
 }
 
 static void print_df(const struct tool_target *target, struct json_object *result)
 {
-    unsigned long long size = tool_number(result, "size_bytes");
-    unsigned long long available = tool_number(result, "available_bytes");
+    unsigned long long size = json_number(result, "size_bytes");
+    unsigned long long available = json_number(result, "available_bytes");
     struct cli_table table;
     cli_table_init(&table, "volume\t>size\t>used\t>available\t>use%");
     cli_table_add(&table, "%s", target->name);
     cli_table_add_size(&table, size);
-    cli_table_add_size(&table, size - tool_number(result, "free_bytes"));
+    cli_table_add_size(&table, size - json_number(result, "free_bytes"));
     cli_table_add_size(&table, available);
     cli_table_add(&table, "%llu%%", size > 0 ? (size - available) * 100 / size : 0);
     cli_table_finish(&table, stdout);
-    if (tool_number(result, "bad_groups") > 0)
+    if (json_number(result, "bad_groups") > 0)
         printf("cannot read %llu allocation group%s; unmount the volume on all nodes and run "
                "fsck.lunfs\n",
-               tool_number(result, "bad_groups"), plural_s(tool_number(result, "bad_groups")));
+               json_number(result, "bad_groups"), plural_s(json_number(result, "bad_groups")));
     tool_print_freeze(result);
     tool_print_needs_fsck(result);
 }
@@ -119,17 +119,17 @@ static void print_promised(const struct tool_target *target, struct json_object 
 {
     TEXT(promised, 32);
     TEXT(taken, 32);
-    text_add_size(&promised, tool_number(result, "promised_bytes"));
-    text_add_size(&taken, tool_number(result, "file_bytes"));
+    text_add_size(&promised, json_number(result, "promised_bytes"));
+    text_add_size(&taken, json_number(result, "file_bytes"));
     printf("%s: provisioned %s (promised to %llu file%s), allocated %s%s\n", target->name,
-           promised.bytes, tool_number(result, "file_count"),
-           plural_s(tool_number(result, "file_count")), taken.bytes,
-           tool_number(result, "promised_bytes") > tool_number(result, "size_bytes")
+           promised.bytes, json_number(result, "file_count"),
+           plural_s(json_number(result, "file_count")), taken.bytes,
+           json_number(result, "promised_bytes") > json_number(result, "size_bytes")
                ? "; the volume is overcommitted"
                : "");
     TEXT(of_vms, 32);
-    text_add_size(&of_vms, tool_number(result, "vm_promised_bytes"));
-    if (tool_number(result, "vm_promised_bytes") > 0)
+    text_add_size(&of_vms, json_number(result, "vm_promised_bytes"));
+    if (json_number(result, "vm_promised_bytes") > 0)
         printf("provisioned in VM directories: %s (promised to their files)\n", of_vms.bytes);
 }
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs doctor: the command line.
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/examine.h"
@@ -34,9 +34,9 @@ static int list_checks(const struct cli_call *call)
     struct json_object *list = examine_list();
     if (cli_has(call, "json"))
         return tool_print_json(list);
-    for (unsigned i = 0; i < tool_count(list, "checks"); i++) {
-        struct json_object *check = tool_element(list, "checks", i);
-        printf("%-24s %s\n", tool_text(check, "name"), tool_text(check, "summary"));
+    for (unsigned i = 0; i < json_count(list, "checks"); i++) {
+        struct json_object *check = json_element(list, "checks", i);
+        printf("%-24s %s\n", json_text(check, "name"), json_text(check, "summary"));
     }
     json_object_put(list);
     return TOOL_EXIT_OK;
@@ -44,9 +44,9 @@ static int list_checks(const struct cli_call *call)
 
 static int exit_code_of(struct json_object *result)
 {
-    if (tool_number(result, "errors") + tool_number(result, "warnings") > 0)
+    if (json_number(result, "errors") + json_number(result, "warnings") > 0)
         return EXIT_PROBLEMS;
-    return tool_number(result, "skipped") > 0 ? EXIT_INCOMPLETE : TOOL_EXIT_OK;
+    return json_number(result, "skipped") > 0 ? EXIT_INCOMPLETE : TOOL_EXIT_OK;
 }
 
 static int examine(const struct cli_call *call, const struct host_facts *host,
@@ -57,14 +57,14 @@ static int examine(const struct cli_call *call, const struct host_facts *host,
     int exit_code = exit_code_of(result);
     if (fix != NULL)
         json_object_object_add(result, "fix", fix);
-    if (tool_text(fix, "error")[0] != '\0')
-        exit_code = tool_fail(TOOL_EXIT_FAILURE, "%s", tool_text(fix, "error"));
+    if (json_text(fix, "error")[0] != '\0')
+        exit_code = tool_fail(TOOL_EXIT_FAILURE, "%s", json_text(fix, "error"));
     if (cli_has(call, "json")) {
         tool_print_json(result);
         return exit_code;
     }
-    for (unsigned i = 0; i < tool_count(fix, "messages"); i++)
-        escape_printf("%s\n", json_object_get_string(tool_element(fix, "messages", i)));
+    for (unsigned i = 0; i < json_count(fix, "messages"); i++)
+        escape_printf("%s\n", json_object_get_string(json_element(fix, "messages", i)));
     if (host->volume_count == 0)
         puts("No lunfs volume is mounted or configured on this host.");
     examine_print(result, cli_has(call, "all"));

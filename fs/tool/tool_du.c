@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -11,6 +10,7 @@
 
 #include "base/escape.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
@@ -36,11 +36,10 @@ static void show(const char *file, const struct lunfs_usage *usage, struct json_
                       (unsigned long long)usage->shared_bytes, file);
         return;
     }
-    struct json_object *row = json_object_new_object();
-    json_object_object_add(row, "file", json_object_new_string(file));
-    status_add_number(row, "exclusive_bytes", usage->exclusive_bytes);
-    status_add_number(row, "shared_bytes", usage->shared_bytes);
-    json_object_array_add(rows, row);
+    struct json_object *row = json_append_object(rows);
+    json_add_text(row, "file", file);
+    json_add_number(row, "exclusive_bytes", usage->exclusive_bytes);
+    json_add_number(row, "shared_bytes", usage->shared_bytes);
 }
 
 // All regular files below the arguments; how many could not be asked for.

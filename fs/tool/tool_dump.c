@@ -2,7 +2,6 @@
 // Prints one block of metadata as it stands on the device. What the journals would write over it is
 // not shown: the disk is what is asked for.
 #include <errno.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 #include "base/block/block_device.h"
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/format/format_find.h"
@@ -121,8 +121,8 @@ static int print_json(const struct dump *dump)
 {
     struct json_object *object = tool_dump_json(dump->bytes);
     struct json_object *journal = journal_of(dump);
-    json_object_object_add(object, "block", json_object_new_uint64(dump->block));
-    json_object_object_add(object, "verdict", json_object_new_string(verdict(dump)));
+    json_add_number(object, "block", dump->block);
+    json_add_text(object, "verdict", verdict(dump));
     if (journal != NULL)
         json_object_object_add(object, "journal", journal);
     return tool_print_json(object);

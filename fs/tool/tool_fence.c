@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Both verbs decide over somebody's data, so both ask; `confirm` is the one that can destroy it.
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/fence_wait.h"
 #include "fs/client/tool.h"
@@ -71,12 +71,12 @@ static int find_node(const struct tool_target *target, const char *node, char na
     bool is_there = false;
     if (result == NULL)
         return -1;
-    for (unsigned i = 0; i < tool_count(result, "nodes") && !is_there; i++) {
-        struct json_object *row = tool_element(result, "nodes", i);
+    for (unsigned i = 0; i < json_count(result, "nodes") && !is_there; i++) {
+        struct json_object *row = json_element(result, "nodes", i);
         char id[24];
-        snprintf(id, sizeof(id), "%llu", tool_number(row, "node_id"));
-        snprintf(name, NAME_BYTES, "%s", tool_text(row, "name"));
-        is_there = node == NULL ? !tool_flag(row, "self")
+        snprintf(id, sizeof(id), "%llu", json_number(row, "node_id"));
+        snprintf(name, NAME_BYTES, "%s", json_text(row, "name"));
+        is_there = node == NULL ? !json_flag(row, "self")
                                 : strcmp(name, node) == 0 || strcmp(id, node) == 0;
     }
     json_object_put(result);
@@ -108,7 +108,7 @@ static int fence(const struct cli_call *call, const struct tool_target *target, 
         return TOOL_EXIT_FAILURE;
     json_object_put(answer);
     struct json_object *result = tool_result_text("node", node);
-    status_add_text(result, "state", is_confirm ? "fenced" : "fencing");
+    json_add_text(result, "state", is_confirm ? "fenced" : "fencing");
     return tool_report(call, result,
                        is_confirm ? "%s is now treated as fenced"
                                   : "%s is being fenced (see 'lunfs nodes')",
@@ -150,7 +150,7 @@ static int fence_and_wait(const struct cli_call *call, const struct tool_target 
     if (tool_fence_wait(target, node, cli_has(call, "grace")) != TOOL_EXIT_OK)
         return TOOL_EXIT_FAILURE;
     struct json_object *result = tool_result_text("node", node);
-    status_add_text(result, "state", "fenced");
+    json_add_text(result, "state", "fenced");
     return tool_report(call, result, "%s is fenced, or does not have the volume mounted", node);
 }
 

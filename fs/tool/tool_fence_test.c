@@ -6,7 +6,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -15,6 +14,7 @@
 #include "base/block/reservation_device.h"
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
 #include "fs/format/format_decode.h"
@@ -49,26 +49,26 @@ static void sleep_one_step(void)
 static bool is_named(struct json_object *row, const char *node)
 {
     char id[24];
-    snprintf(id, sizeof(id), "%llu", tool_number(row, "node_id"));
-    return strcmp(tool_text(row, "name"), node) == 0 || strcmp(id, node) == 0;
+    snprintf(id, sizeof(id), "%llu", json_number(row, "node_id"));
+    return strcmp(json_text(row, "name"), node) == 0 || strcmp(id, node) == 0;
 }
 
 // Returns what is wrong, or NULL.
 static const char *read_nodes(struct test *test, struct json_object *answer, const char *node)
 {
-    snprintf(test->means, sizeof(test->means), "%s", tool_text(answer, "fenced_by"));
-    for (unsigned i = 0; i < tool_count(answer, "nodes"); i++) {
-        struct json_object *row = tool_element(answer, "nodes", i);
-        uint32_t node_id = (uint32_t)tool_number(row, "node_id");
-        if (strcmp(tool_text(row, "state"), "running") != 0)
+    snprintf(test->means, sizeof(test->means), "%s", json_text(answer, "fenced_by"));
+    for (unsigned i = 0; i < json_count(answer, "nodes"); i++) {
+        struct json_object *row = json_element(answer, "nodes", i);
+        uint32_t node_id = (uint32_t)json_number(row, "node_id");
+        if (strcmp(json_text(row, "state"), "running") != 0)
             return "the cluster is not idle: not all nodes are running (see 'lunfs nodes')";
-        if (tool_flag(row, "self")) {
-            test->own_key = reservation_key(node_id, tool_number(row, "incarnation"));
+        if (json_flag(row, "self")) {
+            test->own_key = reservation_key(node_id, json_number(row, "incarnation"));
         } else if (is_named(row, node)) {
             test->victim.node_id = node_id;
-            test->victim.slot = (uint32_t)tool_number(row, "slot");
-            test->victim.incarnation = tool_number(row, "incarnation");
-            snprintf(test->victim.name, sizeof(test->victim.name), "%s", tool_text(row, "name"));
+            test->victim.slot = (uint32_t)json_number(row, "slot");
+            test->victim.incarnation = json_number(row, "incarnation");
+            snprintf(test->victim.name, sizeof(test->victim.name), "%s", json_text(row, "name"));
         }
     }
     return test->victim.incarnation == 0 ? "a node cannot test the fence on itself" : NULL;
@@ -77,8 +77,8 @@ static const char *read_nodes(struct test *test, struct json_object *answer, con
 static void read_info(struct test *test, struct json_object *answer)
 {
     static const char option[] = ",fence=";
-    const char *command = strstr(tool_text(answer, "options"), option);
-    snprintf(test->lun.name, sizeof(test->lun.name), "%s", tool_text(answer, "device"));
+    const char *command = strstr(json_text(answer, "options"), option);
+    snprintf(test->lun.name, sizeof(test->lun.name), "%s", json_text(answer, "device"));
     if (command == NULL)
         return;
     command += strlen(option);
@@ -113,11 +113,11 @@ static int may_still_write(const struct test *test)
     bool is_listed = false;
     if (answer == NULL)
         return -1;
-    for (unsigned i = 0; i < tool_count(answer, "nodes"); i++) {
-        struct json_object *row = tool_element(answer, "nodes", i);
-        if (tool_number(row, "slot") == test->victim.slot &&
-            tool_number(row, "incarnation") == test->victim.incarnation)
-            is_listed = tool_flag(row, "member") || strstr(tool_text(row, "state"), "being fenced");
+    for (unsigned i = 0; i < json_count(answer, "nodes"); i++) {
+        struct json_object *row = json_element(answer, "nodes", i);
+        if (json_number(row, "slot") == test->victim.slot &&
+            json_number(row, "incarnation") == test->victim.incarnation)
+            is_listed = json_flag(row, "member") || strstr(json_text(row, "state"), "being fenced");
     }
     json_object_put(answer);
     return is_listed;
@@ -139,7 +139,7 @@ static int wait_until_fenced(const struct test *test)
 static int expel(const struct test *test)
 {
     struct json_object *arguments = json_object_new_object();
-    status_add_text(arguments, "node", test->victim.name);
+    json_add_text(arguments, "node", test->victim.name);
     struct json_object *answer = tool_target_ask(test->mount, "fence", arguments);
     int exit_code = answer != NULL ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
     json_object_put(arguments);
@@ -227,8 +227,8 @@ static int expire_lease(const struct test *test)
 static int report_success(const struct test *test, const char *method)
 {
     struct json_object *result = tool_result_text("node", test->victim.name);
-    status_add_text(result, "method", method);
-    status_add_number(result, "watched_ms", test->watch_ms);
+    json_add_text(result, "method", method);
+    json_add_number(result, "watched_ms", test->watch_ms);
     return tool_report(test->call, result,
                        "fence test passed: no heartbeat of %s reached the LUN in the %u ms after "
                        "the fence, and the cluster has fenced the node",

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs freeze, lunfs thaw: around a copy of the LUN that is taken below us. The daemon does not
 // let anybody wait, so both ask again until it is done.
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/cli/value.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
@@ -36,11 +36,11 @@ static bool wait_out(const struct tool_target *target, const char *first, const 
         if (result == NULL)
             return false;
         json_object_object_get_ex(result, "freeze", &freeze);
-        const char *now = tool_text(freeze, "state");
+        const char *now = json_text(freeze, "state");
         bool is_waiting = strcmp(now, first) == 0 || strcmp(now, second) == 0;
         if (!is_waiting) {
             text_add(state, "%s", now);
-            text_add(ended, "%s", tool_text(freeze, "ended"));
+            text_add(ended, "%s", json_text(freeze, "ended"));
         }
         json_object_put(result);
         if (!is_waiting)
@@ -73,7 +73,7 @@ static int run_freeze(const struct cli_call *call)
     if (!tool_find(call->operands[0], &target) || !is_live(&target))
         return TOOL_EXIT_FAILURE;
     struct json_object *arguments = json_object_new_object();
-    status_add_number(arguments, "timeout_ms", timeout_ms);
+    json_add_number(arguments, "timeout_ms", timeout_ms);
     struct json_object *result = tool_target_ask(&target, "freeze", arguments);
     json_object_put(arguments);
     if (result == NULL)
@@ -93,7 +93,7 @@ static int report_held(const struct cli_call *call, const struct tool_target *ta
                        unsigned long long for_ms)
 {
     struct json_object *result = tool_result_flag("held", true);
-    status_add_number(result, "for_ms", for_ms);
+    json_add_number(result, "for_ms", for_ms);
     return tool_report(call, result,
                        "%s was frozen for %llu.%llu s; a copy made in that time is consistent",
                        target->name, for_ms / 1000, for_ms % 1000 / 100);
@@ -111,8 +111,8 @@ static int run_thaw(const struct cli_call *call)
     struct json_object *result = tool_target_ask(&target, "thaw", NULL);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
-    bool is_own = tool_flag(result, "held");
-    unsigned long long for_ms = tool_number(result, "for_ms");
+    bool is_own = json_flag(result, "held");
+    unsigned long long for_ms = json_number(result, "for_ms");
     json_object_put(result);
     if (is_own && !wait_out(&target, "ends", "ends", &state, &ended))
         return TOOL_EXIT_FAILURE;

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs grow: the LUN has become larger, and the volume takes what it has gained. Nodes tell once a
 // beat how much of the LUN they see, so the daemon is asked again until all have had the time to.
-#include <json-c/json.h>
 #include <stdio.h>
 #include <time.h>
 
 #include "base/block/block_device.h"
+#include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/client/tool_change.h"
 #include "fs/format/format_change.h"
@@ -40,8 +40,8 @@ static int grow_device(const struct cli_call *call, const struct tool_target *ta
 static int blame(const struct tool_target *target, struct json_object *result)
 {
     TEXT(seen, 32);
-    const char *node = tool_text(result, "waits_for");
-    text_add_size(&seen, tool_number(result, "sees_bytes"));
+    const char *node = json_text(result, "waits_for");
+    text_add_size(&seen, json_number(result, "sees_bytes"));
     return tool_fail(TOOL_EXIT_FAILURE,
                      "%s: cannot grow the volume: node %s sees only %s of the LUN; rescan the SCSI "
                      "device and resize its multipath map on that node, then try again",
@@ -55,10 +55,10 @@ static int grow_mount(const struct cli_call *call, const struct tool_target *tar
         struct json_object *result = tool_target_ask(target, "grow", NULL);
         if (result == NULL)
             return TOOL_EXIT_FAILURE;
-        bool waits = tool_text(result, "waits_for")[0] != '\0';
+        bool waits = json_text(result, "waits_for")[0] != '\0';
         int exit_code = TOOL_EXIT_OK;
         if (!waits)
-            exit_code = tool_report_size(call, target->name, tool_number(result, "size_bytes"));
+            exit_code = tool_report_size(call, target->name, json_number(result, "size_bytes"));
         else if (waited_ms >= PATIENCE_MS)
             exit_code = blame(target, result);
         json_object_put(result);

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
@@ -23,8 +24,8 @@ static int run_health(const struct cli_call *call)
         directory[end - 1] = '\0';
     mount_health_read(directory, &health);
     struct json_object *result = tool_result_text("state", mount_state_name(health.state));
-    status_add_flag(result, "needs_fsck", health.needs_fsck);
-    status_add_text(result, "reason", health.reason);
+    json_add_flag(result, "needs_fsck", health.needs_fsck);
+    json_add_text(result, "reason", health.reason);
     tool_report(call, result, "%s%s", mount_state_name(health.state),
                 health.needs_fsck ? " needs-fsck" : "");
     return health.state == MOUNT_RUNNING ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;

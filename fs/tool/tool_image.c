@@ -6,9 +6,9 @@
 #include <unistd.h>
 
 #include "base/block/block_device.h"
-#include "base/cli/json.h"
 #include "base/error.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/plural.h"
 #include "fs/check/dump/image.h"
 #include "fs/client/tool.h"
@@ -17,8 +17,8 @@
 static int print_json(const struct image_report *report)
 {
     struct json_object *result = tool_result_number("saved_blocks", report->saved_count);
-    cli_json_add_number(result, "skipped_blocks", report->skipped_count);
-    cli_json_add_number(result, "misplaced_names", report->misplaced_count);
+    json_add_number(result, "skipped_blocks", report->skipped_count);
+    json_add_number(result, "misplaced_names", report->misplaced_count);
     return tool_print_json(result);
 }
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <json-c/json.h>
 #include <stdio.h>
 
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -24,43 +24,43 @@ static void print_size(const char *name, unsigned long long bytes)
 
 static void print_volume(struct json_object *info)
 {
-    print_line("device", tool_text(info, "device"));
-    print_line("uuid", tool_text(info, "uuid"));
-    print_line("label", tool_text(info, "label"));
-    print_size("size", tool_number(info, "size_bytes"));
-    printf("%-14s %llu, journals of %llu MiB\n", "node slots", tool_number(info, "slot_count"),
-           tool_number(info, "journal_bytes") >> 20);
-    printf("%-14s %llu of %llu MiB\n", "alloc groups", tool_number(info, "group_count"),
-           tool_number(info, "group_bytes") >> 20);
+    print_line("device", json_text(info, "device"));
+    print_line("uuid", json_text(info, "uuid"));
+    print_line("label", json_text(info, "label"));
+    print_size("size", json_number(info, "size_bytes"));
+    printf("%-14s %llu, journals of %llu MiB\n", "node slots", json_number(info, "slot_count"),
+           json_number(info, "journal_bytes") >> 20);
+    printf("%-14s %llu of %llu MiB\n", "alloc groups", json_number(info, "group_count"),
+           json_number(info, "group_bytes") >> 20);
 }
 
 static void print_mount(struct json_object *info)
 {
     struct json_object *counters;
-    print_line("mounted at", tool_text(info, "mount"));
-    print_line("options", tool_text(info, "options"));
-    print_line("state", tool_text(info, "state"));
-    print_line("failure", tool_text(info, "failure"));
+    print_line("mounted at", json_text(info, "mount"));
+    print_line("options", json_text(info, "options"));
+    print_line("state", json_text(info, "state"));
+    print_line("failure", json_text(info, "failure"));
     printf("%-14s %llu, incarnation %llu, lease expires in %llu ms\n", "slot",
-           tool_number(info, "slot"), tool_number(info, "incarnation"),
-           tool_number(info, "lease_left_ms"));
-    print_line("LUN cache", tool_flag(info, "has_volatile_cache") ? "volatile" : "none or durable");
+           json_number(info, "slot"), json_number(info, "incarnation"),
+           json_number(info, "lease_left_ms"));
+    print_line("LUN cache", json_flag(info, "has_volatile_cache") ? "volatile" : "none or durable");
     if (!json_object_object_get_ex(info, "counters", &counters))
         return;
     printf("%-14s I/O threads: %llu read%s, %llu write%s; metadata thread: %llu read%s, %llu "
            "write%s\n",
-           "I/O", tool_number(counters, "lane_reads"),
-           plural_s(tool_number(counters, "lane_reads")), tool_number(counters, "lane_writes"),
-           plural_s(tool_number(counters, "lane_writes")), tool_number(counters, "core_reads"),
-           plural_s(tool_number(counters, "core_reads")), tool_number(counters, "core_writes"),
-           plural_s(tool_number(counters, "core_writes")));
+           "I/O", json_number(counters, "lane_reads"),
+           plural_s(json_number(counters, "lane_reads")), json_number(counters, "lane_writes"),
+           plural_s(json_number(counters, "lane_writes")), json_number(counters, "core_reads"),
+           plural_s(json_number(counters, "core_reads")), json_number(counters, "core_writes"),
+           plural_s(json_number(counters, "core_writes")));
     printf("%-14s %llu request%s served, %llu in progress, %llu open file%s, longest busy period "
            "%llu us (CPU: %llu us)\n",
-           "metadata", tool_number(counters, "core_requests"),
-           plural_s(tool_number(counters, "core_requests")),
-           tool_number(counters, "requests_alive"), tool_number(counters, "handles"),
-           plural_s(tool_number(counters, "handles")), tool_number(counters, "core_slice_us_max"),
-           tool_number(counters, "core_slice_cpu_us_max"));
+           "metadata", json_number(counters, "core_requests"),
+           plural_s(json_number(counters, "core_requests")),
+           json_number(counters, "requests_alive"), json_number(counters, "handles"),
+           plural_s(json_number(counters, "handles")), json_number(counters, "core_slice_us_max"),
+           json_number(counters, "core_slice_cpu_us_max"));
 }
 
 static int run_info(const struct cli_call *call)
@@ -73,15 +73,15 @@ static int run_info(const struct cli_call *call)
         info = tool_target_ask(&target, "info", NULL);
     } else {
         info = json_object_new_object();
-        status_add_text(info, "device", target.name);
+        json_add_text(info, "device", target.name);
         status_volume_add(info, &target.geometry);
     }
     if (info == NULL)
         return TOOL_EXIT_FAILURE;
     if (cli_has(call, "json")) {
         TEXT(why, 256);
-        bool may_be_direct = !target.is_mounted || tool_flag(info, "knows_direct_path");
-        status_add_flag(info, "block_exports", tool_export_block_is_available(may_be_direct, &why));
+        bool may_be_direct = !target.is_mounted || json_flag(info, "knows_direct_path");
+        json_add_flag(info, "block_exports", tool_export_block_is_available(may_be_direct, &why));
         return tool_print_json(info);
     }
     print_volume(info);

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs io-control: shows or sets the latency above which exported disks are served by shares.
-#include <json-c/json.h>
 #include <strings.h>
 
 #include "base/cli/value.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/control_protocol.h"
-#include "fs/protocol/status_json.h"
 
 enum { THRESHOLD_MS_DEFAULT = 30 }; // as in vSphere
 
@@ -28,7 +27,7 @@ static bool parse_threshold(const char *text, uint64_t *threshold_ms, struct tex
 static struct json_object *ask_to_set(const struct tool_target *target, uint64_t threshold_ms)
 {
     struct json_object *arguments = json_object_new_object();
-    status_add_number(arguments, "threshold_ms", threshold_ms);
+    json_add_number(arguments, "threshold_ms", threshold_ms);
     struct json_object *result = tool_target_ask(target, "io-control-set", arguments);
     json_object_put(arguments);
     return result;
@@ -50,10 +49,10 @@ static int run_io_control(const struct cli_call *call)
         sets ? ask_to_set(&target, threshold_ms) : tool_target_ask(&target, "io-control", NULL);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
-    if (tool_number(result, "threshold_ms") == 0)
+    if (json_number(result, "threshold_ms") == 0)
         return tool_report(call, result, "I/O control is off");
     return tool_report(call, result, "I/O control is on, with a latency threshold of %llu ms",
-                       tool_number(result, "threshold_ms"));
+                       json_number(result, "threshold_ms"));
 }
 
 const struct cli_command tool_io_control_command = {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs label: shows the name of a volume, or gives it another one, mounted or not.
-#include <json-c/json.h>
 #include <stdio.h>
 
+#include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/client/tool_change.h"
 #include "fs/control/status_volume.h"
@@ -21,7 +21,7 @@ static int set_label(struct tool_change *change, struct geometry *geometry, stru
 static int ask_for_label(const struct tool_target *target, const char *text)
 {
     struct json_object *arguments = json_object_new_object();
-    status_add_text(arguments, "label", text);
+    json_add_text(arguments, "label", text);
     struct json_object *result = tool_target_ask(target, "label", arguments);
     json_object_put(arguments);
     json_object_put(result);
@@ -40,7 +40,7 @@ static int show(const struct cli_call *call, const struct tool_target *target)
     struct json_object *info = tool_target_ask(target, "info", NULL);
     if (info == NULL)
         return TOOL_EXIT_FAILURE;
-    report(call, tool_text(info, "label"));
+    report(call, json_text(info, "label"));
     json_object_put(info);
     return TOOL_EXIT_OK;
 }

@@ -1,38 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <json-c/json.h>
 #include <stdint.h>
 #include <stdio.h>
 
 #include "base/cli/table.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
 
 static void print_range(struct json_object *lock, struct text *text)
 {
-    if (tool_text(lock, "kind")[0] == '\0')
+    if (json_text(lock, "kind")[0] == '\0')
         return;
-    text_add(text, "%s %llu-", tool_text(lock, "kind"), tool_number(lock, "start"));
-    if (tool_number(lock, "end") != UINT64_MAX)
-        text_add(text, "%llu", tool_number(lock, "end"));
-    text_add(text, " pid %llu", tool_number(lock, "pid"));
+    text_add(text, "%s %llu-", json_text(lock, "kind"), json_number(lock, "start"));
+    if (json_number(lock, "end") != UINT64_MAX)
+        text_add(text, "%llu", json_number(lock, "end"));
+    text_add(text, " pid %llu", json_number(lock, "pid"));
 }
 
 static void add_lock(struct cli_table *table, struct json_object *lock)
 {
     TEXT(detail, 128);
     print_range(lock, &detail);
-    if (tool_text(lock, "held_for")[0] != '\0')
-        text_add(&detail, "held for a %s", tool_text(lock, "held_for"));
-    cli_table_add(table, "%s", tool_text(lock, "type"));
-    cli_table_add(table, "%llu", tool_number(lock, "id"));
-    cli_table_add(table, "%llu", tool_number(lock, "node_id"));
+    if (json_text(lock, "held_for")[0] != '\0')
+        text_add(&detail, "held for a %s", json_text(lock, "held_for"));
+    cli_table_add(table, "%s", json_text(lock, "type"));
+    cli_table_add(table, "%llu", json_number(lock, "id"));
+    cli_table_add(table, "%llu", json_number(lock, "node_id"));
     // A range has one mode, in the member "granted", also while it waits.
-    bool is_range = tool_text(lock, "kind")[0] != '\0', is_waiting = tool_flag(lock, "waiting");
-    cli_table_add(table, "%s", is_range && is_waiting ? "-" : tool_text(lock, "granted"));
+    bool is_range = json_text(lock, "kind")[0] != '\0', is_waiting = json_flag(lock, "waiting");
+    cli_table_add(table, "%s", is_range && is_waiting ? "-" : json_text(lock, "granted"));
     cli_table_add(table, "%s",
-                  is_waiting ? tool_text(lock, is_range ? "granted" : "requested") : "-");
+                  is_waiting ? json_text(lock, is_range ? "granted" : "requested") : "-");
     cli_table_add(table, "%s", detail.bytes);
 }
 
@@ -40,19 +40,19 @@ static void print_locks(struct json_object *result)
 {
     struct cli_table table;
     cli_table_init(&table, "lock\t>id\t>node id\tholds\twants\t");
-    for (unsigned i = 0; i < tool_count(result, "locks"); i++)
-        add_lock(&table, tool_element(result, "locks", i));
+    for (unsigned i = 0; i < json_count(result, "locks"); i++)
+        add_lock(&table, json_element(result, "locks", i));
     cli_table_finish(&table, stdout);
 }
 
 static void print_waiters(struct json_object *result)
 {
-    if (tool_count(result, "waiters") == 0)
+    if (json_count(result, "waiters") == 0)
         puts("nothing is waiting on this node");
-    for (unsigned i = 0; i < tool_count(result, "waiters"); i++) {
-        struct json_object *wait = tool_element(result, "waiters", i);
-        escape_printf("%7.1f s  %s waits for %s\n", (double)tool_number(wait, "waited_ms") / 1000,
-                      tool_text(wait, "waiter"), tool_text(wait, "waits_for"));
+    for (unsigned i = 0; i < json_count(result, "waiters"); i++) {
+        struct json_object *wait = json_element(result, "waiters", i);
+        escape_printf("%7.1f s  %s waits for %s\n", (double)json_number(wait, "waited_ms") / 1000,
+                      json_text(wait, "waiter"), json_text(wait, "waits_for"));
     }
 }
 
@@ -66,8 +66,8 @@ static int run_locks(const struct cli_call *call)
                          "%s is not mounted on this node; locks exist only on a mounted volume",
                          target.name);
     struct json_object *arguments = json_object_new_object();
-    status_add_flag(arguments, "all", cli_has(call, "all"));
-    status_add_flag(arguments, "waiters", cli_has(call, "waiters"));
+    json_add_flag(arguments, "all", cli_has(call, "all"));
+    json_add_flag(arguments, "waiters", cli_has(call, "waiters"));
     struct json_object *result = tool_target_ask(&target, "locks", arguments);
     json_object_put(arguments);
     if (result == NULL)
@@ -78,8 +78,8 @@ static int run_locks(const struct cli_call *call)
         print_waiters(result);
     else
         print_locks(result);
-    if (tool_flag(result, "truncated"))
-        printf("... %llu in total\n", tool_number(result, "count"));
+    if (json_flag(result, "truncated"))
+        printf("... %llu in total\n", json_number(result, "count"));
     json_object_put(result);
     return TOOL_EXIT_OK;
 }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The nodes as the daemon knows them; of a device that is not mounted here, as its slot table shows
 // them: read twice, so that a beating node is told from one that was.
-#include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +11,7 @@
 #include "base/cli/table.h"
 #include "base/error.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
@@ -84,20 +84,20 @@ static void add_reading(struct json_object *nodes, uint32_t slot, const struct s
     if (second->error == 0 && heartbeat->state == HEARTBEAT_FREE)
         return;
     row = json_object_new_object();
-    status_add_number(row, "slot", slot);
+    json_add_number(row, "slot", slot);
     if (second->error != 0) {
-        status_add_text(row, "state", error_text(second->error));
+        json_add_text(row, "state", error_text(second->error));
         json_object_array_add(nodes, row);
         return;
     }
     bool is_beating = first->error != 0 || first->heartbeat.beat != heartbeat->beat;
     text_add(&state, "%s, %s", format_heartbeat_state_name(heartbeat->state),
              is_beating ? "beating" : "silent");
-    status_add_text(row, "name", heartbeat->node_name);
-    status_add_number(row, "node_id", heartbeat->node_id);
-    status_add_number(row, "incarnation", heartbeat->incarnation);
-    status_add_text(row, "state", state.bytes);
-    status_add_number(row, "heartbeat_age_ms", age_ms(heartbeat));
+    json_add_text(row, "name", heartbeat->node_name);
+    json_add_number(row, "node_id", heartbeat->node_id);
+    json_add_number(row, "incarnation", heartbeat->incarnation);
+    json_add_text(row, "state", state.bytes);
+    json_add_number(row, "heartbeat_age_ms", age_ms(heartbeat));
     json_object_array_add(nodes, row);
 }
 
@@ -162,7 +162,7 @@ static struct json_object *nodes_of_device(const struct tool_target *target)
     struct json_object *result = json_object_new_object(), *nodes = json_object_new_array();
     for (uint32_t slot = 0; slot < geometry->slot_count; slot++)
         add_reading(nodes, slot, &first[slot], &second[slot]);
-    status_add_flag(result, "needs_fsck", geometry->state != 0);
+    json_add_flag(result, "needs_fsck", geometry->state != 0);
     json_object_object_add(result, "nodes", nodes);
     add_fenced(result, &history, second, geometry->slot_count);
     return result;
@@ -198,12 +198,12 @@ static struct json_object *nodes_of_mount(const struct tool_target *target)
         return tool_target_ask(target, "nodes", NULL);
     }
     result = json_object_new_object();
-    status_add_number(result, "epoch", 0);
-    status_add_flag(result, "running", false);
-    status_add_text(result, "fenced_by", "");
-    json_object_object_add(result, "warnings", json_object_new_array());
-    status_add_flag(result, "needs_fsck", false);
-    json_object_object_add(result, "nodes", json_object_new_array());
+    json_add_number(result, "epoch", 0);
+    json_add_flag(result, "running", false);
+    json_add_text(result, "fenced_by", "");
+    json_add_array(result, "warnings");
+    json_add_flag(result, "needs_fsck", false);
+    json_add_array(result, "nodes");
     fenced_json_add(result, NULL, 0);
     json_object_object_add(result, "why", why);
     return result;
@@ -223,20 +223,20 @@ static void add_state(struct cli_table *table, const char *state)
 
 static void add_node(struct cli_table *table, struct json_object *node)
 {
-    unsigned long long age = tool_number(node, "heartbeat_age_ms");
-    cli_table_add(table, "%llu", tool_number(node, "slot"));
-    cli_table_add(table, "%s", tool_text(node, "name"));
-    cli_table_add(table, "%llu", tool_number(node, "node_id"));
-    add_state(table, tool_text(node, "state"));
+    unsigned long long age = json_number(node, "heartbeat_age_ms");
+    cli_table_add(table, "%llu", json_number(node, "slot"));
+    cli_table_add(table, "%s", json_text(node, "name"));
+    cli_table_add(table, "%llu", json_number(node, "node_id"));
+    add_state(table, json_text(node, "state"));
     cli_table_add(table, "%llu.%llu s ago%s", age / 1000, age % 1000 / 100,
-                  tool_flag(node, "self") ? "  (this node)" : "");
+                  json_flag(node, "self") ? "  (this node)" : "");
 }
 
 static void add_fenced_host(struct cli_table *table, struct json_object *host)
 {
     cli_table_add(table, "-");
-    cli_table_add(table, "%s", tool_text(host, "name"));
-    cli_table_add(table, "%llu", tool_number(host, "node_id"));
+    cli_table_add(table, "%s", json_text(host, "name"));
+    cli_table_add(table, "%llu", json_number(host, "node_id"));
     cli_table_add(table, "dead, fenced");
     cli_table_add(table, "-");
 }
@@ -244,45 +244,45 @@ static void add_fenced_host(struct cli_table *table, struct json_object *host)
 // "n3 was fenced at 2025-03-01 14:02:11 CET by n1 (method: lease): it is no longer in the cluster"
 static void print_fence(struct json_object *host)
 {
-    time_t seconds = (time_t)tool_number(host, "time");
+    time_t seconds = (time_t)json_number(host, "time");
     struct tm local;
     char when[64] = "an unknown time";
     TEXT(line, 512);
     if (localtime_r(&seconds, &local) != NULL)
         strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S %Z", &local);
-    text_add(&line, "%s was fenced at %s", tool_text(host, "name"), when);
-    if (tool_text(host, "by")[0] != '\0')
-        text_add(&line, " by %s", tool_text(host, "by"));
-    else if (tool_number(host, "by_node_id") != 0)
-        text_add(&line, " by node %llu", tool_number(host, "by_node_id"));
-    text_add(&line, " (method: %s)", tool_text(host, "method"));
-    if (tool_text(host, "reason")[0] != '\0')
-        text_add(&line, ": %s", tool_text(host, "reason"));
+    text_add(&line, "%s was fenced at %s", json_text(host, "name"), when);
+    if (json_text(host, "by")[0] != '\0')
+        text_add(&line, " by %s", json_text(host, "by"));
+    else if (json_number(host, "by_node_id") != 0)
+        text_add(&line, " by node %llu", json_number(host, "by_node_id"));
+    text_add(&line, " (method: %s)", json_text(host, "method"));
+    if (json_text(host, "reason")[0] != '\0')
+        text_add(&line, ": %s", json_text(host, "reason"));
     escape_printf("%s\n", line.bytes);
 }
 
 static void print_nodes(struct json_object *result, bool is_mounted)
 {
-    unsigned count = tool_count(result, "nodes");
+    unsigned count = json_count(result, "nodes");
     struct cli_table table;
     cli_table_init(&table, ">slot\tnode\t>node id\tstate\theartbeat");
     for (unsigned i = 0; i < count; i++)
-        add_node(&table, tool_element(result, "nodes", i));
-    for (unsigned i = 0; i < tool_count(result, "fenced"); i++)
-        add_fenced_host(&table, tool_element(result, "fenced", i));
+        add_node(&table, json_element(result, "nodes", i));
+    for (unsigned i = 0; i < json_count(result, "fenced"); i++)
+        add_fenced_host(&table, json_element(result, "fenced", i));
     cli_table_finish(&table, stdout);
     if (count == 0)
         puts(is_mounted ? "this node is joining the cluster and does not know any members yet"
                         : "no slot is in use");
-    for (unsigned i = 0; i < tool_count(result, "fenced"); i++)
-        print_fence(tool_element(result, "fenced", i));
-    if (tool_text(result, "fenced_by")[0] != '\0')
-        escape_printf("failed nodes are fenced by: %s\n", tool_text(result, "fenced_by"));
-    for (unsigned i = 0; i < tool_count(result, "warnings"); i++)
-        escape_printf("warning: %s\n", json_object_get_string(tool_element(result, "warnings", i)));
+    for (unsigned i = 0; i < json_count(result, "fenced"); i++)
+        print_fence(json_element(result, "fenced", i));
+    if (json_text(result, "fenced_by")[0] != '\0')
+        escape_printf("failed nodes are fenced by: %s\n", json_text(result, "fenced_by"));
+    for (unsigned i = 0; i < json_count(result, "warnings"); i++)
+        escape_printf("warning: %s\n", json_object_get_string(json_element(result, "warnings", i)));
     tool_print_needs_fsck(result);
-    for (unsigned i = 0; i < tool_count(result, "why"); i++)
-        escape_printf("waiting: %s\n", json_object_get_string(tool_element(result, "why", i)));
+    for (unsigned i = 0; i < json_count(result, "why"); i++)
+        escape_printf("waiting: %s\n", json_object_get_string(json_element(result, "why", i)));
     tool_print_freeze(result);
 }
 

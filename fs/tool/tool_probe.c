@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tells whether a device holds a lunfs volume: for udev, whose blkid does not know it, and scripts.
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "base/cli/json.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/probe/volume_probe.h"
@@ -52,9 +51,9 @@ static int report_volume(const struct cli_call *call, const char *device,
     TEXT(uuid, 40);
     text_add_uuid(&uuid, geometry->uuid);
     struct json_object *result = tool_result_text("device", device);
-    cli_json_add_text(result, "type", "lunfs");
-    cli_json_add_text(result, "uuid", uuid.bytes);
-    cli_json_add_text(result, "label", geometry->label);
+    json_add_text(result, "type", "lunfs");
+    json_add_text(result, "uuid", uuid.bytes);
+    json_add_text(result, "label", geometry->label);
     return tool_report(call, result, "%s: lunfs UUID=%s%s%s", device, uuid.bytes,
                        geometry->label[0] != '\0' ? " LABEL=" : "", geometry->label);
 }
@@ -67,7 +66,7 @@ static int report_lun(const struct cli_call *call, const char *device)
         return TOOL_EXIT_OK;
     }
     struct json_object *result = tool_result_text("device", device);
-    cli_json_add_text(result, "type", "lunfs_member");
+    json_add_text(result, "type", "lunfs_member");
     return tool_report(call, result, "%s: an additional LUN of a lunfs volume", device);
 }
 

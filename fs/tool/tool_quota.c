@@ -3,7 +3,6 @@
 // or says that it is busy, and what was asked for goes on: so it is asked again.
 #include <errno.h>
 #include <grp.h>
-#include <json-c/json.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/cli/table.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -154,38 +154,32 @@ static int ask(const struct asking *asking, const char *verb, struct json_object
 static struct json_object *owner_arguments(enum quota_kind kind, uint32_t id)
 {
     struct json_object *arguments = json_object_new_object();
-    status_add_text(arguments, "kind", tool_quota_kind_word(kind));
-    status_add_number(arguments, "id", id);
+    json_add_text(arguments, "kind", tool_quota_kind_word(kind));
+    json_add_number(arguments, "id", id);
     return arguments;
 }
 
 // --- rows ----------------------------------------------------------------------------------------
 
-static int64_t signed_of(struct json_object *object, const char *name)
-{
-    struct json_object *member;
-    return json_object_object_get_ex(object, name, &member) ? json_object_get_int64(member) : 0;
-}
-
 static void add_name(struct json_object *object, enum quota_kind kind)
 {
     TEXT(name, 256);
-    name_of(kind, (uint32_t)tool_number(object, "id"), &name);
-    status_add_text(object, "name", name.bytes);
+    name_of(kind, (uint32_t)json_number(object, "id"), &name);
+    json_add_text(object, "name", name.bytes);
 }
 
 static void add_row(struct cli_table *table, struct json_object *object)
 {
     const struct tool_quota_row row = {
-        .owner = tool_text(object, "name"),
-        .bytes = signed_of(object, "bytes"),
-        .bytes_soft = tool_number(object, "bytes_soft"),
-        .bytes_hard = tool_number(object, "bytes_hard"),
-        .bytes_until_s = tool_number(object, "bytes_until_s"),
-        .inodes = signed_of(object, "inodes"),
-        .inodes_soft = tool_number(object, "inodes_soft"),
-        .inodes_hard = tool_number(object, "inodes_hard"),
-        .inodes_until_s = tool_number(object, "inodes_until_s"),
+        .owner = json_text(object, "name"),
+        .bytes = json_signed(object, "bytes"),
+        .bytes_soft = json_number(object, "bytes_soft"),
+        .bytes_hard = json_number(object, "bytes_hard"),
+        .bytes_until_s = json_number(object, "bytes_until_s"),
+        .inodes = json_signed(object, "inodes"),
+        .inodes_soft = json_number(object, "inodes_soft"),
+        .inodes_hard = json_number(object, "inodes_hard"),
+        .inodes_until_s = json_number(object, "inodes_until_s"),
     };
     tool_quota_table_add(table, &row, (uint64_t)time(NULL));
 }
@@ -197,18 +191,18 @@ static int add_page(const struct asking *asking, enum quota_kind kind, uint64_t 
                     struct json_object *rows, bool *has_more)
 {
     struct json_object *answer, *arguments = owner_arguments(kind, 0);
-    status_add_number(arguments, "first", *first);
+    json_add_number(arguments, "first", *first);
     int error = ask(asking, "quota-report", arguments, &answer);
     if (error != 0)
         return error;
-    unsigned count = tool_count(answer, "rows");
+    unsigned count = json_count(answer, "rows");
     for (unsigned i = 0; i < count; i++) {
-        struct json_object *row = tool_element(answer, "rows", i);
+        struct json_object *row = json_element(answer, "rows", i);
         add_name(row, kind);
         json_object_array_add(rows, json_object_get(row));
-        *first = tool_number(row, "id") + 1;
+        *first = json_number(row, "id") + 1;
     }
-    *has_more = count > 0 && tool_flag(answer, "more");
+    *has_more = count > 0 && json_flag(answer, "more");
     json_object_put(answer);
     return 0;
 }
@@ -270,10 +264,10 @@ static int show_state(const struct asking *asking)
         return TOOL_EXIT_FAILURE;
     if (asking->request.json)
         return tool_print_json(answer);
-    const char *phase = tool_text(answer, "phase");
+    const char *phase = json_text(answer, "phase");
     if (strncmp(phase, "turns", 5) == 0)
         printf("quotas on %s are being turned %s: %llu file%s counted\n", asking->target.name,
-               phase + 6, tool_number(answer, "counted"), plural_s(tool_number(answer, "counted")));
+               phase + 6, json_number(answer, "counted"), plural_s(json_number(answer, "counted")));
     else
         printf("quotas on %s are %s\n", asking->target.name, phase);
     json_object_put(answer);
@@ -313,8 +307,8 @@ static int set(const struct asking *asking)
     struct json_object *arguments = owner_arguments(request->kind, id);
     for (int i = 0; i < TOOL_QUOTA_LIMIT_COUNT; i++) {
         if (request->is_given[i])
-            status_add_number(arguments, tool_quota_limit_word((enum tool_quota_limit)i),
-                              request->limits[i]);
+            json_add_number(arguments, tool_quota_limit_word((enum tool_quota_limit)i),
+                            request->limits[i]);
     }
     int error = ask(asking, "quota-set", arguments, &answer);
     json_object_put(answer);
@@ -328,7 +322,7 @@ static struct json_object *wait_for_end(const struct asking *asking)
         struct json_object *answer;
         if (ask(asking, "quota-state", NULL, &answer) != 0)
             return NULL;
-        if (strncmp(tool_text(answer, "phase"), "turns", 5) != 0)
+        if (strncmp(json_text(answer, "phase"), "turns", 5) != 0)
             return answer;
         json_object_put(answer);
         pause_briefly();
@@ -338,8 +332,8 @@ static struct json_object *wait_for_end(const struct asking *asking)
 static struct json_object *switch_result(const char *phase, bool is_changed, uint64_t counted)
 {
     struct json_object *result = tool_result_text("phase", phase);
-    status_add_flag(result, "changed", is_changed);
-    status_add_number(result, "counted", counted);
+    json_add_flag(result, "changed", is_changed);
+    json_add_number(result, "counted", counted);
     return result;
 }
 
@@ -347,7 +341,7 @@ static int turn(const struct asking *asking, bool on)
 {
     const char *wanted = on ? "on" : "off";
     struct json_object *answer, *arguments = json_object_new_object();
-    status_add_flag(arguments, "on", on);
+    json_add_flag(arguments, "on", on);
     int error = ask(asking, "quota-switch", arguments, &answer);
     json_object_put(answer);
     if (error == -EALREADY)
@@ -356,11 +350,11 @@ static int turn(const struct asking *asking, bool on)
     answer = error == 0 ? wait_for_end(asking) : NULL;
     if (answer == NULL)
         return TOOL_EXIT_FAILURE;
-    unsigned long long counted = tool_number(answer, "counted");
-    bool is_done = strcmp(tool_text(answer, "phase"), wanted) == 0;
+    unsigned long long counted = json_number(answer, "counted");
+    bool is_done = strcmp(json_text(answer, "phase"), wanted) == 0;
     if (!is_done)
         tool_fail(0, "quotas on %s could not be turned %s: %s", asking->target.name, wanted,
-                  tool_text(answer, "ended"));
+                  json_text(answer, "ended"));
     else if (on)
         tool_report(asking->call, switch_result(wanted, true, counted),
                     "quotas on %s are on: %llu file%s counted", asking->target.name, counted,

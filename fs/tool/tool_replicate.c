@@ -12,9 +12,9 @@
 #include "base/escape.h"
 #include "base/host/descriptors.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
-#include "fs/protocol/status_json.h"
 #include "fs/replicate/receiver.h"
 #include "fs/replicate/remote.h"
 #include "fs/replicate/roles.h"
@@ -63,21 +63,21 @@ static bool parse_settings(const struct cli_call *call, struct json_object *sett
     uint64_t number;
     if (!remote_address_parse(call->operands[1], &address, why))
         return false;
-    status_add_text(settings, "target", call->operands[1]);
+    json_add_text(settings, "target", call->operands[1]);
     if ((value = cli_value(call, "interval")) != NULL) {
         if (!value_parse_duration(value, &interval, &number, why))
             return false;
-        status_add_number(settings, "interval_seconds", number / 1000);
+        json_add_number(settings, "interval_seconds", number / 1000);
     }
     if ((value = cli_value(call, "keep")) != NULL) {
         if (!value_parse_number(value, &keep, &number, why))
             return false;
-        status_add_number(settings, "keep", number);
+        json_add_number(settings, "keep", number);
     }
     if ((value = cli_value(call, "bandwidth")) != NULL) {
         if (!value_parse_rate(value, &rate, &number, why))
             return false;
-        status_add_number(settings, "bandwidth", number);
+        json_add_number(settings, "bandwidth", number);
     }
     if ((value = cli_value(call, "ssh-config")) != NULL) {
         int result = value[0] != '\0' ? path_named_resolve(value, R_OK, config) : 0;
@@ -85,14 +85,14 @@ static bool parse_settings(const struct cli_call *call, struct json_object *sett
             text_add(why, "%s: %s", value, path_beneath_error_text(result));
             return false;
         }
-        status_add_text(settings, "ssh_config", config);
+        json_add_text(settings, "ssh_config", config);
     }
     return true;
 }
 
 static struct json_object *describe(struct replicated *replicated)
 {
-    status_add_text(replicated->record, "directory", replicated->path);
+    json_add_text(replicated->record, "directory", replicated->path);
     return schedule_describe(replicated->record);
 }
 
@@ -111,12 +111,12 @@ static int run_add(const struct cli_call *call)
         replicated_set(&source, "role", ROLE_PRIMARY);
         replicated_set(&source, "family", state_name_unique("source").bytes);
     }
-    if (tool_text(source.record, "target")[0] == '\0') {
-        status_add_number(source.record, "interval_seconds", INTERVAL_S_DEFAULT);
-        status_add_number(source.record, "keep", KEEP_DEFAULT);
-        status_add_number(source.record, "added_time", (uint64_t)time(NULL));
+    if (json_text(source.record, "target")[0] == '\0') {
+        json_add_number(source.record, "interval_seconds", INTERVAL_S_DEFAULT);
+        json_add_number(source.record, "keep", KEEP_DEFAULT);
+        json_add_number(source.record, "added_time", (uint64_t)time(NULL));
     }
-    if (strcmp(tool_text(source.record, "target"), call->operands[1]) != 0)
+    if (strcmp(json_text(source.record, "target"), call->operands[1]) != 0)
         replicated_set(&source, "attempt_time", NULL);
     json_object_object_foreach(settings, name, value)
         json_object_object_add(source.record, name, json_object_get(value));
@@ -124,7 +124,7 @@ static int run_add(const struct cli_call *call)
         return fail(&why);
     return tool_report(call, describe(&source), "%s is replicated to %s every %llu s%s",
                        source.path, call->operands[1],
-                       tool_number(source.record, "interval_seconds"),
+                       json_number(source.record, "interval_seconds"),
                        replicated_is(&source, ROLE_PRIMARY) ? "" : " once it is primary");
 }
 
@@ -172,13 +172,13 @@ static int run_transfer(const struct cli_call *call)
         !(hands_over ? sender_hand_over : sender_run)(&source, &transfer))
         return fail(&why);
     struct json_object *result = tool_result_text("state", transfer.state.bytes);
-    status_add_text(result, "base", transfer.base.bytes);
-    status_add_number(result, "read_bytes", transfer.read_bytes);
-    status_add_number(result, "sent_bytes", transfer.sent_bytes);
-    status_add_flag(result, "resumed", transfer.has_resumed);
+    json_add_text(result, "base", transfer.base.bytes);
+    json_add_number(result, "read_bytes", transfer.read_bytes);
+    json_add_number(result, "sent_bytes", transfer.sent_bytes);
+    json_add_flag(result, "resumed", transfer.has_resumed);
     text_add_size(&sent, transfer.sent_bytes);
     return tool_report(call, result, "%s: sent %s to %s%s", transfer.state.bytes, sent.bytes,
-                       tool_text(source.record, "target"),
+                       json_text(source.record, "target"),
                        hands_over ? ", which is now primary" : "");
 }
 
@@ -220,7 +220,7 @@ static int run_promote(const struct cli_call *call)
     CLEANUP_JSON struct json_object *states = states_list(&replica);
     if (states == NULL)
         return fail(&why);
-    const char *promoted = tool_text(replica.record, "promoted");
+    const char *promoted = json_text(replica.record, "promoted");
     if (replicated_is(&replica, ROLE_PRIMARY)) {
         if (wanted != NULL && strcmp(wanted, promoted) != 0)
             return tool_fail(TOOL_EXIT_FAILURE,
@@ -255,30 +255,30 @@ static void print_table(struct json_object *list)
     cli_table_init(&table, "directory\trole\t>age\t>interval\ttarget\tlast error");
     for (size_t i = 0; i < json_object_array_length(list); i++) {
         struct json_object *status = json_object_array_get_idx(list, i);
-        cli_table_add(&table, "%s", tool_text(status, "directory"));
-        cli_table_add(&table, "%s", tool_text(status, "role"));
-        if (tool_number(status, "state_time") != 0)
-            cli_table_add(&table, "%llu s", tool_number(status, "age_seconds"));
+        cli_table_add(&table, "%s", json_text(status, "directory"));
+        cli_table_add(&table, "%s", json_text(status, "role"));
+        if (json_number(status, "state_time") != 0)
+            cli_table_add(&table, "%llu s", json_number(status, "age_seconds"));
         else
             cli_table_add(&table, "no copy");
-        cli_table_add(&table, "%llu s", tool_number(status, "interval_seconds"));
-        cli_table_add(&table, "%s", tool_text(status, "target"));
-        cli_table_add(&table, "%s", tool_text(status, "error"));
+        cli_table_add(&table, "%llu s", json_number(status, "interval_seconds"));
+        cli_table_add(&table, "%s", json_text(status, "target"));
+        cli_table_add(&table, "%s", json_text(status, "error"));
     }
     cli_table_finish(&table, stdout);
 }
 
 static void print_states(const char *where, struct json_object *status)
 {
-    escape_printf("\nStates %s (%s):\n", where, tool_text(status, "role"));
-    for (unsigned i = 0; i < tool_count(status, "states"); i++)
+    escape_printf("\nStates %s (%s):\n", where, json_text(status, "role"));
+    for (unsigned i = 0; i < json_count(status, "states"); i++)
         escape_printf("  %s\n", names_at(json_object_object_get(status, "states"), i));
 }
 
 static bool add_remote(struct replicated *replicated, struct json_object *status)
 {
     struct remote remote;
-    if (tool_text(replicated->record, "target")[0] == '\0')
+    if (json_text(replicated->record, "target")[0] == '\0')
         return replicated_refuse(replicated, "it has no target; see `lunfs replicate add`");
     prepare_process();
     if (!remote_open(&remote, replicated, "status", json_object_new_object()))
@@ -311,9 +311,9 @@ static int run_status(const struct cli_call *call)
     if (cli_has(call, "json"))
         return tool_print_json(json_object_get(status));
     print_table(list);
-    if (*tool_text(status, "stray") != '\0')
+    if (*json_text(status, "stray") != '\0')
         escape_printf("\nwarning: it cannot be promoted until %s is moved away\n",
-                      tool_text(status, "stray"));
+                      json_text(status, "stray"));
     print_states("here", status);
     if (cli_has(call, "remote"))
         print_states("at the target", json_object_object_get(status, "remote"));

@@ -2,7 +2,6 @@
 // lunfs restart: asks the mount's supervisor to replace the daemon, and waits until the new one
 // serves the mount.
 #include <errno.h>
-#include <json-c/json.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/control_client.h"
@@ -22,12 +22,12 @@ enum { SILENCE_MS = 3000, RESTORE_ASKS = 300000 / CONTROL_PATIENCE_MS };
 static bool check_files(const struct tool_target *target, bool is_forced)
 {
     struct json_object *info = tool_target_ask(target, "info", NULL);
-    unsigned count = tool_count(info, "unrestored_files");
+    unsigned count = json_count(info, "unrestored_files");
     for (unsigned i = 0; i < count; i++) {
-        struct json_object *row = tool_element(info, "unrestored_files", i);
+        struct json_object *row = json_element(info, "unrestored_files", i);
         tool_fail(0, "%s: an open descriptor of inode %llu %s", target->name,
-                  tool_number(row, "inode"),
-                  tool_flag(row, "lost") ? "returns EIO from now on (see LUNFS-1430 in the log)"
+                  json_number(row, "inode"),
+                  json_flag(row, "lost") ? "returns EIO from now on (see LUNFS-1430 in the log)"
                                          : "waits until a reader has released its lock");
     }
     bool is_good = info != NULL && (count == 0 || is_forced);
@@ -51,12 +51,12 @@ static void await_exports(const struct tool_target *target)
 static bool check_exports(const struct tool_target *target)
 {
     struct json_object *list = tool_target_ask(target, "export-list", NULL);
-    unsigned count = tool_count(list, "unrestored");
+    unsigned count = json_count(list, "unrestored");
     for (unsigned i = 0; i < count; i++) {
-        struct json_object *row = tool_element(list, "unrestored", i);
-        tool_fail(0, "%s: its export %s: %s", tool_text(row, "file"),
-                  tool_flag(row, "lost") ? "is lost" : "is not restored, and is tried again",
-                  tool_text(row, "reason"));
+        struct json_object *row = json_element(list, "unrestored", i);
+        tool_fail(0, "%s: its export %s: %s", json_text(row, "file"),
+                  json_flag(row, "lost") ? "is lost" : "is not restored, and is tried again",
+                  json_text(row, "reason"));
     }
     bool is_good = list != NULL && count == 0;
     json_object_put(list);

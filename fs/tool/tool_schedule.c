@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs schedule: snapshots of a VM or another directory at an interval, with retention.
 #include <errno.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -14,6 +13,7 @@
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/schedule/schedule_run.h"
@@ -71,19 +71,19 @@ static bool add(struct change *change)
         return false;
     if (schedule->record == NULL) {
         schedule->record = tool_result_number("version", 1);
-        cli_json_add_text(schedule->record, "directory", change->directory);
-        cli_json_add_text(schedule->record, "name", change->name);
-        json_object_object_add(schedule->record, "snapshots", json_object_new_array());
+        json_add_text(schedule->record, "directory", change->directory);
+        json_add_text(schedule->record, "name", change->name);
+        json_add_array(schedule->record, "snapshots");
     }
     struct json_object *record = schedule->record;
     if (change->interval_ms != 0)
-        cli_json_add_number(record, "interval_seconds", change->interval_ms / MS_PER_S);
+        json_add_number(record, "interval_seconds", change->interval_ms / MS_PER_S);
     if (change->keep != 0)
-        cli_json_add_number(record, "keep", change->keep);
-    if (tool_number(record, "last_success") > now + OVERDUE_AFTER_S)
-        cli_json_add_number(record, "last_success", 0);
-    cli_json_add_number(record, "added", now);
-    cli_json_add_number(record, "last_attempt", 0); // after a failure, try again at once
+        json_add_number(record, "keep", change->keep);
+    if (json_number(record, "last_success") > now + OVERDUE_AFTER_S)
+        json_add_number(record, "last_success", 0);
+    json_add_number(record, "added", now);
+    json_add_number(record, "last_attempt", 0); // after a failure, try again at once
     return schedule_save(schedule, change->why);
 }
 
@@ -174,11 +174,11 @@ static int run_change(const struct cli_call *call)
 
 static const char *state_of(struct json_object *record)
 {
-    if (tool_flag(record, "failed"))
+    if (json_flag(record, "failed"))
         return "failed";
     if ((uint64_t)time(NULL) > schedule_due_time(record) + OVERDUE_AFTER_S)
         return "overdue";
-    return tool_number(record, "last_success") != 0 ? "ok" : "new";
+    return json_number(record, "last_success") != 0 ? "ok" : "new";
 }
 
 static struct json_object *describe(const struct schedule *schedule)
@@ -187,17 +187,16 @@ static struct json_object *describe(const struct schedule *schedule)
     TEXT(path, 2 * PATH_MAX);
     schedule_add_path(schedule, &path);
     struct json_object *row = tool_result_text("directory", path.bytes);
-    cli_json_add_text(row, "name", tool_text(record, "name"));
-    cli_json_add_number(row, "interval_seconds", tool_number(record, "interval_seconds"));
-    cli_json_add_number(row, "keep", tool_number(record, "keep"));
-    cli_json_add_text(row, "state", state_of(record));
-    cli_json_add_number(row, "last_success", tool_number(record, "last_success"));
-    cli_json_add_number(row, "due", schedule_due_time(record));
-    cli_json_add_text(row, "node", tool_text(record, "node"));
-    cli_json_add_text(row, "message", tool_text(record, "message"));
-    for (unsigned i = 0; i < tool_count(record, "snapshots"); i++)
-        json_object_array_add(
-            names, json_object_new_string(tool_text(tool_element(record, "snapshots", i), "name")));
+    json_add_text(row, "name", json_text(record, "name"));
+    json_add_number(row, "interval_seconds", json_number(record, "interval_seconds"));
+    json_add_number(row, "keep", json_number(record, "keep"));
+    json_add_text(row, "state", state_of(record));
+    json_add_number(row, "last_success", json_number(record, "last_success"));
+    json_add_number(row, "due", schedule_due_time(record));
+    json_add_text(row, "node", json_text(record, "node"));
+    json_add_text(row, "message", json_text(record, "message"));
+    for (unsigned i = 0; i < json_count(record, "snapshots"); i++)
+        json_append_text(names, json_text(json_element(record, "snapshots", i), "name"));
     json_object_object_add(row, "snapshots", names);
     return row;
 }
@@ -224,8 +223,8 @@ static int compare_rows(const void *first, const void *second)
 {
     struct json_object *a = *(struct json_object *const *)first;
     struct json_object *b = *(struct json_object *const *)second;
-    int order = strcmp(tool_text(a, "directory"), tool_text(b, "directory"));
-    return order != 0 ? order : strcmp(tool_text(a, "name"), tool_text(b, "name"));
+    int order = strcmp(json_text(a, "directory"), json_text(b, "directory"));
+    return order != 0 ? order : strcmp(json_text(a, "name"), json_text(b, "name"));
 }
 
 static void add_interval(struct cli_table *table, unsigned long long seconds)
@@ -246,19 +245,19 @@ static void print_rows(struct json_object *rows)
     cli_table_init(&table, "DIRECTORY\tNAME\t>INTERVAL\t>KEPT\tLAST\tSTATE");
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
-        time_t last = (time_t)tool_number(row, "last_success");
-        bool has_failed = strcmp(tool_text(row, "state"), "failed") == 0;
+        time_t last = (time_t)json_number(row, "last_success");
+        bool has_failed = strcmp(json_text(row, "state"), "failed") == 0;
         char stamp[32];
         struct tm utc;
         bool has_stamp = last != 0 && gmtime_r(&last, &utc) != NULL &&
                          strftime(stamp, sizeof(stamp), "%Y-%m-%dT%H:%M:%SZ", &utc) > 0;
-        cli_table_add(&table, "%s", tool_text(row, "directory"));
-        cli_table_add(&table, "%s", tool_text(row, "name"));
-        add_interval(&table, tool_number(row, "interval_seconds"));
-        cli_table_add(&table, "%u/%llu", tool_count(row, "snapshots"), tool_number(row, "keep"));
+        cli_table_add(&table, "%s", json_text(row, "directory"));
+        cli_table_add(&table, "%s", json_text(row, "name"));
+        add_interval(&table, json_number(row, "interval_seconds"));
+        cli_table_add(&table, "%u/%llu", json_count(row, "snapshots"), json_number(row, "keep"));
         cli_table_add(&table, "%s", has_stamp ? stamp : "never");
-        cli_table_add(&table, "%s%s%s", tool_text(row, "state"), has_failed ? ": " : "",
-                      has_failed ? tool_text(row, "message") : "");
+        cli_table_add(&table, "%s%s%s", json_text(row, "state"), has_failed ? ": " : "",
+                      has_failed ? json_text(row, "message") : "");
     }
     cli_table_finish(&table, stdout);
 }

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // The scrub runs in the daemon; this verb begins it, shows how far it is, and ends it on Ctrl-C.
-#include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include "base/escape.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
+#include "base/json.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -38,9 +38,9 @@ struct scrubbing {
 static struct json_object *ask(struct scrubbing *scrubbing, const char *action)
 {
     struct json_object *arguments = json_object_new_object();
-    status_add_text(arguments, "action", action);
-    status_add_number(arguments, "from", scrubbing->seen);
-    status_add_number(arguments, "blocks_per_second", scrubbing->bytes_per_s / BLOCK_BYTES);
+    json_add_text(arguments, "action", action);
+    json_add_number(arguments, "from", scrubbing->seen);
+    json_add_number(arguments, "blocks_per_second", scrubbing->bytes_per_s / BLOCK_BYTES);
     struct json_object *answer = tool_target_ask(&scrubbing->target, "scrub", arguments);
     json_object_put(arguments);
     return answer;
@@ -48,11 +48,11 @@ static struct json_object *ask(struct scrubbing *scrubbing, const char *action)
 
 static void show_lines(struct scrubbing *scrubbing, struct json_object *answer)
 {
-    unsigned count = tool_count(answer, "lines");
+    unsigned count = json_count(answer, "lines");
     if (count > 0)
         progress_clear(&scrubbing->progress);
     for (unsigned i = 0; i < count; i++) {
-        struct json_object *line = tool_element(answer, "lines", i);
+        struct json_object *line = json_element(answer, "lines", i);
         json_object_array_add(scrubbing->lines, json_object_get(line));
         if (!scrubbing->is_json)
             escape_printf("%s\n", json_object_get_string(line));
@@ -64,19 +64,19 @@ static void show_progress(struct scrubbing *scrubbing, struct json_object *answe
 {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
-    if (strcmp(scrubbing->what, tool_text(answer, "what")) != 0) {
-        text_copy(scrubbing->what, sizeof(scrubbing->what), tool_text(answer, "what"));
+    if (strcmp(scrubbing->what, json_text(answer, "what")) != 0) {
+        text_copy(scrubbing->what, sizeof(scrubbing->what), json_text(answer, "what"));
         progress_begin(&scrubbing->progress, scrubbing->what, NULL);
     }
     progress_update(&scrubbing->progress, (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec,
-                    tool_number(answer, "done"), tool_number(answer, "total"));
+                    json_number(answer, "done"), json_number(answer, "total"));
 }
 
 // One that runs already is watched. NULL: the reason was printed.
 static struct json_object *begin(struct scrubbing *scrubbing)
 {
     struct json_object *answer = ask(scrubbing, "look");
-    if (answer == NULL || tool_flag(answer, "running"))
+    if (answer == NULL || json_flag(answer, "running"))
         return answer;
     json_object_put(answer);
     return ask(scrubbing, "start");
@@ -88,7 +88,7 @@ static struct json_object *watch(struct scrubbing *scrubbing)
     struct json_object *answer = begin(scrubbing);
     while (answer != NULL) {
         show_lines(scrubbing, answer);
-        if (!tool_flag(answer, "running"))
+        if (!json_flag(answer, "running"))
             break;
         show_progress(scrubbing, answer);
         json_object_put(answer);
@@ -102,9 +102,9 @@ static struct json_object *watch(struct scrubbing *scrubbing)
 // Nobody is to take a scrub for more than it was.
 static void print_left_out(struct json_object *answer)
 {
-    unsigned long long in_use = tool_number(answer, "groups_in_use");
-    unsigned long long changed = in_use - tool_number(answer, "groups_compared");
-    if (!tool_flag(answer, "links_compared")) {
+    unsigned long long in_use = json_number(answer, "groups_in_use");
+    unsigned long long changed = in_use - json_number(answer, "groups_compared");
+    if (!json_flag(answer, "links_compared")) {
         puts("directories changed during the scrub: link counts, space and quotas were not "
              "cross-checked");
         return;
@@ -113,15 +113,15 @@ static void print_left_out(struct json_object *answer)
         printf("%llu of %llu allocation group%s changed during the scrub: space was not "
                "cross-checked there\n",
                changed, in_use, plural_s(in_use));
-    if (!tool_flag(answer, "quotas_compared"))
+    if (!json_flag(answer, "quotas_compared"))
         puts("quotas changed during the scrub: quota usage was not cross-checked");
 }
 
 static void print_end(const struct scrubbing *scrubbing, struct json_object *answer)
 {
-    unsigned long long problems = tool_number(answer, "problems");
-    unsigned long long blocks = tool_number(answer, "blocks_read");
-    unsigned long long ms = tool_number(answer, "elapsed_ms");
+    unsigned long long problems = json_number(answer, "problems");
+    unsigned long long blocks = json_number(answer, "blocks_read");
+    unsigned long long ms = json_number(answer, "elapsed_ms");
     if (problems > scrubbing->seen)
         printf("see the log for %llu more problem%s\n", problems - scrubbing->seen,
                plural_s(problems - scrubbing->seen));
@@ -132,18 +132,18 @@ static void print_end(const struct scrubbing *scrubbing, struct json_object *ans
         printf("%llu problem%s in %llu block%s", problems, plural_s(problems), blocks,
                plural_s(blocks));
     printf(", %llu.%llu s\n", ms / 1000, ms % 1000 / 100);
-    if (problems == 0 && tool_text(answer, "ended_by")[0] == '\0')
+    if (problems == 0 && json_text(answer, "ended_by")[0] == '\0')
         print_left_out(answer);
     tool_print_needs_fsck(answer);
 }
 
 static int end(struct scrubbing *scrubbing, struct json_object *answer)
 {
-    bool is_whole = tool_text(answer, "ended_by")[0] == '\0';
-    bool has_problems = tool_number(answer, "problems") > 0;
+    bool is_whole = json_text(answer, "ended_by")[0] == '\0';
+    bool has_problems = json_number(answer, "problems") > 0;
     if (!is_whole)
         tool_fail(0, "%s: the scrub is incomplete: %s", scrubbing->target.name,
-                  tool_text(answer, "ended_by"));
+                  json_text(answer, "ended_by"));
     if (scrubbing->is_json) {
         json_object_object_add(answer, "lines", json_object_get(scrubbing->lines));
         tool_print_json(json_object_get(answer));

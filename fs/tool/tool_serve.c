@@ -4,15 +4,14 @@
 #include "fs/tool/tool_serve.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/error.h"
 #include "base/host/local_socket.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/nbd/nbd_server.h"
@@ -137,10 +136,10 @@ static void announce(const struct served *served, const struct cli_call *call, c
 {
     struct json_object *result = tool_result_text("address", where);
     struct json_object *contexts = json_object_new_array();
-    cli_json_add_text(result, "export", served->export.name);
-    cli_json_add_number(result, "size", served->export.size);
+    json_add_text(result, "export", served->export.name);
+    json_add_number(result, "size", served->export.size);
     for (unsigned i = 0; i < served->export.context_count; i++)
-        json_object_array_add(contexts, json_object_new_string(served->export.contexts[i]));
+        json_append_text(contexts, served->export.contexts[i]);
     json_object_object_add(result, "contexts", contexts);
     tool_report(call, result, "serving snapshot %s of %s on %s", call->operands[1],
                 call->operands[0], where);

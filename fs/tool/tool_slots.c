@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs slots add: more nodes than mkfs.lunfs planned for. The daemon is asked for a number of
 // slots that there shall be, so that asking again does no harm.
-#include <json-c/json.h>
 #include <stdio.h>
 
 #include "base/cli/value.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
@@ -16,13 +16,13 @@ static int add(const struct cli_call *call, const struct tool_target *target, ui
     if (info == NULL)
         return TOOL_EXIT_FAILURE;
     struct json_object *arguments = json_object_new_object();
-    status_add_number(arguments, "slot_count", tool_number(info, "slot_count") + count);
+    json_add_number(arguments, "slot_count", json_number(info, "slot_count") + count);
     json_object_put(info);
     struct json_object *result = tool_target_ask(target, "slots", arguments);
     json_object_put(arguments);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
-    unsigned long long total = tool_number(result, "slot_count");
+    unsigned long long total = json_number(result, "slot_count");
     json_object_put(result);
     return tool_report(call, tool_result_number("slot_count", total), "%s now has %llu node slots",
                        target->name, total);

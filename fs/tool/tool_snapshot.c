@@ -4,7 +4,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +15,7 @@
 #include "base/escape.h"
 #include "base/host/descriptors.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/file_identity.h"
@@ -303,10 +303,9 @@ static void show(const struct snapshot *snapshot, const char *name, time_t made,
         escape_printf("%s  %s\n", text, name);
         return;
     }
-    struct json_object *row = json_object_new_object();
-    json_object_object_add(row, "name", json_object_new_string(name));
-    json_object_object_add(row, "made", json_object_new_string(text));
-    json_object_array_add(rows, row);
+    struct json_object *row = json_append_object(rows);
+    json_add_text(row, "name", name);
+    json_add_text(row, "made", text);
 }
 
 // How many there are, or -1.

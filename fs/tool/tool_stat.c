@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -10,6 +9,7 @@
 #include "base/cli/table.h"
 #include "base/cli/value.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -17,25 +17,25 @@
 
 static void add_extent(struct cli_table *table, struct json_object *extent)
 {
-    bool is_unwritten = tool_flag(extent, "unwritten"), is_shared = tool_flag(extent, "shared");
-    cli_table_add(table, "%llu", tool_number(extent, "file_offset"));
-    cli_table_add(table, "%llu", tool_number(extent, "volume_offset"));
-    cli_table_add(table, "%llu", tool_number(extent, "length"));
+    bool is_unwritten = json_flag(extent, "unwritten"), is_shared = json_flag(extent, "shared");
+    cli_table_add(table, "%llu", json_number(extent, "file_offset"));
+    cli_table_add(table, "%llu", json_number(extent, "volume_offset"));
+    cli_table_add(table, "%llu", json_number(extent, "length"));
     cli_table_add(table, "%s%s%s", is_unwritten ? "unwritten" : "",
                   is_unwritten && is_shared ? "  " : "", is_shared ? "shared" : "");
 }
 
 static void print_extents(struct json_object *result)
 {
-    unsigned count = tool_count(result, "extents");
+    unsigned count = json_count(result, "extents");
     if (count > 0) {
         struct cli_table table;
         cli_table_init(&table, ">file offset\t>LUN offset\t>bytes\t");
         for (unsigned i = 0; i < count; i++)
-            add_extent(&table, tool_element(result, "extents", i));
+            add_extent(&table, json_element(result, "extents", i));
         cli_table_finish(&table, stdout);
     }
-    if (tool_flag(result, "truncated"))
+    if (json_flag(result, "truncated"))
         printf("... more extents follow; give an OFFSET after the file name to list them\n");
 }
 
@@ -43,16 +43,16 @@ static void print_stat(const char *file, struct json_object *result)
 {
     escape_printf("%s: inode %llu generation %llu, mode %llo, %llu link%s, %llu byte%s, %llu "
                   "allocated, %llu extent%s, mean %llu bytes\n",
-                  file, tool_number(result, "inode"), tool_number(result, "generation"),
-                  tool_number(result, "mode"), tool_number(result, "links"),
-                  plural_s(tool_number(result, "links")), tool_number(result, "size"),
-                  plural_s(tool_number(result, "size")), tool_number(result, "allocated_bytes"),
-                  tool_number(result, "extent_count"),
-                  plural_s(tool_number(result, "extent_count")),
-                  tool_number(result, "mean_extent_bytes"));
-    if (tool_number(result, "disk_of_node") != 0)
+                  file, json_number(result, "inode"), json_number(result, "generation"),
+                  json_number(result, "mode"), json_number(result, "links"),
+                  plural_s(json_number(result, "links")), json_number(result, "size"),
+                  plural_s(json_number(result, "size")), json_number(result, "allocated_bytes"),
+                  json_number(result, "extent_count"),
+                  plural_s(json_number(result, "extent_count")),
+                  json_number(result, "mean_extent_bytes"));
+    if (json_number(result, "disk_of_node") != 0)
         printf("in use as a VM disk on node %llu; all other writes are refused\n",
-               tool_number(result, "disk_of_node"));
+               json_number(result, "disk_of_node"));
     print_extents(result);
 }
 
@@ -76,8 +76,8 @@ static int run_stat(const struct cli_call *call)
                                  : -1;
     (void)held;
     struct json_object *arguments = json_object_new_object();
-    status_add_number(arguments, "inode", found.st_ino);
-    status_add_number(arguments, "from", from);
+    json_add_number(arguments, "inode", found.st_ino);
+    json_add_number(arguments, "from", from);
     struct json_object *result = tool_target_ask(&target, "stat", arguments);
     json_object_put(arguments);
     if (result == NULL)

@@ -2,9 +2,9 @@
 // lunfs superblocks add: gives a volume its spread copies of the superblock
 // (fs/format/spread_copies.h), or brings them up to date. The volume may be mounted.
 #include <errno.h>
-#include <json-c/json.h>
 #include <stdio.h>
 
+#include "base/json.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -42,7 +42,7 @@ static int add_to_mount(const struct cli_call *call, const struct tool_target *t
     struct json_object *result = tool_target_ask(target, "superblocks-add", NULL);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
-    int exit_code = print_count(call, target, tool_number(result, "copy_count"));
+    int exit_code = print_count(call, target, json_number(result, "copy_count"));
     json_object_put(result);
     return exit_code;
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs trim: gives all free space back to a thin LUN. The daemon does it; this verb begins it,
 // shows how far it is, and ends it on Ctrl-C.
-#include <json-c/json.h>
 #include <stdio.h>
 #include <time.h>
 
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
@@ -16,7 +16,7 @@ enum { LOOK_EVERY_MS = 200 };
 static struct json_object *ask(const struct tool_target *target, const char *action)
 {
     struct json_object *arguments = json_object_new_object();
-    status_add_text(arguments, "action", action);
+    json_add_text(arguments, "action", action);
     struct json_object *answer = tool_target_ask(target, "trim", arguments);
     json_object_put(arguments);
     return answer;
@@ -39,9 +39,9 @@ static struct json_object *watch(const struct tool_target *target)
     progress_init(&progress);
     progress_begin(&progress, "free space", "groups");
     struct json_object *answer = ask(target, "start");
-    while (answer != NULL && tool_flag(answer, "running")) {
-        progress_update(&progress, now_ns(), tool_number(answer, "group"),
-                        tool_number(answer, "group_count"));
+    while (answer != NULL && json_flag(answer, "running")) {
+        progress_update(&progress, now_ns(), json_number(answer, "group"),
+                        json_number(answer, "group_count"));
         json_object_put(answer);
         nanosleep(&pause, NULL);
         answer = ask(target, stop_request_has_come(&stop) ? "stop" : "look");
@@ -61,13 +61,13 @@ static int run_trim(const struct cli_call *call)
     struct json_object *answer = watch(&target);
     if (answer == NULL)
         return TOOL_EXIT_FAILURE;
-    text_add_size(&size, tool_number(answer, "bytes"));
-    int exit_code = tool_text(answer, "ended_by")[0] == '\0' ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+    text_add_size(&size, json_number(answer, "bytes"));
+    int exit_code = json_text(answer, "ended_by")[0] == '\0' ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
     if (exit_code != TOOL_EXIT_OK)
         tool_fail(0, "%s: not all free space was discarded: %s", target.name,
-                  tool_text(answer, "ended_by"));
-    struct json_object *result = tool_result_number("trimmed_bytes", tool_number(answer, "bytes"));
-    status_add_flag(result, "complete", exit_code == TOOL_EXIT_OK);
+                  json_text(answer, "ended_by"));
+    struct json_object *result = tool_result_number("trimmed_bytes", json_number(answer, "bytes"));
+    json_add_flag(result, "complete", exit_code == TOOL_EXIT_OK);
     tool_report(call, result, "%s: discarded %s of free space", target.name, size.bytes);
     json_object_put(answer);
     return exit_code;

@@ -3,12 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <linux/fs.h>
 #include <stdio.h>
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
@@ -142,8 +142,8 @@ static bool replace_at_once(const struct tool_directory *from, const struct tool
     if (path == NULL || !tool_target_of_file(path, &mount, &ignored))
         return false;
     struct json_object *arguments = json_object_new_object();
-    status_add_number(arguments, "from", from->status.st_ino);
-    status_add_number(arguments, "to", to->status.st_ino);
+    json_add_number(arguments, "from", from->status.st_ino);
+    json_add_number(arguments, "to", to->status.st_ino);
     int result = control_client_call(mount.socket, "replace", arguments, &answer, &ignored);
     json_object_put(arguments);
     json_object_put(answer);

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
-#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -14,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/host/file_users.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/trees/tool_path.h"
@@ -111,9 +111,9 @@ bool tool_snapshot_vm_check_users(const struct tool_directory *directory, tool_u
     for (size_t i = 0; is_free && i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
         if (counts == NULL || counts(context, rows, row, path))
-            is_free = tool_tree_refuse(why, directory, file_users_text(row, "below"),
+            is_free = tool_tree_refuse(why, directory, json_text(row, "below"),
                                        "the VM %s uses this file (%s); " FILE_USERS_ADVICE,
-                                       file_users_text(row, "vm"), file_users_text(row, "use"));
+                                       json_text(row, "vm"), json_text(row, "use"));
     }
     json_object_put(rows);
     return is_free;
@@ -160,9 +160,9 @@ static bool has_replaced_disk(const struct reverting *revert, struct json_object
 {
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
-        if (strcmp(file_users_text(row, "directory"), vm) == 0 &&
-            strcmp(file_users_text(row, "use"), "disk") == 0 &&
-            is_replaced(revert, file_users_text(row, "below")))
+        if (strcmp(json_text(row, "directory"), vm) == 0 &&
+            strcmp(json_text(row, "use"), "disk") == 0 &&
+            is_replaced(revert, json_text(row, "below")))
             return true;
     }
     return false;
@@ -198,12 +198,12 @@ static bool is_harmed(const void *context, struct json_object *rows, struct json
                       const char *directory)
 {
     const struct reverting *revert = context;
-    const char *name = file_users_text(row, "below"), *vm = file_users_text(row, "directory");
+    const char *name = json_text(row, "below"), *vm = json_text(row, "directory");
     if (!is_replaced(revert, name) || strcmp(vm, directory) == 0)
         return false;
     if (is_of_vm(revert))
         return true;
-    return strcmp(file_users_text(row, "use"), "parent") == 0 && is_changed(revert, name) &&
+    return strcmp(json_text(row, "use"), "parent") == 0 && is_changed(revert, name) &&
            !has_replaced_disk(revert, rows, vm);
 }
 

@@ -15,7 +15,7 @@ FUZZ_journal := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/journal_format.c journal/r
 FUZZ_lock_message := $(FUZZ_BASE) base/siphash.c $(wildcard dlm/*.c)
 FUZZ_membership   := $(FUZZ_BASE) $(filter fs/cluster/membership/%,$(PURE)) \
                      fs/cluster/membership/membership_guard.c
-FUZZ_control      := $(FUZZ_BASE) fs/control/control_request.c
+FUZZ_control      := $(FUZZ_BASE) base/json.c fs/control/control_request.c
 FUZZ_vhd          := $(FUZZ_BASE) $(filter-out %/file_posix.c %/new_file.c vhd/tool/%,$(wildcard vhd/*.c vhd/*/*.c)) \
                      base/random.c tests/lib/image_states.c tests/sim/image/cut_file.c tests/sim/lib/disk_pages.c
 NATIVE            := hypervisor/engine/native

@@ -6,6 +6,11 @@ tests/unit/test_base_SOURCES   := tests/unit/base/test_base.c
 tests/unit/test_base_LIBRARIES := base
 tests/unit/test_base_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_json
+tests/unit/test_json_SOURCES   := tests/unit/base/test_json.c
+tests/unit/test_json_LIBRARIES := base
+tests/unit/test_json_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_path_owners
 tests/unit/test_path_owners_SOURCES   := tests/unit/base/test_path_owners.c
 tests/unit/test_path_owners_LIBRARIES := base

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The verbs that change one image where it is: resize, compact.
-#include <json-c/json.h>
 #include <stdio.h>
 
 #include "base/cli/json.h"
 #include "base/cli/value.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "vhd/edit/compact.h"
 #include "vhd/edit/resize.h"
 #include "vhd/tool/tool.h"
@@ -42,9 +42,9 @@ static void print_compacted(const struct tool_options *options, uint64_t old_byt
 {
     if (options->is_json) {
         struct json_object *object = json_object_new_object();
-        cli_json_add_text(object, "image", options->arguments[0]);
-        cli_json_add_number(object, "old_file_bytes", old_bytes);
-        cli_json_add_number(object, "file_bytes", bytes);
+        json_add_text(object, "image", options->arguments[0]);
+        json_add_number(object, "old_file_bytes", old_bytes);
+        json_add_number(object, "file_bytes", bytes);
         cli_json_print(object);
         json_object_put(object);
     } else if (!options->is_quiet) {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <json-c/json.h>
 #include <stdio.h>
 
 #include "base/cli/json.h"
 #include "base/error.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "vhd/edit/check.h"
 #include "vhd/tool/tool.h"
 
@@ -17,7 +17,7 @@ struct tool_check {
 static void report(struct vhd_check *check, const char *sentence)
 {
     struct tool_check *tool = (struct tool_check *)check;
-    json_object_array_add(tool->findings, json_object_new_string(sentence));
+    json_append_text(tool->findings, sentence);
     if (!tool->is_json)
         escape_printf("%s\n", sentence);
 }
@@ -44,13 +44,13 @@ static void print(const struct tool_check *tool, const char *path, const char *p
 static void print_json(const struct tool_check *tool, const char *path, const char *parent_problem)
 {
     struct json_object *object = json_object_new_object();
-    cli_json_add_text(object, "image", path);
-    cli_json_add_number(object, "problems", tool->check.problem_count);
-    cli_json_add_number(object, "repaired", tool->check.repaired_count);
-    cli_json_add_number(object, "unused_bytes", tool->check.lost_bytes);
+    json_add_text(object, "image", path);
+    json_add_number(object, "problems", tool->check.problem_count);
+    json_add_number(object, "repaired", tool->check.repaired_count);
+    json_add_number(object, "unused_bytes", tool->check.lost_bytes);
     json_object_object_add(object, "findings", json_object_get(tool->findings));
     if (parent_problem[0] != '\0')
-        cli_json_add_text(object, "parent_problem", parent_problem);
+        json_add_text(object, "parent_problem", parent_problem);
     cli_json_print(object);
     json_object_put(object);
 }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows the image and its chain. A parent that is missing or has been changed is shown as a
 // problem, not as a failure: this is the verb that people turn to then.
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/cli/json.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "vhd/tool/tool.h"
 
 static const char *const kinds[] = {"fixed", "dynamic", "differencing"};
@@ -74,7 +74,7 @@ static void add_uuid(struct json_object *object, const char *name, const uint8_t
 {
     TEXT(text, 40);
     text_add_uuid(&text, uuid);
-    cli_json_add_text(object, name, text.bytes);
+    json_add_text(object, name, text.bytes);
 }
 
 static struct json_object *image_to_json(const struct vhd_image *image)
@@ -82,22 +82,22 @@ static struct json_object *image_to_json(const struct vhd_image *image)
     struct vhd_information i;
     struct json_object *object = json_object_new_object();
     vhd_image_information(image, &i);
-    cli_json_add_text(object, "image", vhd_image_file(image)->name);
-    cli_json_add_text(object, "format", tool_format_text(i.format));
-    cli_json_add_text(object, "kind", kinds[i.kind]);
-    cli_json_add_number(object, "size_bytes", i.size_bytes);
-    cli_json_add_number(object, "file_bytes", i.file_bytes);
-    cli_json_add_number(object, "sector_bytes", i.sector_bytes);
-    cli_json_add_number(object, "physical_sector_bytes", i.physical_sector_bytes);
-    cli_json_add_number(object, "block_bytes", i.block_bytes);
-    cli_json_add_number(object, "block_count", i.block_count);
-    cli_json_add_number(object, "blocks_stored", i.blocks_stored);
-    cli_json_add_number(object, "blocks_damaged", i.blocks_damaged);
-    cli_json_add_flag(object, "has_log", i.has_log);
+    json_add_text(object, "image", vhd_image_file(image)->name);
+    json_add_text(object, "format", tool_format_text(i.format));
+    json_add_text(object, "kind", kinds[i.kind]);
+    json_add_number(object, "size_bytes", i.size_bytes);
+    json_add_number(object, "file_bytes", i.file_bytes);
+    json_add_number(object, "sector_bytes", i.sector_bytes);
+    json_add_number(object, "physical_sector_bytes", i.physical_sector_bytes);
+    json_add_number(object, "block_bytes", i.block_bytes);
+    json_add_number(object, "block_count", i.block_count);
+    json_add_number(object, "blocks_stored", i.blocks_stored);
+    json_add_number(object, "blocks_damaged", i.blocks_damaged);
+    json_add_flag(object, "has_log", i.has_log);
     add_uuid(object, "uuid", i.uuid);
-    cli_json_add_text(object, "creator", i.creator);
+    json_add_text(object, "creator", i.creator);
     if (i.kind == VHD_DIFFERENCING) {
-        cli_json_add_text(object, "parent", i.parent_name != NULL ? i.parent_name : "");
+        json_add_text(object, "parent", i.parent_name != NULL ? i.parent_name : "");
         add_uuid(object, "parent_uuid", i.parent_uuid);
     }
     return object;
@@ -111,7 +111,7 @@ static void print_json(const struct vhd_image *image, const char *problem)
         json_object_array_add(chain, image_to_json(at));
     json_object_object_add(object, "parents", chain);
     if (problem[0] != '\0')
-        cli_json_add_text(object, "parent_problem", problem);
+        json_add_text(object, "parent_problem", problem);
     cli_json_print(object);
     json_object_put(object);
 }

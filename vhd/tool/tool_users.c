@@ -1,24 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 // No subcommand takes an image away from a VM, or changes what one of its disks reads (rule 75).
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/host/file_users.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "vhd/tool/tool.h"
 
 static int refuse(struct json_object *row)
 {
     return tool_fail(TOOL_EXIT_FAILURE, "%s: the VM %s uses this file (%s); " FILE_USERS_ADVICE,
-                     file_users_text(row, "file"), file_users_text(row, "vm"),
-                     file_users_text(row, "use"));
+                     json_text(row, "file"), json_text(row, "vm"), json_text(row, "use"));
 }
 
 static size_t count_uses(struct json_object *rows, const char *vm)
 {
     size_t count = 0;
     for (size_t i = 0; i < json_object_array_length(rows); i++)
-        count += strcmp(file_users_text(json_object_array_get_idx(rows, i), "directory"), vm) == 0;
+        count += strcmp(json_text(json_object_array_get_idx(rows, i), "directory"), vm) == 0;
     return count;
 }
 
@@ -32,7 +31,7 @@ int tool_check_not_parent(const struct tool_options *options, const char *path)
     int exit_code = TOOL_EXIT_OK;
     for (size_t i = 0; exit_code == TOOL_EXIT_OK && i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
-        if (strcmp(file_users_text(row, "use"), "parent") == 0)
+        if (strcmp(json_text(row, "use"), "parent") == 0)
             exit_code = refuse(row);
     }
     json_object_put(rows);
@@ -47,7 +46,7 @@ static int compare_users(const struct tool_options *options, struct json_object 
         return refuse(json_object_array_get_idx(of_child, 0));
     for (size_t i = 0; i < json_object_array_length(of_parent); i++) {
         struct json_object *row = json_object_array_get_idx(of_parent, i);
-        const char *vm = file_users_text(row, "directory");
+        const char *vm = json_text(row, "directory");
         if (count_uses(of_parent, vm) > count_uses(of_child, vm))
             return refuse(row);
     }

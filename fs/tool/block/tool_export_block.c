@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/tool/block/tool_export_block.h"
 
-#include <json-c/json.h>
 #include <pthread.h>
 #include <spawn.h>
 #include <string.h>
@@ -12,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/error.h"
 #include "base/host/device_users.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -19,7 +19,6 @@
 #include "fs/export/ublk/ublk_abi.h"
 #include "fs/export/ublk/ublk_control.h"
 #include "fs/protocol/control_client.h"
-#include "fs/protocol/status_json.h"
 
 enum { PATIENCE_S = 120, REPEAT_US = 100000 };
 
@@ -117,19 +116,19 @@ static void note_user(void *context, const struct device_user *user)
         if (listing->devices[i] != user->device)
             continue;
         struct json_object *row = json_object_array_get_idx(listing->rows, i);
-        status_add_flag(row, "connected", true);
-        status_add_number(row, "user_pid", (uint64_t)user->process.pid);
+        json_add_flag(row, "connected", true);
+        json_add_number(row, "user_pid", (uint64_t)user->process.pid);
     }
 }
 
 void tool_export_block_find_users(struct json_object *rows)
 {
-    size_t count = json_object_is_type(rows, json_type_array) ? json_object_array_length(rows) : 0;
+    size_t count = json_length(rows);
     CLEANUP_FREE dev_t *devices = memory_new((count + 1) * sizeof(*devices));
     bool has_device = false;
     for (size_t i = 0; i < count; i++) {
         struct stat found;
-        if (stat(tool_text(json_object_array_get_idx(rows, i), "block_device"), &found) != 0)
+        if (stat(json_text(json_object_array_get_idx(rows, i), "block_device"), &found) != 0)
             continue;
         devices[i] = found.st_rdev;
         has_device = true;

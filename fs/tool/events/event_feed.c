@@ -5,16 +5,15 @@
 #include "fs/tool/events/event_feed.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/control_client.h"
-#include "fs/protocol/status_json.h"
 
 enum {
     PAGES_MAX = 400,         // of one read; far more than a history has
@@ -47,9 +46,9 @@ static int ask_page(const struct event_source *source, bool refreshes, struct js
 {
     struct json_object *arguments = json_object_new_object();
     TEXT(reason, 512);
-    status_add_number(arguments, "session", source->session);
-    status_add_number(arguments, "cursor", source->cursor);
-    status_add_flag(arguments, "refresh", refreshes);
+    json_add_number(arguments, "session", source->session);
+    json_add_number(arguments, "cursor", source->cursor);
+    json_add_flag(arguments, "refresh", refreshes);
     int error = control_client_call(source->socket, "events", arguments, page, &reason);
     json_object_put(arguments);
     if (error != 0)
@@ -68,15 +67,15 @@ static bool read_source(struct event_source *source, struct json_object *found, 
         struct json_object *page = NULL;
         if (ask_page(source, pages == 0, &page, why) != 0)
             return false;
-        for (unsigned i = 0; i < tool_count(page, "events"); i++) {
-            struct json_object *event = tool_element(page, "events", i);
-            json_object_object_add(found, tool_text(event, "id"), json_object_get(event));
+        for (unsigned i = 0; i < json_count(page, "events"); i++) {
+            struct json_object *event = json_element(page, "events", i);
+            json_object_object_add(found, json_text(event, "id"), json_object_get(event));
         }
         if (pages == 0)
-            source->is_current = tool_flag(page, "current");
-        source->session = tool_number(page, "session");
-        source->cursor = tool_number(page, "cursor");
-        has_more = tool_flag(page, "more");
+            source->is_current = json_flag(page, "current");
+        source->session = json_number(page, "session");
+        source->cursor = json_number(page, "cursor");
+        has_more = json_flag(page, "more");
         json_object_put(page);
     }
     return !has_more && source->is_current;
@@ -86,10 +85,10 @@ static int compare_events(const void *first, const void *second)
 {
     struct json_object *a = *(struct json_object *const *)first;
     struct json_object *b = *(struct json_object *const *)second;
-    unsigned long long order_a = tool_number(a, "order"), order_b = tool_number(b, "order");
+    unsigned long long order_a = json_number(a, "order"), order_b = json_number(b, "order");
     if (order_a != order_b)
         return order_a < order_b ? -1 : 1;
-    return strcmp(tool_text(a, "id"), tool_text(b, "id"));
+    return strcmp(json_text(a, "id"), json_text(b, "id"));
 }
 
 static size_t seen_count(const struct event_feed *feed)

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs events: shows the cluster's event history, and follows it.
-#include <json-c/json.h>
 #include <poll.h>
 #include <string.h>
 #include <time.h>
@@ -11,6 +10,7 @@
 #include "base/escape.h"
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/tool/events/event_feed.h"
@@ -47,12 +47,12 @@ static void add_cell(struct text *cell, struct json_object *event, enum column c
     if (event == NULL) {
         text_add(cell, "%s", titles[column]);
     } else if (column == TIME) {
-        event_time_add(cell, tool_number(event, "time_ms"));
+        event_time_add(cell, json_number(event, "time_ms"));
     } else {
-        const char *text = json_object_get_string(json_object_object_get(event, members[column]));
-        const char *origin = json_object_get_string(json_object_object_get(event, "origin"));
-        if (column == MESSAGE && tool_number(event, "code") != 0)
-            text_add(cell, "LUNFS-%04llu: ", tool_number(event, "code"));
+        const char *text = json_text_or(event, members[column], NULL);
+        const char *origin = json_text_or(event, "origin", NULL);
+        if (column == MESSAGE && json_number(event, "code") != 0)
+            text_add(cell, "LUNFS-%04llu: ", json_number(event, "code"));
         escape_add(cell, text != NULL ? text : "-");
         if (column == MESSAGE && origin != NULL) {
             text_add(cell, " [");
@@ -113,11 +113,11 @@ static void print_table(struct listing *listing, struct json_object *events)
 
 static bool is_selected(const struct listing *listing, struct json_object *event)
 {
-    const char *vm = json_object_get_string(json_object_object_get(event, "vm"));
-    return tool_number(event, "time_ms") >= listing->since_ms &&
+    const char *vm = json_text_or(event, "vm", NULL);
+    return json_number(event, "time_ms") >= listing->since_ms &&
            (listing->vm == NULL || (vm != NULL && strcmp(vm, listing->vm) == 0)) &&
            (listing->kind == NULL ||
-            strncmp(tool_text(event, "kind"), listing->kind, strlen(listing->kind)) == 0);
+            strncmp(json_text(event, "kind"), listing->kind, strlen(listing->kind)) == 0);
 }
 
 // Releases `events`.

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Exported disks: the daemon serves them, this verb asks for it.
 #include <errno.h>
-#include <json-c/json.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +14,7 @@
 #include "base/escape.h"
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
@@ -66,7 +66,7 @@ static bool find(const struct request *request, const char *name, char path[PATH
                  struct stat *found)
 {
     TEXT(link, 32);
-    int access = tool_flag(request->arguments, "read_only") ? R_OK : R_OK | W_OK;
+    int access = json_flag(request->arguments, "read_only") ? R_OK : R_OK | W_OK;
     CLEANUP_CLOSE int file = path_named_find(name, access);
     text_add(&link, "/proc/self/fd/%d", file);
     if (file >= 0 && fstat(file, found) == 0 && path_named_resolve(link.bytes, access, path) == 0)
@@ -87,8 +87,8 @@ static bool name_device(struct request *request)
         tool_fail(0, "%s is not a block device", request->device);
         return false;
     }
-    status_add_number(request->arguments, "device", found.st_rdev);
-    status_add_text(request->arguments, "file", *request->device == '/' ? request->device : path);
+    json_add_number(request->arguments, "device", found.st_rdev);
+    json_add_text(request->arguments, "file", *request->device == '/' ? request->device : path);
     return true;
 }
 
@@ -103,8 +103,8 @@ static bool name_file(struct request *request)
         tool_fail(0, "%s is not a regular file", request->what);
         return false;
     }
-    status_add_number(request->arguments, "inode", found.st_ino);
-    status_add_text(request->arguments, "file", request->file);
+    json_add_number(request->arguments, "inode", found.st_ino);
+    json_add_text(request->arguments, "file", request->file);
     return true;
 }
 
@@ -123,9 +123,9 @@ static bool name_image(struct request *request)
     json_object_object_get_ex(request->arguments, "file", &file);
     CLEANUP_FREE char *folder = strdup(json_object_get_string(file));
     if (folder != NULL && stat(dirname(folder), &found) == 0)
-        status_add_number(request->arguments, "folder", found.st_ino);
+        json_add_number(request->arguments, "folder", found.st_ino);
     if (!json_object_object_get_ex(request->arguments, "format", NULL))
-        status_add_text(request->arguments, "format", request->block != NULL ? "raw" : "auto");
+        json_add_text(request->arguments, "format", request->block != NULL ? "raw" : "auto");
     return true;
 }
 
@@ -134,7 +134,7 @@ static struct json_object *ask_for_foreign(struct request *request)
 {
     char path[PATH_MAX];
     struct stat found;
-    if (*request->foreign != '/' || *tool_text(request->arguments, "changes") != '/' ||
+    if (*request->foreign != '/' || *json_text(request->arguments, "changes") != '/' ||
         !mount_type_is_foreign(request->foreign)) {
         tool_fail(0,
                   "%s: --foreign needs a disk outside any lunfs volume, and --foreign and "
@@ -144,7 +144,7 @@ static struct json_object *ask_for_foreign(struct request *request)
     }
     if (!find(request, request->foreign, path, &found))
         return NULL;
-    status_add_text(request->arguments, "file", request->foreign);
+    json_add_text(request->arguments, "file", request->foreign);
     return ask(request, "export-foreign");
 }
 
@@ -167,11 +167,11 @@ static bool check_paths(const struct request *request)
 {
     struct tool_target target;
     return find_target(request, &target) &&
-           tool_export_check_outside("--socket", tool_text(request->arguments, "socket"),
+           tool_export_check_outside("--socket", json_text(request->arguments, "socket"),
                                      target.name) &&
-           tool_export_check_outside("--block", tool_text(request->arguments, "block"),
+           tool_export_check_outside("--block", json_text(request->arguments, "block"),
                                      target.name) &&
-           tool_export_check_outside("--changes", tool_text(request->arguments, "changes"),
+           tool_export_check_outside("--changes", json_text(request->arguments, "changes"),
                                      target.name);
 }
 
@@ -191,8 +191,7 @@ static struct json_object *ask_to_create(struct request *request)
     if (request->block == NULL)
         return ask(request, "export-create");
     request->is_block = true;
-    status_add_number(request->arguments, "ticket",
-                      (uint64_t)time(NULL) << 32 | (uint64_t)getpid());
+    json_add_number(request->arguments, "ticket", (uint64_t)time(NULL) << 32 | (uint64_t)getpid());
     return tool_export_block_check_host(!cli_has(request->call, "no-direct"))
                ? ask(request, "export-block")
                : NULL;
@@ -205,13 +204,13 @@ static int create(struct request *request)
     struct json_object *result = ask_to_create(request);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
-    if (tool_flag(result, "taken")) {
+    if (json_flag(result, "taken")) {
         json_object_put(result);
         return tool_fail(TOOL_EXIT_NOTHING,
                          "%s: another export has taken the disk since that generation",
                          request->what);
     }
-    if (tool_flag(request->arguments, "migratable") && !tool_flag(result, "migratable")) {
+    if (json_flag(request->arguments, "migratable") && !json_flag(result, "migratable")) {
         json_object_put(result);
         return undo_unmigratable(request);
     }
@@ -219,18 +218,18 @@ static int create(struct request *request)
         tool_fail(0,
                   "%s is exported at %s, but the running daemon is too old for --owner and --mode: "
                   "use chown and chmod, or `lunfs restart`",
-                  request->what, tool_text(result, "socket"));
+                  request->what, json_text(result, "socket"));
         json_object_put(result);
         return TOOL_EXIT_FAILURE;
     }
-    if (cli_has(request->call, "shares") && tool_number(result, "shares") == 0)
+    if (cli_has(request->call, "shares") && json_number(result, "shares") == 0)
         tool_fail(0, "warning: the running daemon is too old for --shares: run `lunfs restart`, "
                      "then `lunfs export set`");
     if (!cli_has(request->call, "format") && request->block == NULL)
         tool_export_warn_of_format(request->file);
     if (cli_has(request->call, "json"))
         return tool_print_json(result);
-    escape_printf("%s\n", tool_text(result, request->block != NULL ? "block" : "socket"));
+    escape_printf("%s\n", json_text(result, request->block != NULL ? "block" : "socket"));
     json_object_put(result);
     return TOOL_EXIT_OK;
 }
@@ -242,7 +241,7 @@ static int resolve(struct request *request)
     if (!name_image(request) || !find_target(request, &target))
         return TOOL_EXIT_FAILURE;
     struct json_object *result = json_object_new_object();
-    status_add_text(result, "daemon", target.socket);
+    json_add_text(result, "daemon", target.socket);
     json_object_object_add(result, "arguments", json_object_get(request->arguments));
     return tool_print_json(result);
 }
@@ -251,15 +250,15 @@ static int resolve(struct request *request)
 // it is.
 static bool name_by_path(struct request *request, struct json_object *exports, const char *kind)
 {
-    const char *path = tool_text(request->arguments, kind);
+    const char *path = json_text(request->arguments, kind);
     struct json_object *row = NULL;
-    for (unsigned i = 0; row == NULL && *path != '\0' && i < tool_count(exports, "exports"); i++) {
-        if (strcmp(tool_text(tool_element(exports, "exports", i), kind), path) == 0)
-            row = tool_element(exports, "exports", i);
+    for (unsigned i = 0; row == NULL && *path != '\0' && i < json_count(exports, "exports"); i++) {
+        if (strcmp(json_text(json_element(exports, "exports", i), kind), path) == 0)
+            row = json_element(exports, "exports", i);
     }
-    const char *member = tool_number(row, "device") > 0 ? "device" : "inode";
+    const char *member = json_number(row, "device") > 0 ? "device" : "inode";
     if (row != NULL)
-        status_add_number(request->arguments, member, tool_number(row, member));
+        json_add_number(request->arguments, member, json_number(row, member));
     else
         tool_fail(0, "%s: no export has the %s %s", request->what,
                   request->block != NULL ? "link" : "socket", path);
@@ -270,10 +269,10 @@ static bool name_by_path(struct request *request, struct json_object *exports, c
 static struct json_object *find_block_row(const struct request *request,
                                           struct json_object *exports)
 {
-    for (unsigned i = 0; i < tool_count(exports, "exports"); i++) {
-        struct json_object *row = tool_element(exports, "exports", i);
-        if (tool_number(row, "inode") == tool_number(request->arguments, "inode") &&
-            *tool_text(row, "block") != '\0')
+    for (unsigned i = 0; i < json_count(exports, "exports"); i++) {
+        struct json_object *row = json_element(exports, "exports", i);
+        if (json_number(row, "inode") == json_number(request->arguments, "inode") &&
+            *json_text(row, "block") != '\0')
             return row;
     }
     return NULL;
@@ -288,11 +287,11 @@ static int delete_listed(struct request *request, struct json_object *exports)
     struct json_object *result = ask(request, "export-delete");
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
-    if (row != NULL && tool_number(row, "user_pid") != 0)
+    if (row != NULL && json_number(row, "user_pid") != 0)
         tool_fail(0,
                   "warning: the export is deleted, but process %llu still had %s open: it has "
                   "lost its disk",
-                  tool_number(row, "user_pid"), tool_text(row, "block_device"));
+                  json_number(row, "user_pid"), json_text(row, "block_device"));
     json_object_put(result);
     return TOOL_EXIT_OK;
 }
@@ -328,10 +327,10 @@ static bool find_exported_size(struct request *request, uint64_t *bytes)
         return false;
     *bytes = 0;
     request->is_block = find_block_row(request, exports) != NULL;
-    for (unsigned i = 0; i < tool_count(exports, "exports"); i++) {
-        struct json_object *row = tool_element(exports, "exports", i);
-        if (tool_number(row, member) == tool_number(request->arguments, member))
-            *bytes = tool_number(row, "size_bytes");
+    for (unsigned i = 0; i < json_count(exports, "exports"); i++) {
+        struct json_object *row = json_element(exports, "exports", i);
+        if (json_number(row, member) == json_number(request->arguments, member))
+            *bytes = json_number(row, "size_bytes");
     }
     json_object_put(exports);
     return true;
@@ -351,7 +350,7 @@ static int resize(struct request *request)
         return TOOL_EXIT_FAILURE;
     if (!value_parse_new_size(size, &rule, current_bytes, &bytes, &why))
         return cli_refuse(request->call, "%s", why.bytes);
-    status_add_number(request->arguments, "size_bytes", bytes);
+    json_add_number(request->arguments, "size_bytes", bytes);
     return change(request, "export-resize");
 }
 

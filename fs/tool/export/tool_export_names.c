@@ -6,7 +6,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -15,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
@@ -86,10 +86,10 @@ static void find_names(struct search *search, struct json_object *rows, const ch
     for (size_t i = 0; i < search->count; i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
         struct stat status;
-        search->names[i].inode = tool_number(row, "inode");
-        if (search->names[i].inode == 0 || *tool_text(row, "changes") != '\0')
+        search->names[i].inode = json_number(row, "inode");
+        if (search->names[i].inode == 0 || *json_text(row, "changes") != '\0')
             continue; // a device or a foreign disk
-        if (lstat(tool_text(row, "file"), &status) == 0 ? status.st_ino == search->names[i].inode
+        if (lstat(json_text(row, "file"), &status) == 0 ? status.st_ino == search->names[i].inode
                                                         : errno == EACCES)
             continue;
         search->names[i].state = NAME_OUTDATED;
@@ -128,8 +128,8 @@ static bool find_mount(struct json_object *rows, struct tool_target *target)
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
         TEXT(ignored, 1);
-        if (tool_number(row, "inode") != 0 && *tool_text(row, "changes") == '\0' &&
-            tool_target_of_file(tool_text(row, "file"), target, &ignored))
+        if (json_number(row, "inode") != 0 && *json_text(row, "changes") == '\0' &&
+            tool_target_of_file(json_text(row, "file"), target, &ignored))
             return true;
     }
     return false;
@@ -149,9 +149,9 @@ void tool_export_names_update(struct json_object *rows)
     for (size_t i = 0; i < search.count; i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
         if (search.names[i].state == NAME_FOUND)
-            status_add_text(row, "file", search.names[i].path);
+            json_add_text(row, "file", search.names[i].path);
         else if (search.names[i].state == NAME_OUTDATED)
-            status_add_flag(row, "name_is_outdated", true);
+            json_add_flag(row, "name_is_outdated", true);
     }
     munmap(search.names, bytes);
 }

@@ -2,16 +2,15 @@
 #include "fs/tool/export/tool_export_options.h"
 
 #include <grp.h>
-#include <json-c/json.h>
 #include <limits.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "base/cli/json.h"
 #include "base/cli/value.h"
 #include "base/cli/value_shares.h"
+#include "base/json.h"
 #include "base/text.h"
 
 enum {
@@ -243,8 +242,8 @@ static bool take_owner(const struct cli_call *call, struct json_object *argument
         cli_refuse(call, "--owner %s: no such group", value);
         return false;
     }
-    cli_json_add_number(arguments, "socket_owner", owner);
-    cli_json_add_number(arguments, "socket_group", named != NULL ? named->gr_gid : group);
+    json_add_number(arguments, "socket_owner", owner);
+    json_add_number(arguments, "socket_group", named != NULL ? named->gr_gid : group);
     return true;
 }
 
@@ -253,7 +252,7 @@ static bool take_mode(const struct cli_call *call, struct json_object *arguments
     uint64_t mode;
     bool is_valid = parse_number(value, 8, 0777, &mode);
     if (is_valid)
-        cli_json_add_number(arguments, "socket_mode", mode);
+        json_add_number(arguments, "socket_mode", mode);
     else
         cli_refuse(call, "invalid --mode '%s' (example: 0660)", value);
     return is_valid;
@@ -272,7 +271,7 @@ static bool take_shares(const struct cli_call *call, struct json_object *argumen
                          "volume's own LUN");
         return false;
     }
-    cli_json_add_number(arguments, "shares", shares);
+    json_add_number(arguments, "shares", shares);
     return true;
 }
 
@@ -288,7 +287,7 @@ static bool take_socket(const struct cli_call *call, struct json_object *argumen
         return false;
     }
     text_add(&path, "%s%s%s", here, strlen(here) > 1 ? "/" : "", value);
-    cli_json_add_text(arguments, members[ID_SOCKET].name, path.bytes);
+    json_add_text(arguments, members[ID_SOCKET].name, path.bytes);
     return true;
 }
 
@@ -314,11 +313,11 @@ static bool take_member(const struct cli_call *call, struct json_object *argumen
     uint64_t number;
     TEXT(why, VALUE_WHY_BYTES);
     if (kind == KIND_FLAG) {
-        cli_json_add_flag(arguments, member, true);
+        json_add_flag(arguments, member, true);
     } else if (kind == KIND_TEXT) {
-        cli_json_add_text(arguments, member, given->value);
+        json_add_text(arguments, member, given->value);
     } else if (parse_quantity(given, &number, &why)) {
-        cli_json_add_number(arguments, member, number);
+        json_add_number(arguments, member, number);
     } else {
         cli_refuse(call, "%s", why.bytes);
         return false;

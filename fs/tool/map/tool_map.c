@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs map: where the used, shared and free space of a volume is.
-#include <json-c/json.h>
 #include <stdio.h>
 #include <sys/param.h>
 
 #include "base/block/block_device.h"
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/error.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/plural.h"
 #include "base/text.h"
@@ -42,7 +41,7 @@ static bool find_device(const struct tool_target *target, char path[PATH_MAX])
     struct json_object *info = tool_target_ask(target, "info", NULL);
     if (info == NULL)
         return false;
-    text_copy(path, PATH_MAX, tool_text(info, "device"));
+    text_copy(path, PATH_MAX, json_text(info, "device"));
     json_object_put(info);
     return true;
 }
@@ -87,24 +86,22 @@ static unsigned lun_of(const struct geometry *geometry, uint64_t block, bool *is
 static struct json_object *describe(const struct picture *picture)
 {
     struct json_object *result = json_object_new_object(), *regions = json_object_new_array();
-    cli_json_add_number(result, "size_bytes", picture->size_bytes);
-    cli_json_add_number(result, "used_bytes", picture->size_bytes - picture->free_bytes);
-    cli_json_add_number(result, "shared_bytes", picture->shared_bytes);
-    cli_json_add_number(result, "free_bytes", picture->free_bytes);
-    cli_json_add_number(result, "inexact_groups", picture->map.inexact_group_count);
+    json_add_number(result, "size_bytes", picture->size_bytes);
+    json_add_number(result, "used_bytes", picture->size_bytes - picture->free_bytes);
+    json_add_number(result, "shared_bytes", picture->shared_bytes);
+    json_add_number(result, "free_bytes", picture->free_bytes);
+    json_add_number(result, "inexact_groups", picture->map.inexact_group_count);
     for (unsigned i = 0; i < picture->map.count; i++) {
         const struct space_region *region = &picture->map.regions[i];
-        struct json_object *row = json_object_new_object();
+        struct json_object *row = json_append_object(regions);
         bool is_spread;
-        cli_json_add_number(row, "offset_bytes", region->first_block * BLOCK_BYTES);
-        cli_json_add_number(row, "size_bytes", region->block_count * BLOCK_BYTES);
-        cli_json_add_number(row, "used_bytes",
-                            (region->block_count - region->free_block_count) * BLOCK_BYTES);
-        cli_json_add_number(row, "shared_bytes", region->shared_block_count * BLOCK_BYTES);
-        cli_json_add_number(row, "lun",
-                            lun_of(&picture->geometry, region->first_block, &is_spread));
-        cli_json_add_flag(row, "spread", is_spread);
-        json_object_array_add(regions, row);
+        json_add_number(row, "offset_bytes", region->first_block * BLOCK_BYTES);
+        json_add_number(row, "size_bytes", region->block_count * BLOCK_BYTES);
+        json_add_number(row, "used_bytes",
+                        (region->block_count - region->free_block_count) * BLOCK_BYTES);
+        json_add_number(row, "shared_bytes", region->shared_block_count * BLOCK_BYTES);
+        json_add_number(row, "lun", lun_of(&picture->geometry, region->first_block, &is_spread));
+        json_add_flag(row, "spread", is_spread);
     }
     json_object_object_add(result, "regions", regions);
     return result;

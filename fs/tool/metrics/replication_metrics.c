@@ -3,6 +3,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/facts.h"
 #include "fs/replicate/schedule.h"
@@ -10,21 +11,21 @@
 
 static void add_directory(struct metrics *metrics, const char *volume, struct json_object *status)
 {
-    const char *role = tool_text(status, "role");
+    const char *role = json_text(status, "role");
     const char *const *labels =
-        METRIC_LABELS("volume", volume, "directory", tool_text(status, "directory"), "role", role);
-    uint64_t now = (uint64_t)time(NULL), since = tool_number(status, "state_time");
+        METRIC_LABELS("volume", volume, "directory", json_text(status, "directory"), "role", role);
+    uint64_t now = (uint64_t)time(NULL), since = json_number(status, "state_time");
     if (since == 0)
-        since = tool_number(status, "added_time");
+        since = json_number(status, "added_time");
     // A promoted directory without a job has no copy that could age.
     if (since == 0 || strcmp(role, ROLE_COPY) == 0 ||
-        (strcmp(role, ROLE_REPLICA) != 0 && tool_text(status, "target")[0] == '\0'))
+        (strcmp(role, ROLE_REPLICA) != 0 && json_text(status, "target")[0] == '\0'))
         return;
     metrics_add(metrics, VOLUME_METRIC_REPLICATION_AGE, labels, now > since ? now - since : 0);
     metrics_add(metrics, VOLUME_METRIC_REPLICATION_INTERVAL, labels,
-                tool_number(status, "interval_seconds"));
+                json_number(status, "interval_seconds"));
     metrics_add(metrics, VOLUME_METRIC_REPLICATION_FAILED, labels,
-                tool_text(status, "error")[0] != '\0');
+                json_text(status, "error")[0] != '\0');
 }
 
 void replication_metrics_add(struct metrics *metrics, const struct volume_facts *volume)
@@ -32,7 +33,7 @@ void replication_metrics_add(struct metrics *metrics, const struct volume_facts 
     if (volume_facts_answer(volume, "nodes") == NULL)
         return;
     CLEANUP_JSON struct json_object *cached =
-        schedule_cached(volume->directory, tool_text(volume->answers, "socket"));
-    for (unsigned i = 0; i < tool_count(cached, "directories"); i++)
-        add_directory(metrics, volume->directory, tool_element(cached, "directories", i));
+        schedule_cached(volume->directory, json_text(volume->answers, "socket"));
+    for (unsigned i = 0; i < json_count(cached, "directories"); i++)
+        add_directory(metrics, volume->directory, json_element(cached, "directories", i));
 }

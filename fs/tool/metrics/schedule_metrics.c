@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The age is computed at the scrape, so it keeps growing if the timer runs nowhere.
-#include <json-c/json.h>
 #include <time.h>
 
+#include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/facts.h"
 #include "fs/schedule/schedule_cache.h"
@@ -13,17 +13,17 @@ void schedule_metrics_add(struct metrics *metrics, const struct volume_facts *vo
     if (volume_facts_answer(volume, "nodes") == NULL)
         return;
     struct json_object *cached =
-        schedule_cache_read(volume->directory, tool_text(volume->answers, "socket"));
-    for (unsigned i = 0; i < tool_count(cached, "schedules"); i++) {
-        struct json_object *row = tool_element(cached, "schedules", i);
+        schedule_cache_read(volume->directory, json_text(volume->answers, "socket"));
+    for (unsigned i = 0; i < json_count(cached, "schedules"); i++) {
+        struct json_object *row = json_element(cached, "schedules", i);
         const char *const *labels =
-            METRIC_LABELS("volume", volume->directory, "directory", tool_text(row, "directory"),
-                          "schedule", tool_text(row, "name"));
-        uint64_t now = (uint64_t)time(NULL), since = tool_number(row, "since");
+            METRIC_LABELS("volume", volume->directory, "directory", json_text(row, "directory"),
+                          "schedule", json_text(row, "name"));
+        uint64_t now = (uint64_t)time(NULL), since = json_number(row, "since");
         metrics_add(metrics, VOLUME_METRIC_SCHEDULE_AGE, labels, now > since ? now - since : 0);
         metrics_add(metrics, VOLUME_METRIC_SCHEDULE_INTERVAL, labels,
-                    tool_number(row, "interval_seconds"));
-        metrics_add(metrics, VOLUME_METRIC_SCHEDULE_FAILED, labels, tool_flag(row, "failed"));
+                    json_number(row, "interval_seconds"));
+        metrics_add(metrics, VOLUME_METRIC_SCHEDULE_FAILED, labels, json_flag(row, "failed"));
     }
     json_object_put(cached);
 }

@@ -2,13 +2,13 @@
 #include "fs/tool/metrics/scrape.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <mntent.h>
 #include <pthread.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/host/cached_result.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -16,7 +16,6 @@
 #include "fs/doctor/facts.h"
 #include "fs/doctor/volume_list.h"
 #include "fs/protocol/control_client.h"
-#include "fs/protocol/status_json.h"
 #include "fs/tool/metrics/volume_metrics.h"
 
 // The walk takes the lock of every file for a moment, also from the nodes that run VMs on them.
@@ -29,7 +28,7 @@ static int ask(struct volume_facts *volume, const char *verb)
     struct json_object *answer = NULL;
     TEXT(ignored, 1);
     int result =
-        control_client_call(tool_text(volume->answers, "socket"), verb, NULL, &answer, &ignored);
+        control_client_call(json_text(volume->answers, "socket"), verb, NULL, &answer, &ignored);
     if (result == 0)
         json_object_object_add(volume->answers, verb, answer);
     return result;
@@ -37,8 +36,8 @@ static int ask(struct volume_facts *volume, const char *verb)
 
 static bool is_running(const struct volume_facts *volume)
 {
-    return tool_flag(volume_facts_answer(volume, "nodes"), "running") &&
-           !tool_flag(volume_facts_answer(volume, "stats"), "suspended");
+    return json_flag(volume_facts_answer(volume, "nodes"), "running") &&
+           !json_flag(volume_facts_answer(volume, "stats"), "suspended");
 }
 
 // `df` may need the LUN. During a suspension each scrape would leave one more request waiting.
@@ -47,12 +46,12 @@ static void *ask_daemon(void *argument)
     struct volume_facts *volume = argument;
     struct tool_target target;
     TEXT(ignored, 1);
-    status_add_text(volume->answers, "device", volume->source);
+    json_add_text(volume->answers, "device", volume->source);
     if (!tool_target_of_file(volume->directory, &target, &ignored)) {
-        status_add_number(volume->answers, "errno", target.is_denied ? EACCES : ESRCH);
+        json_add_number(volume->answers, "errno", target.is_denied ? EACCES : ESRCH);
         return NULL;
     }
-    status_add_text(volume->answers, "socket", target.socket);
+    json_add_text(volume->answers, "socket", target.socket);
     if (ask(volume, "nodes") != 0)
         return NULL;
     ask(volume, "stats");
@@ -93,7 +92,7 @@ static struct json_object *measure_provisioned(const void *directory)
 // The figure is stored beside the control socket. Only root can write there, or see every file.
 static bool add_provisioned(struct volume_facts *volume, bool refreshes, struct text *why)
 {
-    const char *socket = tool_text(volume->answers, "socket");
+    const char *socket = json_text(volume->answers, "socket");
     uint64_t age_s;
     TEXT(path, PATH_MAX);
     if (volume_facts_answer(volume, "nodes") == NULL)
@@ -111,7 +110,7 @@ static bool add_provisioned(struct volume_facts *volume, bool refreshes, struct 
         cached_result_renew_if_due(&cache, PROVISIONED_WAIT_MS);
     struct json_object *provisioned = cached_result_read(&cache, &age_s);
     if (provisioned != NULL) {
-        status_add_number(provisioned, "age_s", age_s);
+        json_add_number(provisioned, "age_s", age_s);
         json_object_object_add(volume->answers, "provisioned", provisioned);
     }
     return true;

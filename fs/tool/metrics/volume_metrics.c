@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/tool/metrics/volume_metrics.h"
 
-#include <json-c/json.h>
 #include <string.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/facts.h"
@@ -31,16 +31,16 @@ static void add_histogram(const struct scrape *scrape, enum volume_metric metric
                           const char *const *labels, struct json_object *source)
 {
     uint64_t bounds_us[BOUNDS_MAX], buckets[BOUNDS_MAX + 1];
-    unsigned count = tool_count(scrape->stats, "latency_bounds_us");
-    if (count > BOUNDS_MAX || tool_count(source, "buckets") != count + 1)
+    unsigned count = json_count(scrape->stats, "latency_bounds_us");
+    if (count > BOUNDS_MAX || json_count(source, "buckets") != count + 1)
         return;
     for (unsigned i = 0; i < count; i++)
-        bounds_us[i] = json_object_get_uint64(tool_element(scrape->stats, "latency_bounds_us", i));
+        bounds_us[i] = json_object_get_uint64(json_element(scrape->stats, "latency_bounds_us", i));
     for (unsigned i = 0; i <= count; i++)
-        buckets[i] = json_object_get_uint64(tool_element(source, "buckets", i));
+        buckets[i] = json_object_get_uint64(json_element(source, "buckets", i));
     metrics_add_histogram(
         scrape->metrics, metric, labels,
-        &(struct metric_histogram){count, bounds_us, buckets, tool_number(source, "sum_us")});
+        &(struct metric_histogram){count, bounds_us, buckets, json_number(source, "sum_us")});
 }
 
 // --- the cluster ---------------------------------------------------------------------------------
@@ -71,66 +71,66 @@ static void add_node(const struct scrape *scrape, struct json_object *seen, stru
                      const char *state)
 {
     TEXT(name, 128);
-    if (strcmp(tool_text(row, "name"), "?") != 0)
-        text_add(&name, "%s", tool_text(row, "name"));
+    if (strcmp(json_text(row, "name"), "?") != 0)
+        text_add(&name, "%s", json_text(row, "name"));
     else
-        text_add(&name, "%llu", tool_number(row, "node_id"));
+        text_add(&name, "%llu", json_number(row, "node_id"));
     if (json_object_object_get_ex(seen, name.bytes, NULL))
         return;
     json_object_object_add(seen, name.bytes, NULL);
     metrics_add(scrape->metrics, VOLUME_METRIC_NODE_STATE,
                 METRIC_LABELS("volume", scrape->volume, "node", name.bytes, "state", state), 1);
-    struct json_object *beat = tool_flag(row, "self") ? scrape->stats : row;
-    if (tool_flag(row, "member") && json_object_object_get_ex(beat, "heartbeat_age_ms", NULL))
+    struct json_object *beat = json_flag(row, "self") ? scrape->stats : row;
+    if (json_flag(row, "member") && json_object_object_get_ex(beat, "heartbeat_age_ms", NULL))
         metrics_add_us(scrape->metrics, VOLUME_METRIC_HEARTBEAT_AGE,
                        METRIC_LABELS("volume", scrape->volume, "node", name.bytes),
-                       tool_number(beat, "heartbeat_age_ms") * US_PER_MS);
+                       json_number(beat, "heartbeat_age_ms") * US_PER_MS);
 }
 
 static void add_nodes(const struct scrape *scrape, struct json_object *nodes)
 {
     struct json_object *seen = json_object_new_object();
     unsigned members = 0;
-    for (unsigned i = 0; i < tool_count(nodes, "nodes"); i++) {
-        struct json_object *row = tool_element(nodes, "nodes", i);
-        add_node(scrape, seen, row, state_label(tool_text(row, "state")));
-        members += tool_flag(row, "member");
+    for (unsigned i = 0; i < json_count(nodes, "nodes"); i++) {
+        struct json_object *row = json_element(nodes, "nodes", i);
+        add_node(scrape, seen, row, state_label(json_text(row, "state")));
+        members += json_flag(row, "member");
     }
-    for (unsigned i = 0; i < tool_count(nodes, "fenced"); i++)
-        add_node(scrape, seen, tool_element(nodes, "fenced", i), "fenced");
+    for (unsigned i = 0; i < json_count(nodes, "fenced"); i++)
+        add_node(scrape, seen, json_element(nodes, "fenced", i), "fenced");
     json_object_put(seen);
     add(scrape, VOLUME_METRIC_MEMBERS, members);
-    add(scrape, VOLUME_METRIC_QUORATE, tool_flag(nodes, "running"));
-    add(scrape, VOLUME_METRIC_FENCING_WARNINGS, tool_count(nodes, "warnings"));
-    add(scrape, VOLUME_METRIC_NEEDS_FSCK, tool_flag(nodes, "needs_fsck"));
+    add(scrape, VOLUME_METRIC_QUORATE, json_flag(nodes, "running"));
+    add(scrape, VOLUME_METRIC_FENCING_WARNINGS, json_count(nodes, "warnings"));
+    add(scrape, VOLUME_METRIC_NEEDS_FSCK, json_flag(nodes, "needs_fsck"));
 }
 
 static void add_incidents(const struct scrape *scrape)
 {
     struct json_object *stats = scrape->stats;
-    add(scrape, VOLUME_METRIC_SUSPENDED, tool_flag(stats, "suspended"));
-    add(scrape, VOLUME_METRIC_SUSPENSIONS, tool_number(stats, "suspensions"));
+    add(scrape, VOLUME_METRIC_SUSPENDED, json_flag(stats, "suspended"));
+    add(scrape, VOLUME_METRIC_SUSPENSIONS, json_number(stats, "suspensions"));
     metrics_add_us(scrape->metrics, VOLUME_METRIC_SUSPENDED_TIME,
                    METRIC_LABELS("volume", scrape->volume),
-                   tool_number(stats, "suspended_ms") * US_PER_MS);
-    add(scrape, VOLUME_METRIC_FENCES, tool_number(stats, "fences"));
-    add(scrape, VOLUME_METRIC_RECOVERIES, tool_number(stats, "recoveries"));
+                   json_number(stats, "suspended_ms") * US_PER_MS);
+    add(scrape, VOLUME_METRIC_FENCES, json_number(stats, "fences"));
+    add(scrape, VOLUME_METRIC_RECOVERIES, json_number(stats, "recoveries"));
 }
 
 // --- space ---------------------------------------------------------------------------------------
 
 static void add_space(const struct scrape *scrape, struct json_object *df)
 {
-    add(scrape, VOLUME_METRIC_SIZE, tool_number(df, "size_bytes"));
-    add(scrape, VOLUME_METRIC_USED, tool_number(df, "size_bytes") - tool_number(df, "free_bytes"));
-    add(scrape, VOLUME_METRIC_AVAILABLE, tool_number(df, "available_bytes"));
+    add(scrape, VOLUME_METRIC_SIZE, json_number(df, "size_bytes"));
+    add(scrape, VOLUME_METRIC_USED, json_number(df, "size_bytes") - json_number(df, "free_bytes"));
+    add(scrape, VOLUME_METRIC_AVAILABLE, json_number(df, "available_bytes"));
 }
 
 static void add_provisioned(const struct scrape *scrape, struct json_object *provisioned)
 {
-    add(scrape, VOLUME_METRIC_PROVISIONED, tool_number(provisioned, "promised_bytes"));
-    add(scrape, VOLUME_METRIC_VM_PROVISIONED, tool_number(provisioned, "vm_promised_bytes"));
-    add(scrape, VOLUME_METRIC_PROVISIONED_AGE, tool_number(provisioned, "age_s"));
+    add(scrape, VOLUME_METRIC_PROVISIONED, json_number(provisioned, "promised_bytes"));
+    add(scrape, VOLUME_METRIC_VM_PROVISIONED, json_number(provisioned, "vm_promised_bytes"));
+    add(scrape, VOLUME_METRIC_PROVISIONED_AGE, json_number(provisioned, "age_s"));
 }
 
 // --- I/O -----------------------------------------------------------------------------------------
@@ -150,20 +150,20 @@ static void add_io(const struct scrape *scrape, const struct io_metrics *of, con
             METRIC_LABELS("volume", scrape->volume, of->label, name, "operation", operations[i]);
         add_histogram(scrape, of->latency, labels, json_object_object_get(io, "latency"));
         if (strcmp(operations[i], "flush") != 0)
-            metrics_add(scrape->metrics, of->bytes, labels, tool_number(io, "bytes"));
+            metrics_add(scrape->metrics, of->bytes, labels, json_number(io, "bytes"));
     }
     metrics_add(scrape->metrics, of->errors,
                 METRIC_LABELS("volume", scrape->volume, of->label, name),
-                tool_number(row, "errors"));
+                json_number(row, "errors"));
 }
 
 static void add_luns(const struct scrape *scrape)
 {
     static const struct io_metrics of = {"device", VOLUME_METRIC_LUN_LATENCY,
                                          VOLUME_METRIC_LUN_BYTES, VOLUME_METRIC_LUN_ERRORS};
-    for (unsigned i = 0; i < tool_count(scrape->stats, "luns"); i++) {
-        struct json_object *row = tool_element(scrape->stats, "luns", i);
-        add_io(scrape, &of, tool_text(row, "device"), row);
+    for (unsigned i = 0; i < json_count(scrape->stats, "luns"); i++) {
+        struct json_object *row = json_element(scrape->stats, "luns", i);
+        add_io(scrape, &of, json_text(row, "device"), row);
     }
 }
 
@@ -173,17 +173,17 @@ static void add_disks(const struct scrape *scrape)
     static const struct io_metrics of = {"file", VOLUME_METRIC_DISK_LATENCY,
                                          VOLUME_METRIC_DISK_BYTES, VOLUME_METRIC_DISK_ERRORS};
     struct json_object *seen = json_object_new_object();
-    for (unsigned i = 0; i < tool_count(scrape->stats, "disks"); i++) {
-        struct json_object *row = tool_element(scrape->stats, "disks", i);
+    for (unsigned i = 0; i < json_count(scrape->stats, "disks"); i++) {
+        struct json_object *row = json_element(scrape->stats, "disks", i);
         TEXT(name, PATH_MAX + 32);
-        text_add(&name, "%s", tool_text(row, "file"));
+        text_add(&name, "%s", json_text(row, "file"));
         if (json_object_object_get_ex(seen, name.bytes, NULL))
-            text_add(&name, " (inode %llu)", tool_number(row, "inode"));
+            text_add(&name, " (inode %llu)", json_number(row, "inode"));
         json_object_object_add(seen, name.bytes, NULL);
         add_io(scrape, &of, name.bytes, row);
     }
     json_object_put(seen);
-    add(scrape, VOLUME_METRIC_DISKS_OMITTED, tool_number(scrape->stats, "disks_omitted"));
+    add(scrape, VOLUME_METRIC_DISKS_OMITTED, json_number(scrape->stats, "disks_omitted"));
 }
 
 // --- locks and the journal -----------------------------------------------------------------------
@@ -191,29 +191,29 @@ static void add_disks(const struct scrape *scrape)
 static void add_locks(const struct scrape *scrape)
 {
     struct json_object *locks = json_object_object_get(scrape->stats, "locks");
-    add(scrape, VOLUME_METRIC_LOCK_WAITERS, tool_number(locks, "waiting"));
-    add(scrape, VOLUME_METRIC_LOCK_REQUESTS, tool_number(locks, "requests"));
+    add(scrape, VOLUME_METRIC_LOCK_WAITERS, json_number(locks, "waiting"));
+    add(scrape, VOLUME_METRIC_LOCK_REQUESTS, json_number(locks, "requests"));
     add_histogram(scrape, VOLUME_METRIC_LOCK_WAITS, METRIC_LABELS("volume", scrape->volume),
                   json_object_object_get(locks, "waits"));
-    for (unsigned i = 0; i < tool_count(locks, "types"); i++) {
-        struct json_object *row = tool_element(locks, "types", i);
+    for (unsigned i = 0; i < json_count(locks, "types"); i++) {
+        struct json_object *row = json_element(locks, "types", i);
         const char *const *labels =
-            METRIC_LABELS("volume", scrape->volume, "type", tool_text(row, "type"));
-        metrics_add(scrape->metrics, VOLUME_METRIC_LOCKS_HELD, labels, tool_number(row, "held"));
-        metrics_add(scrape->metrics, VOLUME_METRIC_TYPE_WAITS, labels, tool_number(row, "waits"));
+            METRIC_LABELS("volume", scrape->volume, "type", json_text(row, "type"));
+        metrics_add(scrape->metrics, VOLUME_METRIC_LOCKS_HELD, labels, json_number(row, "held"));
+        metrics_add(scrape->metrics, VOLUME_METRIC_TYPE_WAITS, labels, json_number(row, "waits"));
         metrics_add_us(scrape->metrics, VOLUME_METRIC_TYPE_WAIT_TIME, labels,
-                       tool_number(row, "wait_us"));
+                       json_number(row, "wait_us"));
     }
 }
 
 static void add_journal(const struct scrape *scrape)
 {
     struct json_object *journal = json_object_object_get(scrape->stats, "journal");
-    if (tool_number(journal, "size_bytes") == 0)
+    if (json_number(journal, "size_bytes") == 0)
         return; // a read-only mount has none
-    add(scrape, VOLUME_METRIC_JOURNAL_SIZE, tool_number(journal, "size_bytes"));
-    add(scrape, VOLUME_METRIC_JOURNAL_USED, tool_number(journal, "used_bytes"));
-    add(scrape, VOLUME_METRIC_JOURNAL_COMMITS, tool_number(journal, "commits"));
+    add(scrape, VOLUME_METRIC_JOURNAL_SIZE, json_number(journal, "size_bytes"));
+    add(scrape, VOLUME_METRIC_JOURNAL_USED, json_number(journal, "used_bytes"));
+    add(scrape, VOLUME_METRIC_JOURNAL_COMMITS, json_number(journal, "commits"));
 }
 
 void volume_metrics_add(struct metrics *metrics, const struct volume_facts *volume)

@@ -5,11 +5,11 @@
 // member notes the node list that it has loaded in an extended attribute of the volume's root, and
 // the token is printed only when all have.
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <sys/xattr.h>
 
 #include "base/crc32c.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/tool/setup/setup_fstab.h"
@@ -40,9 +40,9 @@ static bool find_volume(const char *mount, struct setup_host *host)
     if (!target.is_mounted)
         return setup_fail("%s is not mounted on this host", mount);
     struct json_object *info = tool_target_ask(&target, "info", NULL);
-    bool is_found = info != NULL && setup_volume_read(tool_text(info, "device"), &host->volume);
+    bool is_found = info != NULL && setup_volume_read(json_text(info, "device"), &host->volume);
     if (is_found) {
-        text_copy(invitation->directory, sizeof(invitation->directory), tool_text(info, "mount"));
+        text_copy(invitation->directory, sizeof(invitation->directory), json_text(info, "mount"));
         setup_fstab_options(&host->volume, invitation->directory, invitation->options,
                             sizeof(invitation->options));
     }

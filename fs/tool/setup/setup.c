@@ -2,12 +2,12 @@
 #include "fs/tool/setup/setup.h"
 
 #include <inttypes.h>
-#include <json-c/json.h>
 #include <limits.h>
 #include <stdarg.h>
 #include <time.h>
 
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 
@@ -20,7 +20,7 @@ bool setup_announce(struct setup *setup, const char *format, ...)
     va_start(arguments, format);
     text_add_arguments(&sentence, format, arguments);
     va_end(arguments);
-    json_object_array_add(setup->actions, json_object_new_string(sentence.bytes));
+    json_append_text(setup->actions, sentence.bytes);
     if (!setup->is_json) {
         escape_printf("%s%s\n", setup->is_dry_run ? "would " : "", sentence.bytes);
         fflush(stdout);

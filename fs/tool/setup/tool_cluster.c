@@ -2,15 +2,14 @@
 // `lunfs cluster`: its command lines and its report.
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/cli/value.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -34,16 +33,16 @@ static bool is_mounted(const struct setup_host *host)
 static void print_json(struct setup_host *host)
 {
     struct json_object *result = json_object_new_object(), *pending = json_object_new_array();
-    cli_json_add_flag(result, "dry_run", host->setup.is_dry_run);
+    json_add_flag(result, "dry_run", host->setup.is_dry_run);
     json_object_object_add(result, "actions", json_object_get(host->setup.actions));
-    cli_json_add_text(result, "cluster", host->corosync.conf.cluster_name);
-    cli_json_add_text(result, "device", host->volume.device);
-    cli_json_add_text(result, "uuid", host->volume.exists ? host->volume.uuid : NULL);
-    cli_json_add_text(result, "mount", host->invitation.directory);
-    cli_json_add_flag(result, "mounted", is_mounted(host));
-    cli_json_add_text(result, "token", host->token);
+    json_add_text(result, "cluster", host->corosync.conf.cluster_name);
+    json_add_text(result, "device", host->volume.device);
+    json_add_text(result, "uuid", host->volume.exists ? host->volume.uuid : NULL);
+    json_add_text(result, "mount", host->invitation.directory);
+    json_add_flag(result, "mounted", is_mounted(host));
+    json_add_text(result, "token", host->token);
     for (char *rest = host->pending, *name; (name = strsep(&rest, " ")) != NULL && *name != '\0';)
-        json_object_array_add(pending, json_object_new_string(name));
+        json_append_text(pending, name);
     json_object_object_add(result, "pending_hosts", pending);
     tool_print_json(result);
 }

@@ -13,14 +13,6 @@ struct text;
 // by node ID, and the caller releases it. NULL with a sentence in `why`.
 struct json_object *answers_ask(const char *socket, const char *question, struct text *why);
 
-// NULL if there is no such member.
-struct json_object *answer_member(struct json_object *object, const char *name);
-// "" or 0 if there is none.
-const char *answer_text(struct json_object *object, const char *name);
-uint64_t answer_number(struct json_object *object, const char *name);
-// 0 and NULL for what is no array.
-size_t answer_length(struct json_object *array);
-struct json_object *answer_at(struct json_object *array, size_t index);
 // The first object of the array whose member `name` is that number; NULL if there is none.
 struct json_object *answer_find(struct json_object *array, const char *name, uint64_t number);
 

@@ -4,7 +4,6 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <json-c/json.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -15,6 +14,7 @@
 
 #include "base/block/io_meter.h"
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "fs/tool/top/answers.h"
 
 enum { KEY_BYTES = 24, RECORD_BYTES_MAX = KEY_BYTES + PATH_MAX, REPORT = STDOUT_FILENO };
@@ -62,7 +62,7 @@ static void read_directory(struct search *search, const char *path)
             continue;
         report_if_wanted(search, entry->d_ino, below);
         if (entry->d_type == DT_DIR)
-            json_object_array_add(search->directories, json_object_new_string(below));
+            json_append_text(search->directories, below);
     }
     closedir(directory);
 }
@@ -77,8 +77,8 @@ static _Noreturn void run_search(const char *root, struct json_object *rows, int
     close(STDIN_FILENO);
     closefrom(REPORT + 1);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
-    for (size_t i = 0; i < answer_length(rows); i++) {
-        uint64_t inode = answer_number(answer_at(rows, i), "inode");
+    for (size_t i = 0; i < json_length(rows); i++) {
+        uint64_t inode = json_number(json_at(rows, i), "inode");
         if (inode != 0)
             json_object_object_add(search.wanted, key_of(inode, key), NULL);
     }
@@ -87,8 +87,8 @@ static _Noreturn void run_search(const char *root, struct json_object *rows, int
     search.device = found.st_dev;
     report_if_wanted(&search, found.st_ino, root);
     read_directory(&search, root);
-    for (size_t i = 0; i < answer_length(search.directories); i++)
-        read_directory(&search, json_object_get_string(answer_at(search.directories, i)));
+    for (size_t i = 0; i < json_length(search.directories); i++)
+        read_directory(&search, json_object_get_string(json_at(search.directories, i)));
     _exit(0);
 }
 
@@ -102,7 +102,7 @@ static size_t take_records(struct file_names *names, char *bytes, size_t length)
         char *path = record;
         const char *key = strsep(&path, " ");
         if (path != NULL)
-            json_object_object_add(names->paths, key, json_object_new_string(path));
+            json_add_text(names->paths, key, path);
         record = end + 1;
     }
     length -= (size_t)(record - bytes);
@@ -153,7 +153,7 @@ bool file_names_search(struct file_names *names, const char *root, struct json_o
 const char *file_names_get(const struct file_names *names, uint64_t inode)
 {
     char key[KEY_BYTES];
-    return json_object_get_string(answer_member(names->paths, key_of(inode, key)));
+    return json_text_or(names->paths, key_of(inode, key), NULL);
 }
 
 void file_names_deinit(struct file_names *names)

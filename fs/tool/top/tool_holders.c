@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunfs holders: who holds which file, on all nodes.
 #include <errno.h>
-#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/cli/table.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/tool/top/answers.h"
@@ -16,15 +16,15 @@ enum { SEARCH_MS = 3000 };
 
 static void warn_of_gaps(struct json_object *nodes)
 {
-    for (size_t i = 0; i < answer_length(nodes); i++) {
-        struct json_object *node = answer_at(nodes, i);
-        const char *name = answer_text(node, "node");
-        if (answer_number(answer_member(node, "answer"), "truncated") != 0)
+    for (size_t i = 0; i < json_length(nodes); i++) {
+        struct json_object *node = json_at(nodes, i);
+        const char *name = json_text(node, "node");
+        if (json_number(json_object_object_get(node, "answer"), "truncated") != 0)
             tool_fail(0, "warning: %s has too many open files; only some are listed", name);
-        else if (answer_member(node, "problem") != NULL &&
-                 strcmp(answer_text(node, "state"), "fenced") != 0)
+        else if (json_object_object_get(node, "problem") != NULL &&
+                 strcmp(json_text(node, "state"), "fenced") != 0)
             tool_fail(0, "warning: the files of %s are not listed: %s", name,
-                      answer_text(node, "problem"));
+                      json_text(node, "problem"));
     }
 }
 
@@ -34,9 +34,10 @@ static int compare_rows(const void *a, const void *b)
     static const char *const keys[] = {"file", "inode", "node", "how", "pid"};
     struct json_object *first = *(struct json_object *const *)a;
     struct json_object *second = *(struct json_object *const *)b;
-    int order = (answer_member(first, "file") == NULL) - (answer_member(second, "file") == NULL);
+    int order = (json_object_object_get(first, "file") == NULL) -
+                (json_object_object_get(second, "file") == NULL);
     for (size_t i = 0; order == 0 && i < sizeof(keys) / sizeof(keys[0]); i++)
-        order = strverscmp(answer_text(first, keys[i]), answer_text(second, keys[i]));
+        order = strverscmp(json_text(first, keys[i]), json_text(second, keys[i]));
     return order;
 }
 
@@ -44,9 +45,9 @@ static int compare_rows(const void *a, const void *b)
 static struct json_object *keep_found(struct json_object *rows, const struct file_names *names)
 {
     struct json_object *kept = json_object_new_array();
-    for (size_t i = 0; i < answer_length(rows); i++) {
-        if (file_names_get(names, answer_number(answer_at(rows, i), "inode")) != NULL)
-            json_object_array_add(kept, json_object_get(answer_at(rows, i)));
+    for (size_t i = 0; i < json_length(rows); i++) {
+        if (file_names_get(names, json_number(json_at(rows, i), "inode")) != NULL)
+            json_object_array_add(kept, json_object_get(json_at(rows, i)));
     }
     json_object_put(rows);
     return kept;
@@ -54,20 +55,20 @@ static struct json_object *keep_found(struct json_object *rows, const struct fil
 
 static const char *or_dash(struct json_object *row, const char *name)
 {
-    return answer_member(row, name) != NULL ? answer_text(row, name) : "-";
+    return json_object_object_get(row, name) != NULL ? json_text(row, name) : "-";
 }
 
 static void print_rows(struct json_object *rows)
 {
     struct cli_table table;
     cli_table_init(&table, "file\tnode\thow\tmode\tVM\t>PID\tcommand");
-    for (size_t i = 0; i < answer_length(rows); i++) {
+    for (size_t i = 0; i < json_length(rows); i++) {
         static const char *const names[] = {"node", "how", "mode", "vm", "pid", "command"};
-        struct json_object *row = answer_at(rows, i);
-        if (answer_member(row, "file") != NULL)
-            cli_table_add(&table, "%s", answer_text(row, "file"));
+        struct json_object *row = json_at(rows, i);
+        if (json_object_object_get(row, "file") != NULL)
+            cli_table_add(&table, "%s", json_text(row, "file"));
         else
-            cli_table_add(&table, "(inode %s)", answer_text(row, "inode"));
+            cli_table_add(&table, "(inode %s)", json_text(row, "inode"));
         for (size_t j = 0; j < sizeof(names) / sizeof(names[0]); j++)
             cli_table_add(&table, "%s", or_dash(row, names[j]));
     }
@@ -116,12 +117,12 @@ static int run_holders(const struct cli_call *call)
     struct json_object *answers = answers_ask(target.socket, "holders", &why);
     if (answers == NULL)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", target.name, why.bytes);
-    warn_of_gaps(answer_member(answers, "nodes"));
+    warn_of_gaps(json_object_object_get(answers, "nodes"));
     struct json_object *rows = list_rows(answers, target.name, root);
     json_object_put(answers);
     if (cli_has(call, "json"))
         return tool_print_json(rows);
-    if (answer_length(rows) > 0)
+    if (json_length(rows) > 0)
         print_rows(rows);
     else
         puts("no holder found");

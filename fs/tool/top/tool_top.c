@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/cli/value.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -84,9 +85,9 @@ static int show(const struct cli_call *call, struct top_state *state, struct top
                     !isatty(STDOUT_FILENO) || !isatty(STDIN_FILENO);
     int exit_code;
     top_state_add_sample(state, top_sample_take(sampler));
-    if (answer_member(state->now, "error") != NULL)
+    if (json_object_object_get(state->now, "error") != NULL)
         exit_code =
-            tool_fail(TOOL_EXIT_FAILURE, "%s: %s", state->mount, answer_text(state->now, "error"));
+            tool_fail(TOOL_EXIT_FAILURE, "%s: %s", state->mount, json_text(state->now, "error"));
     else if (!is_batch && top_screen_run(state, sampler))
         return TOOL_EXIT_OK;
     else

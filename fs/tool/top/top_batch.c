@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/tool/top/top_batch.h"
 
-#include <json-c/json.h>
 #include <poll.h>
 #include <string.h>
 
 #include "base/cli/json.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/tool/top/answers.h"
@@ -24,15 +24,15 @@ static void print_table(const struct top_state *state, struct json_object *rows,
     top_state_add_time(state, &time);
     top_state_add_summary(state, &line);
     escape_printf("%s  %s  %s\n", time.bytes, state->mount, line.bytes);
-    for (size_t i = 0; i < answer_length(notices); i++)
-        escape_printf("! %s\n", json_object_get_string(answer_at(notices, i)));
+    for (size_t i = 0; i < json_length(notices); i++)
+        escape_printf("! %s\n", json_object_get_string(json_at(notices, i)));
     top_layout_fit(&layout, &top_views[state->view], rows, TOP_WIDTH_MAX, 0);
-    for (size_t i = 0; i <= answer_length(rows); i++) {
+    for (size_t i = 0; i <= json_length(rows); i++) {
         text_init(&line, line.bytes, line.capacity);
         if (i == 0)
             top_layout_titles(&layout, NULL, &line);
         else
-            top_layout_row(&layout, answer_at(rows, i - 1), &line);
+            top_layout_row(&layout, json_at(rows, i - 1), &line);
         puts(line.bytes);
     }
     putchar('\n');
@@ -62,14 +62,14 @@ static void print_csv_titles(const struct top_view *view)
 static void print_csv(const struct top_state *state, struct json_object *rows,
                       struct json_object *notices)
 {
-    for (size_t i = 0; i < answer_length(notices); i++)
-        tool_fail(0, "warning: %s", json_object_get_string(answer_at(notices, i)));
-    for (size_t i = 0; i < answer_length(rows); i++) {
-        fputs(answer_text(state->now, "time_ms"), stdout);
+    for (size_t i = 0; i < json_length(notices); i++)
+        tool_fail(0, "warning: %s", json_object_get_string(json_at(notices, i)));
+    for (size_t i = 0; i < json_length(rows); i++) {
+        fputs(json_text(state->now, "time_ms"), stdout);
         for (const struct top_column *column = top_views[state->view].columns; column->key != NULL;
              column++) {
             putchar(',');
-            print_csv_text(answer_text(answer_at(rows, i), column->key));
+            print_csv_text(json_text(json_at(rows, i), column->key));
         }
         putchar('\n');
     }
@@ -79,8 +79,8 @@ static void print_json(const struct top_state *state, struct json_object *rows,
                        struct json_object *notices)
 {
     struct json_object *report = json_object_new_object();
-    cli_json_add_number(report, "time_ms", answer_number(state->now, "time_ms"));
-    cli_json_add_text(report, "view", top_views[state->view].name);
+    json_add_number(report, "time_ms", json_number(state->now, "time_ms"));
+    json_add_text(report, "view", top_views[state->view].name);
     json_object_object_add(report, "notices", json_object_get(notices));
     json_object_object_add(report, "rows", json_object_get(rows));
     cli_json_print_line(report);
@@ -110,5 +110,5 @@ int top_batch_run(struct top_state *state, struct top_sampler *sampler, enum top
         json_object_put(notices);
         json_object_put(rows);
     }
-    return answer_member(state->now, "error") != NULL ? TOOL_EXIT_FAILURE : TOOL_EXIT_OK;
+    return json_object_object_get(state->now, "error") != NULL ? TOOL_EXIT_FAILURE : TOOL_EXIT_OK;
 }

@@ -8,10 +8,10 @@
 #include "fs/tool/top/top_draw.h"
 
 #include <curses.h>
-#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/tool/top/answers.h"
 #include "fs/tool/top/top_layout.h"
@@ -108,12 +108,12 @@ static void draw_tabs(const struct top_state *state)
 static int draw_notices(const struct top_state *state)
 {
     struct json_object *notices = top_notices(state->now);
-    int count = (int)answer_length(notices), room = LINES / 5 > 1 ? LINES / 5 : 1;
+    int count = (int)json_length(notices), room = LINES / 5 > 1 ? LINES / 5 : 1;
     int shown = count < room ? count : room;
     for (int i = 0; i < shown; i++) {
         TEXT(line, 1024);
         TEXT(more, 32);
-        text_add(&line, "! %s", json_object_get_string(answer_at(notices, (size_t)i)));
+        text_add(&line, "! %s", json_object_get_string(json_at(notices, (size_t)i)));
         if (i == shown - 1 && count > shown)
             text_add(&more, "(%d more)", count - shown);
         put(NOTICE_LINE + i, 0, put_right(NOTICE_LINE + i, A_NORMAL, more.bytes),
@@ -176,18 +176,19 @@ static void draw_table(struct top_state *state, int y)
     const struct top_view *view = &top_views[state->view];
     struct json_object *rows = top_state_rows(state);
     struct top_layout layout;
-    int count = (int)answer_length(rows);
+    int count = (int)json_length(rows);
     top_layout_fit(&layout, view, rows, screen_width(), state->orders[state->view].column);
     draw_titles(&layout, state->orders[state->view], y++);
     draw_footer(state, scroll_to_fit(state, y, count));
     for (int i = 0; i < state->page_rows && state->first_row + i < count; i++) {
-        struct json_object *row = answer_at(rows, (size_t)state->first_row + (size_t)i);
+        struct json_object *row = json_at(rows, (size_t)state->first_row + (size_t)i);
         TEXT(line, TOP_LINE_BYTES);
         top_layout_row(&layout, row, &line);
         put(y + i, 0, screen_width(),
-            answer_member(row, "alert") != NULL ? colour(PAIR_ALERT) : A_NORMAL, line.bytes);
+            json_object_object_get(row, "alert") != NULL ? colour(PAIR_ALERT) : A_NORMAL,
+            line.bytes);
     }
-    if (count == 0 && state->page_rows > 0 && answer_member(state->now, "error") == NULL)
+    if (count == 0 && state->page_rows > 0 && json_object_object_get(state->now, "error") == NULL)
         put(y, 0, screen_width(), A_DIM,
             state->filter[0] != '\0' ? "No row matches the filter." : view->nothing);
     json_object_put(rows);

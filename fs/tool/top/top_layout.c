@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/tool/top/top_layout.h"
 
-#include <json-c/json.h>
 #include <langinfo.h>
 #include <limits.h>
 #include <string.h>
 #include <wchar.h>
 
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/tool/top/answers.h"
 #include "fs/tool/top/units.h"
@@ -71,7 +71,7 @@ int top_add_fitted(struct text *line, const char *string, int width, bool keeps_
 
 static void add_value(struct text *text, const struct top_column *column, struct json_object *row)
 {
-    struct json_object *value = answer_member(row, column->key);
+    struct json_object *value = json_object_object_get(row, column->key);
     if (value == NULL)
         text_add(text, "-");
     else if (column->kind == TOP_COUNT)
@@ -92,9 +92,9 @@ static int natural_width(const struct top_column *column, struct json_object *ro
     int width = (int)strlen(column->title) + 1;
     if (!top_column_is_text(column) && column->kind != TOP_ID)
         return width > FIGURE_CELLS ? width : FIGURE_CELLS;
-    for (size_t i = 0; i < answer_length(rows); i++) {
+    for (size_t i = 0; i < json_length(rows); i++) {
         TEXT(cell, CELL_BYTES);
-        add_value(&cell, column, answer_at(rows, i));
+        add_value(&cell, column, json_at(rows, i));
         int cells = cells_of(cell.bytes);
         width = cells > width ? cells : width;
     }

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/tool/top/top_rows.h"
 
-#include <json-c/json.h>
 #include <limits.h>
 #include <math.h>
 #include <string.h>
 
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/tool/top/answers.h"
 
@@ -26,7 +25,7 @@ struct traffic {
 
 static bool is(struct json_object *object, const char *name, const char *text)
 {
-    return strcmp(answer_text(object, name), text) == 0;
+    return strcmp(json_text(object, name), text) == 0;
 }
 
 static void set_figure(struct json_object *row, const char *name, double value)
@@ -41,23 +40,22 @@ static void set_figure(struct json_object *row, const char *name, double value)
 
 static double figure_of(struct json_object *object, const char *name)
 {
-    return answer_member(object, name) != NULL ? (double)answer_number(object, name) : NAN;
+    return json_object_object_get(object, name) != NULL ? (double)json_number(object, name) : NAN;
 }
 
 static void copy(struct json_object *row, const char *name, struct json_object *from,
                  const char *source)
 {
-    json_object_object_add(row, name, json_object_get(answer_member(from, source)));
+    json_object_object_add(row, name, json_object_get(json_object_object_get(from, source)));
 }
 
 static struct json_object *add_row(struct json_object *rows, enum top_view_id view,
                                    const struct span *span)
 {
-    struct json_object *row = json_object_new_object();
+    struct json_object *row = json_append_object(rows);
     for (const struct top_column *column = top_views[view].columns; column->key != NULL; column++)
         json_object_object_add(row, column->key, NULL);
     copy(row, "node", span->node, "node");
-    json_object_array_add(rows, row);
     return row;
 }
 
@@ -66,11 +64,16 @@ static struct json_object *add_row(struct json_object *rows, enum top_view_id vi
 // Of a LUN or a disk. One that is new since the earlier sample began at zero.
 static void count_traffic(struct traffic *traffic, struct json_object *old, struct json_object *now)
 {
-    io_delta_add(&traffic->read, answer_member(old, "read"), answer_member(now, "read"));
-    io_delta_add(&traffic->both, answer_member(old, "read"), answer_member(now, "read"));
-    io_delta_add(&traffic->write, answer_member(old, "write"), answer_member(now, "write"));
-    io_delta_add(&traffic->both, answer_member(old, "write"), answer_member(now, "write"));
-    io_delta_add(&traffic->flush, answer_member(old, "flush"), answer_member(now, "flush"));
+    io_delta_add(&traffic->read, json_object_object_get(old, "read"),
+                 json_object_object_get(now, "read"));
+    io_delta_add(&traffic->both, json_object_object_get(old, "read"),
+                 json_object_object_get(now, "read"));
+    io_delta_add(&traffic->write, json_object_object_get(old, "write"),
+                 json_object_object_get(now, "write"));
+    io_delta_add(&traffic->both, json_object_object_get(old, "write"),
+                 json_object_object_get(now, "write"));
+    io_delta_add(&traffic->flush, json_object_object_get(old, "flush"),
+                 json_object_object_get(now, "flush"));
     traffic->is_counted = traffic->is_counted || now != NULL;
 }
 
@@ -84,8 +87,9 @@ static void set_traffic(struct json_object *row, const struct span *span,
     set_figure(row, "read_bytes_per_s", (double)traffic->read.bytes / span->seconds);
     set_figure(row, "write_bytes_per_s", (double)traffic->write.bytes / span->seconds);
     set_figure(row, "latency_us", io_delta_mean_us(&traffic->both));
-    set_figure(row, "latency_p99_us",
-               io_delta_p99_us(&traffic->both, answer_member(span->stats, "latency_bounds_us")));
+    set_figure(
+        row, "latency_p99_us",
+        io_delta_p99_us(&traffic->both, json_object_object_get(span->stats, "latency_bounds_us")));
     if (!json_object_object_get_ex(row, "flushes_per_s", NULL))
         return;
     set_figure(row, "read_latency_us", io_delta_mean_us(&traffic->read));
@@ -101,24 +105,25 @@ static void set_device(struct json_object *row, const struct span *span, struct 
     set_traffic(row, span, &traffic);
     copy(row, "errors", now, "errors");
     if (!isnan(span->seconds) && answer_increase(old, now, "errors") > 0)
-        cli_json_add_flag(row, "alert", true);
+        json_add_flag(row, "alert", true);
 }
 
 static struct json_object *old_lun(const struct span *span, struct json_object *lun)
 {
-    return answer_find(answer_member(span->old_stats, "luns"), "index",
-                       answer_number(lun, "index"));
+    return answer_find(json_object_object_get(span->old_stats, "luns"), "index",
+                       json_number(lun, "index"));
 }
 
 static struct json_object *counters_of_disk(struct json_object *stats, struct json_object *holder)
 {
-    struct json_object *disks = is(holder, "how", "disk") ? answer_member(stats, "disks") : NULL;
-    uint64_t inode = answer_number(holder, "inode");
+    struct json_object *disks =
+        is(holder, "how", "disk") ? json_object_object_get(stats, "disks") : NULL;
+    uint64_t inode = json_number(holder, "inode");
     if (inode != 0)
         return answer_find(disks, "inode", inode);
-    for (size_t i = 0; i < answer_length(disks); i++) {
-        if (is(answer_at(disks, i), "file", answer_text(holder, "exported_as")))
-            return answer_at(disks, i);
+    for (size_t i = 0; i < json_length(disks); i++) {
+        if (is(json_at(disks, i), "file", json_text(holder, "exported_as")))
+            return json_at(disks, i);
     }
     return NULL;
 }
@@ -127,7 +132,8 @@ static struct json_object *counters_of_disk(struct json_object *stats, struct js
 
 static struct json_object *process_of(struct json_object *answer, struct json_object *holder)
 {
-    return answer_find(answer_member(answer, "processes"), "pid", answer_number(holder, "pid"));
+    return answer_find(json_object_object_get(answer, "processes"), "pid",
+                       json_number(holder, "pid"));
 }
 
 // An export, or an image that QEMU has opened through the mount.
@@ -140,29 +146,29 @@ static bool is_disk(const struct span *span, struct json_object *holder)
 static void set_file(struct json_object *row, struct json_object *holder)
 {
     TEXT(inode, 32);
-    text_add(&inode, "(inode %s)", answer_text(holder, "inode"));
-    if (answer_member(holder, "file") != NULL)
+    text_add(&inode, "(inode %s)", json_text(holder, "inode"));
+    if (json_object_object_get(holder, "file") != NULL)
         copy(row, "file", holder, "file");
-    else if (answer_number(holder, "inode") != 0)
-        cli_json_add_text(row, "file", inode.bytes);
+    else if (json_number(holder, "inode") != 0)
+        json_add_text(row, "file", inode.bytes);
 }
 
 // The exports of one read-only file share their counters, and so a row.
 static void add_disks(struct json_object *rows, const struct span *span)
 {
     struct json_object *listed = json_object_new_object();
-    for (size_t i = 0; i < answer_length(span->holders); i++) {
-        struct json_object *holder = answer_at(span->holders, i);
+    for (size_t i = 0; i < json_length(span->holders); i++) {
+        struct json_object *holder = json_at(span->holders, i);
         struct json_object *counters = counters_of_disk(span->stats, holder);
-        struct json_object *row = answer_member(listed, answer_text(counters, "file"));
+        struct json_object *row = json_object_object_get(listed, json_text(counters, "file"));
         if (row != NULL && counters != NULL) {
-            cli_json_add_text(row, "vm", "(several)");
+            json_add_text(row, "vm", "(several)");
         } else if (is_disk(span, holder)) {
             row = add_row(rows, TOP_DISKS, span);
             set_file(row, holder);
             copy(row, "vm", holder, "vm");
             set_device(row, span, counters_of_disk(span->old_stats, holder), counters);
-            json_object_object_add(listed, answer_text(counters, "file"), json_object_get(row));
+            json_object_object_add(listed, json_text(counters, "file"), json_object_get(row));
         }
     }
     json_object_put(listed);
@@ -172,33 +178,33 @@ static void add_disks(struct json_object *rows, const struct span *span)
 static struct json_object *group_by_vm(const struct span *span)
 {
     struct json_object *vms = json_object_new_object();
-    for (size_t i = 0; i < answer_length(span->holders); i++) {
-        struct json_object *holder = answer_at(span->holders, i);
-        if (answer_member(holder, "vm") == NULL || !is_disk(span, holder))
+    for (size_t i = 0; i < json_length(span->holders); i++) {
+        struct json_object *holder = json_at(span->holders, i);
+        if (json_object_object_get(holder, "vm") == NULL || !is_disk(span, holder))
             continue;
         TEXT(key, PATH_MAX); // two VMs may have one name
-        text_add(&key, "%s %s", answer_text(holder, "pid"), answer_text(holder, "vm"));
-        if (answer_member(vms, key.bytes) == NULL)
-            json_object_object_add(vms, key.bytes, json_object_new_array());
-        json_object_array_add(answer_member(vms, key.bytes), json_object_get(holder));
+        text_add(&key, "%s %s", json_text(holder, "pid"), json_text(holder, "vm"));
+        if (json_object_object_get(vms, key.bytes) == NULL)
+            json_add_array(vms, key.bytes);
+        json_object_array_add(json_object_object_get(vms, key.bytes), json_object_get(holder));
     }
     return vms;
 }
 
 static void add_vm(struct json_object *rows, const struct span *span, struct json_object *disks)
 {
-    struct json_object *row = add_row(rows, TOP_VMS, span), *first = answer_at(disks, 0);
+    struct json_object *row = add_row(rows, TOP_VMS, span), *first = json_at(disks, 0);
     struct json_object *process = process_of(span->answer, first);
     struct json_object *old_process = process_of(span->old_answer, first);
     struct traffic traffic = {0};
-    for (size_t i = 0; i < answer_length(disks); i++)
-        count_traffic(&traffic, counters_of_disk(span->old_stats, answer_at(disks, i)),
-                      counters_of_disk(span->stats, answer_at(disks, i)));
+    for (size_t i = 0; i < json_length(disks); i++)
+        count_traffic(&traffic, counters_of_disk(span->old_stats, json_at(disks, i)),
+                      counters_of_disk(span->stats, json_at(disks, i)));
     set_traffic(row, span, &traffic);
     copy(row, "vm", first, "vm");
     copy(row, "pid", first, "pid");
     copy(row, "memory_bytes", process, "memory_bytes");
-    cli_json_add_number(row, "disks", answer_length(disks));
+    json_add_number(row, "disks", json_length(disks));
     if (process != NULL && old_process != NULL)
         set_figure(row, "cpu_percent",
                    (double)answer_increase(old_process, process, "cpu_ms") / 10 / span->seconds);
@@ -217,30 +223,31 @@ static void add_vms(struct json_object *rows, const struct span *span)
 static void add_host(struct json_object *rows, const struct span *span)
 {
     struct json_object *row = add_row(rows, TOP_HOSTS, span);
-    struct json_object *luns = answer_member(span->stats, "luns");
-    struct json_object *locks = answer_member(span->stats, "locks");
-    struct json_object *journal = answer_member(span->stats, "journal");
+    struct json_object *luns = json_object_object_get(span->stats, "luns");
+    struct json_object *locks = json_object_object_get(span->stats, "locks");
+    struct json_object *journal = json_object_object_get(span->stats, "journal");
     struct traffic traffic = {0};
     struct io_delta waits = {0};
     // A member whose last heartbeat says "running" may have died since.
     bool is_silent = span->answer == NULL && is(span->node, "state", "running");
-    cli_json_add_text(row, "state", is_silent ? "no answer" : answer_text(span->node, "state"));
+    json_add_text(row, "state", is_silent ? "no answer" : json_text(span->node, "state"));
     if (!is(row, "state", "running"))
-        cli_json_add_flag(row, "alert", true);
+        json_add_flag(row, "alert", true);
     if (span->answer == NULL)
         return;
     struct json_object *vms = group_by_vm(span);
-    cli_json_add_number(row, "vms", (uint64_t)json_object_object_length(vms));
+    json_add_number(row, "vms", (uint64_t)json_object_object_length(vms));
     json_object_put(vms);
-    for (size_t i = 0; i < answer_length(luns); i++)
-        count_traffic(&traffic, old_lun(span, answer_at(luns, i)), answer_at(luns, i));
+    for (size_t i = 0; i < json_length(luns); i++)
+        count_traffic(&traffic, old_lun(span, json_at(luns, i)), json_at(luns, i));
     set_traffic(row, span, &traffic);
-    io_delta_add_histogram(&waits, answer_member(answer_member(span->old_stats, "locks"), "waits"),
-                           answer_member(locks, "waits"));
+    io_delta_add_histogram(
+        &waits, json_object_object_get(json_object_object_get(span->old_stats, "locks"), "waits"),
+        json_object_object_get(locks, "waits"));
     set_figure(row, "lock_waits_per_s", (double)waits.count / span->seconds);
     set_figure(row, "lock_wait_us", isnan(span->seconds) ? NAN : io_delta_mean_us(&waits));
     copy(row, "locks", locks, "held");
-    if (answer_number(journal, "size_bytes") > 0)
+    if (json_number(journal, "size_bytes") > 0)
         set_figure(row, "journal_percent",
                    100 * figure_of(journal, "used_bytes") / figure_of(journal, "size_bytes"));
     set_figure(row, "heartbeat_age_us", 1000 * figure_of(span->stats, "heartbeat_age_ms"));
@@ -248,9 +255,9 @@ static void add_host(struct json_object *rows, const struct span *span)
 
 static void add_luns(struct json_object *rows, const struct span *span)
 {
-    struct json_object *luns = answer_member(span->stats, "luns");
-    for (size_t i = 0; i < answer_length(luns); i++) {
-        struct json_object *row = add_row(rows, TOP_LUNS, span), *lun = answer_at(luns, i);
+    struct json_object *luns = json_object_object_get(span->stats, "luns");
+    for (size_t i = 0; i < json_length(luns); i++) {
+        struct json_object *row = add_row(rows, TOP_LUNS, span), *lun = json_at(luns, i);
         copy(row, "lun", lun, "index");
         copy(row, "device", lun, "device");
         set_device(row, span, old_lun(span, lun), lun);
@@ -259,44 +266,43 @@ static void add_luns(struct json_object *rows, const struct span *span)
 
 static void set_wait(struct json_object *row, struct json_object *wait)
 {
-    const char *waiter = answer_text(wait, "waiter"); // "OPERATION of inode N by process PID"
+    const char *waiter = json_text(wait, "waiter"); // "OPERATION of inode N by process PID"
     TEXT(who, 64);
-    text_add(&who, "%.*s[%s]", (int)strcspn(waiter, " "), waiter, answer_text(wait, "pid"));
-    cli_json_add_text(row, "state", "waiting");
+    text_add(&who, "%.*s[%s]", (int)strcspn(waiter, " "), waiter, json_text(wait, "pid"));
+    json_add_text(row, "state", "waiting");
     copy(row, "lock", wait, "type");
-    cli_json_add_text(row, "who", answer_number(wait, "pid") != 0 ? who.bytes : waiter);
+    json_add_text(row, "who", json_number(wait, "pid") != 0 ? who.bytes : waiter);
     copy(row, "detail", wait, "waits_for");
     set_figure(row, "waited_us", 1000 * figure_of(wait, "waited_ms"));
-    if (answer_number(wait, "waited_ms") >= 1000)
-        cli_json_add_flag(row, "alert", true);
+    if (json_number(wait, "waited_ms") >= 1000)
+        json_add_flag(row, "alert", true);
 }
 
 static void set_held(struct json_object *row, struct json_object *holder)
 {
     bool is_export = is(holder, "how", "disk");
     TEXT(process, 64);
-    text_add(&process, "%s[%s]", answer_text(holder, "command"), answer_text(holder, "pid"));
-    cli_json_add_text(row, "state", "held");
-    cli_json_add_text(row, "lock", is_export ? "disk" : answer_text(holder, "lock"));
-    if (answer_member(holder, "vm") != NULL)
+    text_add(&process, "%s[%s]", json_text(holder, "command"), json_text(holder, "pid"));
+    json_add_text(row, "state", "held");
+    json_add_text(row, "lock", is_export ? "disk" : json_text(holder, "lock"));
+    if (json_object_object_get(holder, "vm") != NULL)
         copy(row, "who", holder, "vm");
-    else if (answer_member(holder, "pid") != NULL)
-        cli_json_add_text(row, "who", process.bytes);
+    else if (json_object_object_get(holder, "pid") != NULL)
+        json_add_text(row, "who", process.bytes);
     if (is_export)
-        cli_json_add_text(row, "detail", is(holder, "mode", "write") ? "read-write" : "read-only");
+        json_add_text(row, "detail", is(holder, "mode", "write") ? "read-write" : "read-only");
     else
-        cli_json_add_text(row, "detail",
-                          answer_number(holder, "exclusive") ? "exclusive" : "shared");
+        json_add_text(row, "detail", json_number(holder, "exclusive") ? "exclusive" : "shared");
 }
 
 static void add_locks(struct json_object *rows, const struct span *span)
 {
-    for (size_t i = 0; i < answer_length(span->holders); i++) {
+    for (size_t i = 0; i < json_length(span->holders); i++) {
         struct json_object *row = add_row(rows, TOP_LOCKS, span);
-        struct json_object *holder = answer_at(span->holders, i);
+        struct json_object *holder = json_at(span->holders, i);
         set_file(row, holder);
         if (is(holder, "how", "wait"))
-            set_wait(row, answer_member(holder, "wait"));
+            set_wait(row, json_object_object_get(holder, "wait"));
         else
             set_held(row, holder);
     }
@@ -308,20 +314,21 @@ static void add_locks(struct json_object *rows, const struct span *span)
 static struct span span_of(struct json_object *node, struct json_object *before,
                            struct json_object *now)
 {
-    uint64_t node_id = answer_number(node, "node_id");
-    struct json_object *old = answer_find(answer_member(before, "nodes"), "node_id", node_id);
-    struct json_object *holders = answer_member(now, "holders");
+    uint64_t node_id = json_number(node, "node_id");
+    struct json_object *old =
+        answer_find(json_object_object_get(before, "nodes"), "node_id", node_id);
+    struct json_object *holders = json_object_object_get(now, "holders");
     struct span span = {.node = node,
-                        .answer = answer_member(node, "answer"),
-                        .old_answer = answer_member(old, "answer"),
+                        .answer = json_object_object_get(node, "answer"),
+                        .old_answer = json_object_object_get(old, "answer"),
                         .holders = json_object_new_array()};
-    span.stats = answer_member(span.answer, "stats");
-    span.old_stats = answer_member(span.old_answer, "stats");
+    span.stats = json_object_object_get(span.answer, "stats");
+    span.old_stats = json_object_object_get(span.old_answer, "stats");
     double ms = figure_of(span.stats, "clock_ms") - figure_of(span.old_stats, "clock_ms");
     span.seconds = ms > 0 ? ms / 1000 : NAN;
-    for (size_t i = 0; i < answer_length(holders); i++) {
-        if (answer_number(answer_at(holders, i), "node_id") == node_id)
-            json_object_array_add(span.holders, json_object_get(answer_at(holders, i)));
+    for (size_t i = 0; i < json_length(holders); i++) {
+        if (json_number(json_at(holders, i), "node_id") == node_id)
+            json_object_array_add(span.holders, json_object_get(json_at(holders, i)));
     }
     return span;
 }
@@ -333,9 +340,10 @@ struct json_object *top_rows(enum top_view_id view, struct json_object *before,
         [TOP_HOSTS] = add_host,  [TOP_LUNS] = add_luns,   [TOP_VMS] = add_vms,
         [TOP_DISKS] = add_disks, [TOP_LOCKS] = add_locks,
     };
-    struct json_object *nodes = answer_member(now, "nodes"), *rows = json_object_new_array();
-    for (size_t i = 0; i < answer_length(nodes); i++) {
-        struct span span = span_of(answer_at(nodes, i), before, now);
+    struct json_object *nodes = json_object_object_get(now, "nodes"),
+                       *rows = json_object_new_array();
+    for (size_t i = 0; i < json_length(nodes); i++) {
+        struct span span = span_of(json_at(nodes, i), before, now);
         add[view](rows, &span);
         json_object_put(span.holders);
     }
@@ -346,29 +354,32 @@ static void add_notice(struct json_object *notices, const char *node, const char
 {
     TEXT(line, 1024);
     text_add(&line, "%s%s%s", node, *node != '\0' ? ": " : "", sentence);
-    json_object_array_add(notices, json_object_new_string(line.bytes));
+    json_append_text(notices, line.bytes);
 }
 
 struct json_object *top_notices(struct json_object *now)
 {
-    struct json_object *notices = json_object_new_array(), *nodes = answer_member(now, "nodes");
-    struct json_object *why = answer_member(now, "why");
-    if (answer_member(now, "error") != NULL)
-        add_notice(notices, "no data", answer_text(now, "error"));
-    for (size_t i = 0; i < answer_length(nodes); i++) {
-        struct json_object *node = answer_at(nodes, i), *answer = answer_member(node, "answer");
-        if (answer_number(answer_member(answer, "stats"), "suspended") != 0)
-            add_notice(notices, answer_text(node, "node"), "I/O to the volume is suspended");
+    struct json_object *notices = json_object_new_array(),
+                       *nodes = json_object_object_get(now, "nodes");
+    struct json_object *why = json_object_object_get(now, "why");
+    if (json_object_object_get(now, "error") != NULL)
+        add_notice(notices, "no data", json_text(now, "error"));
+    for (size_t i = 0; i < json_length(nodes); i++) {
+        struct json_object *node = json_at(nodes, i),
+                           *answer = json_object_object_get(node, "answer");
+        if (json_number(json_object_object_get(answer, "stats"), "suspended") != 0)
+            add_notice(notices, json_text(node, "node"), "I/O to the volume is suspended");
     }
-    for (size_t i = 0; i < answer_length(nodes); i++) {
-        struct json_object *node = answer_at(nodes, i), *answer = answer_member(node, "answer");
-        if (answer_member(node, "problem") != NULL)
-            add_notice(notices, answer_text(node, "node"), answer_text(node, "problem"));
-        else if (answer_number(answer, "truncated") != 0 ||
-                 answer_number(answer_member(answer, "waits"), "truncated") != 0)
-            add_notice(notices, answer_text(node, "node"), "not all locks and waits are listed");
+    for (size_t i = 0; i < json_length(nodes); i++) {
+        struct json_object *node = json_at(nodes, i),
+                           *answer = json_object_object_get(node, "answer");
+        if (json_object_object_get(node, "problem") != NULL)
+            add_notice(notices, json_text(node, "node"), json_text(node, "problem"));
+        else if (json_number(answer, "truncated") != 0 ||
+                 json_number(json_object_object_get(answer, "waits"), "truncated") != 0)
+            add_notice(notices, json_text(node, "node"), "not all locks and waits are listed");
     }
-    for (size_t i = 0; i < answer_length(why); i++)
-        json_object_array_add(notices, json_object_get(answer_at(why, i)));
+    for (size_t i = 0; i < json_length(why); i++)
+        json_object_array_add(notices, json_object_get(json_at(why, i)));
     return notices;
 }

@@ -2,12 +2,12 @@
 #include "fs/tool/top/top_state.h"
 
 #include <curses.h>
-#include <json-c/json.h>
 #include <limits.h>
 #include <string.h>
 #include <time.h>
 #include <wctype.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/tool/top/answers.h"
 #include "fs/tool/top/top_rows.h"
@@ -45,19 +45,19 @@ struct json_object *top_state_rows(const struct top_state *state)
 static double sum_of(struct json_object *rows, const char *name)
 {
     double sum = 0;
-    for (size_t i = 0; i < answer_length(rows); i++)
-        sum += json_object_get_double(answer_member(answer_at(rows, i), name));
+    for (size_t i = 0; i < json_length(rows); i++)
+        sum += json_object_get_double(json_object_object_get(json_at(rows, i), name));
     return sum;
 }
 
 void top_state_add_summary(const struct top_state *state, struct text *text)
 {
     struct json_object *hosts = top_rows(TOP_HOSTS, state->before, state->now);
-    size_t count = answer_length(hosts), answered = 0, measured = 0;
+    size_t count = json_length(hosts), answered = 0, measured = 0;
     double vms = sum_of(hosts, "vms");
     for (size_t i = 0; i < count; i++) {
-        answered += answer_member(answer_at(hosts, i), "vms") != NULL;
-        measured += answer_member(answer_at(hosts, i), "reads_per_s") != NULL;
+        answered += json_object_object_get(json_at(hosts, i), "vms") != NULL;
+        measured += json_object_object_get(json_at(hosts, i), "reads_per_s") != NULL;
     }
     if (answered < count)
         text_add(text, "%zu of ", answered);
@@ -78,7 +78,7 @@ void top_state_add_summary(const struct top_state *state, struct text *text)
 
 void top_state_add_time(const struct top_state *state, struct text *text)
 {
-    time_t seconds = (time_t)(answer_number(state->now, "time_ms") / 1000);
+    time_t seconds = (time_t)(json_number(state->now, "time_ms") / 1000);
     struct tm local = {0};
     localtime_r(&seconds, &local);
     text_add(text, "%02d:%02d:%02d", local.tm_hour, local.tm_min, local.tm_sec);

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/tool/top/top_views.h"
 
-#include <json-c/json.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/tool/top/answers.h"
@@ -106,7 +106,7 @@ bool top_order_descends(const struct top_view *view, struct top_order order)
 static bool has_word(const struct top_view *view, struct json_object *row, const char *word)
 {
     for (const struct top_column *column = view->columns; column->key != NULL; column++) {
-        if (top_column_is_text(column) && strcasestr(answer_text(row, column->key), word) != NULL)
+        if (top_column_is_text(column) && strcasestr(json_text(row, column->key), word) != NULL)
             return true;
     }
     return false;
@@ -126,8 +126,8 @@ static bool matches(const struct top_view *view, struct json_object *row, const 
 static int compare_cells(const struct top_column *column, struct json_object *a,
                          struct json_object *b, bool descends)
 {
-    struct json_object *first = answer_member(a, column->key);
-    struct json_object *second = answer_member(b, column->key);
+    struct json_object *first = json_object_object_get(a, column->key);
+    struct json_object *second = json_object_object_get(b, column->key);
     if (first == NULL || second == NULL)
         return (first == NULL) - (second == NULL);
     if (top_column_is_text(column)) {
@@ -164,11 +164,11 @@ struct json_object *top_view_select(const struct top_view *view, struct json_obj
 {
     struct json_object *selected = json_object_new_array();
     CLEANUP_FREE struct json_object **kept =
-        memory_resize(NULL, answer_length(rows) + 1, sizeof(struct json_object *));
+        memory_resize(NULL, json_length(rows) + 1, sizeof(struct json_object *));
     size_t count = 0;
-    for (size_t i = 0; i < answer_length(rows); i++) {
-        if (matches(view, answer_at(rows, i), filter))
-            kept[count++] = answer_at(rows, i);
+    for (size_t i = 0; i < json_length(rows); i++) {
+        if (matches(view, json_at(rows, i), filter))
+            kept[count++] = json_at(rows, i);
     }
     qsort_r(kept, count, sizeof(struct json_object *), compare_rows,
             &(struct sorting){view, order});

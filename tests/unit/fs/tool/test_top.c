@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include <cmocka.h>
-#include <json-c/json.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/tool/top/answers.h"
 #include "fs/tool/top/holders.h"
@@ -50,8 +50,8 @@ static void expect_cell(const struct top_state *state, enum top_view_id view, co
                         const char *wanted)
 {
     struct json_object *rows = top_rows(view, state->before, state->now);
-    assert_int_equal(answer_length(rows), 1);
-    assert_string_equal(answer_text(answer_at(rows, 0), key), wanted);
+    assert_int_equal(json_length(rows), 1);
+    assert_string_equal(json_text(json_at(rows, 0), key), wanted);
     json_object_put(rows);
 }
 
@@ -105,8 +105,8 @@ static void expect_selection(const char *column, bool is_reversed, const char *f
         parse("[{'vm': 'web10', 'node': 'n1', 'cpu_percent': 9}, {'vm': 'db', 'node': 'n2'},"
               "{'vm': 'web9', 'node': 'n2', 'cpu_percent': 10.5}]"),
         order, filter);
-    for (size_t i = 0; i < answer_length(rows); i++)
-        text_add(&names, "%s ", answer_text(answer_at(rows, i), "vm"));
+    for (size_t i = 0; i < json_length(rows); i++)
+        text_add(&names, "%s ", json_text(json_at(rows, i), "vm"));
     assert_string_equal(names.bytes, wanted);
     json_object_put(rows);
 }
@@ -182,7 +182,7 @@ static void test_lines_fit_any_width(void **unused)
             TEXT(row, TOP_LINE_BYTES);
             top_layout_fit(&layout, view, rows, width, order.column);
             top_layout_titles(&layout, &order, &titles);
-            top_layout_row(&layout, answer_at(rows, 0), &row);
+            top_layout_row(&layout, json_at(rows, 0), &row);
             assert_in_range(cells_of(titles.bytes), 1, width);
             assert_in_range(cells_of(row.bytes), 1, width);
             assert_non_null(strstr(titles.bytes, view->columns[order.column].title));

@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/check.h"
+#include "base/host/clock.h"
 
 enum { CACHE_LINE_PAIR_BYTES = 128 }; // x86 processors fetch lines in pairs
 
@@ -22,9 +22,7 @@ void io_meter_merge(struct io_meter *total, const struct io_meter *part)
 
 uint64_t io_meter_now_ns(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000U + (uint64_t)now.tv_nsec;
+    return clock_now_ns(CLOCK_MONOTONIC);
 }
 
 struct lun_meter *lun_meter_new(const struct lun_map *map)

@@ -7,9 +7,9 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
-#include <time.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
 
@@ -18,9 +18,7 @@ enum { PAUSE_FACTOR = 20, PAUSE_S_MAX = 300 };
 // Unlike the time of day it never jumps, and the files do not outlive a boot.
 static int64_t now_s(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return now.tv_sec;
+    return clock_now(CLOCK_BOOTTIME).tv_sec;
 }
 
 // The lock file holds the time at which the next run is due.

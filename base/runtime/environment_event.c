@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/host/clock.h"
 #include "base/memory.h"
 #include "base/random.h"
 #include "base/runtime/coroutine.h"
@@ -68,21 +69,14 @@ static struct event_environment *event_environment(struct environment *environme
     return (struct event_environment *)environment;
 }
 
-static uint64_t clock_ns(clockid_t clock)
-{
-    struct timespec now;
-    clock_gettime(clock, &now);
-    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
-
 uint64_t environment_event_now_ns(void)
 {
-    return clock_ns(CLOCK_BOOTTIME);
+    return clock_now_ns(CLOCK_BOOTTIME);
 }
 
 uint64_t environment_event_wall_ns_at(uint64_t boot_ns)
 {
-    return clock_ns(CLOCK_REALTIME) - (environment_event_now_ns() - boot_ns);
+    return clock_now_ns(CLOCK_REALTIME) - (environment_event_now_ns() - boot_ns);
 }
 
 // Reading the CPU clock is a system call, which would cost as much as a short turn.
@@ -92,7 +86,7 @@ static void turn_begin(struct event_environment *self)
         return;
     self->turn_began_ns = environment_event_now_ns();
     if (self->turn_began_ns - self->cpu_sampled_at_ns > CPU_SAMPLE_AGE_NS_MAX) {
-        self->cpu_sample_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID);
+        self->cpu_sample_ns = clock_now_ns(CLOCK_THREAD_CPUTIME_ID);
         self->cpu_sampled_at_ns = self->turn_began_ns;
     }
 }
@@ -120,7 +114,7 @@ static void measure_slice(struct event_environment *self)
     raise_maximum(&counters->core_slice_us_max, us);
     if (us <= atomic_load_explicit(&counters->core_slice_cpu_us_max, memory_order_relaxed))
         return;
-    uint64_t cpu_us = (clock_ns(CLOCK_THREAD_CPUTIME_ID) - self->cpu_sample_ns) / 1000;
+    uint64_t cpu_us = (clock_now_ns(CLOCK_THREAD_CPUTIME_ID) - self->cpu_sample_ns) / 1000;
     raise_maximum(&counters->core_slice_cpu_us_max, cpu_us < us ? cpu_us : us);
 }
 
@@ -306,13 +300,13 @@ void environment_event_unwatch(struct environment_watch *watch)
 static uint64_t operation_boot_ns(struct environment *environment)
 {
     (void)environment;
-    return clock_ns(CLOCK_BOOTTIME);
+    return clock_now_ns(CLOCK_BOOTTIME);
 }
 
 static int64_t operation_wall_ns(struct environment *environment)
 {
     (void)environment;
-    return (int64_t)clock_ns(CLOCK_REALTIME);
+    return (int64_t)clock_now_ns(CLOCK_REALTIME);
 }
 
 static uint64_t operation_random_u64(struct environment *environment)

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "base/check.h"
+#include "base/host/clock.h"
 #include "base/memory.h"
 #include "base/runtime/coroutine.h"
 
@@ -23,23 +24,16 @@ struct environment_tool {
     LIST_HEAD(armed_timers, armed_timer) timers; // a handful, in no order
 };
 
-static uint64_t clock_ns(clockid_t clock)
-{
-    struct timespec now;
-    CHECK(clock_gettime(clock, &now) == 0);
-    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
-
 static uint64_t tool_boot_ns(struct environment *environment)
 {
     (void)environment;
-    return clock_ns(CLOCK_BOOTTIME);
+    return clock_now_ns(CLOCK_BOOTTIME);
 }
 
 static int64_t tool_wall_ns(struct environment *environment)
 {
     (void)environment;
-    return (int64_t)clock_ns(CLOCK_REALTIME);
+    return (int64_t)clock_now_ns(CLOCK_REALTIME);
 }
 
 static uint64_t tool_random_u64(struct environment *environment)
@@ -123,7 +117,7 @@ static struct armed_timer *next_timer(const struct environment_tool *tool)
 // Only those due on entry: one that arms itself for at once does not keep us here.
 static void fire_due(struct environment_tool *tool)
 {
-    uint64_t now = clock_ns(CLOCK_BOOTTIME);
+    uint64_t now = clock_now_ns(CLOCK_BOOTTIME);
     struct armed_timer *armed;
     while ((armed = next_timer(tool)) != NULL && armed->at_boot_ns <= now) {
         struct environment_timer *timer = armed->timer;
@@ -138,7 +132,7 @@ static void fire_due(struct environment_tool *tool)
 // CLOCK_BOOTTIME cannot be slept on everywhere, so sleep for the difference.
 static void sleep_until(uint64_t at_boot_ns)
 {
-    uint64_t now = clock_ns(CLOCK_BOOTTIME);
+    uint64_t now = clock_now_ns(CLOCK_BOOTTIME);
     if (at_boot_ns <= now)
         return;
     uint64_t ns = at_boot_ns - now;

@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "base/host/path_beneath.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
@@ -16,13 +17,6 @@
 #include "fs/control/status_volume.h"
 
 enum { LOOK_EVERY_MS = 100 };
-
-static uint64_t now_ns(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
 
 bool tool_file_open(const char *name, int flags, struct tool_file *file)
 {
@@ -67,7 +61,8 @@ bool tool_file_work(const struct tool_file *file, const char *verb)
     struct json_object *answer = tool_file_ask(file, verb, "start");
     while (answer != NULL && json_flag(answer, "running")) {
         uint64_t offset = json_number(answer, "offset");
-        progress_update(&progress, now_ns(), offset < size ? offset : size, size);
+        progress_update(&progress, clock_now_ns(CLOCK_MONOTONIC), offset < size ? offset : size,
+                        size);
         json_object_put(answer);
         nanosleep(&pause, NULL);
         answer = tool_file_ask(file, verb, stop_request_has_come(&stop) ? "stop" : "look");

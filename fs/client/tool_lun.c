@@ -4,11 +4,11 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/file.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/block/block_device_file.h"
 #include "base/error.h"
+#include "base/host/clock.h"
 #include "base/host/mount_type.h"
 #include "base/runtime/environment_tool.h"
 #include "fs/format/format_find.h"
@@ -55,7 +55,6 @@ static int write_label(struct tool_lun *lun, bool is_forced, struct text *why)
     const struct occupied_question question = {
         .device = lun->device, .path = lun->path, .is_forced = is_forced};
     struct occupied occupied;
-    struct timespec now;
     if (lun->device->size_bytes < 2 * (uint64_t)FORMAT_LUN_DATA_BLOCK * BLOCK_BYTES) {
         text_add(why, "the device is too small (minimum: 2 MiB)");
         return -ENOSPC;
@@ -65,9 +64,7 @@ static int write_label(struct tool_lun *lun, bool is_forced, struct text *why)
         result = signatures_wipe(lun->path);
     if (result != 0)
         return result;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return lun_label_write(lun->device, NULL, &lun->label,
-                           (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec);
+    return lun_label_write(lun->device, NULL, &lun->label, clock_now_ns(CLOCK_REALTIME));
 }
 
 int tool_lun_prepare(struct tool_lun *lun, const uint8_t format_id[16], bool is_forced,

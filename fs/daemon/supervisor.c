@@ -16,11 +16,11 @@
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/host/clock.h"
 #include "base/host/local_socket.h"
 #include "base/log.h"
 #include "base/sanitizer.h"
@@ -72,13 +72,6 @@ struct supervisor {
     int depot[2];           // as in the handover
     uint64_t depot_used_ms; // since when front ends wait in it; 0: it is empty
 };
-
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 static void close_if_open(int *descriptor)
 {
@@ -203,7 +196,8 @@ static void start_incarnation(struct supervisor *supervisor)
 {
     int ends[2];
     CLEANUP_CLOSE int lock = lock_incarnation(supervisor);
-    supervisor->start_at_ms = now_ms() + (lock == -EAGAIN ? PATROL_MS / 10 : BACK_OFF_MS_MAX);
+    supervisor->start_at_ms =
+        clock_now_ms(CLOCK_BOOTTIME) + (lock == -EAGAIN ? PATROL_MS / 10 : BACK_OFF_MS_MAX);
     if (lock < 0 || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
         return;
     supervisor->link = ends[0];
@@ -248,7 +242,7 @@ static void stand_in(struct supervisor *supervisor, bool is_final)
 {
     if (supervisor->is_served) {
         supervisor->is_served = false;
-        supervisor->unserved_since_ms = now_ms();
+        supervisor->unserved_since_ms = clock_now_ms(CLOCK_BOOTTIME);
         supervisor->needs_invalidation = true;
     }
     supervisor->standby.is_worker_leaving = false;
@@ -277,11 +271,12 @@ static void give_channel(struct supervisor *supervisor, pid_t worker)
 
 static void note_live(struct supervisor *supervisor)
 {
-    supervisor->live_since_ms = now_ms();
+    supervisor->live_since_ms = clock_now_ms(CLOCK_BOOTTIME);
     supervisor->join_failure[0] = '\0';
     if (supervisor->was_live)
-        log_notice(supervisor->log, "the mount is available again after %llu ms",
-                   (unsigned long long)(now_ms() - supervisor->unserved_since_ms));
+        log_notice(
+            supervisor->log, "the mount is available again after %llu ms",
+            (unsigned long long)(clock_now_ms(CLOCK_BOOTTIME) - supervisor->unserved_since_ms));
     else
         startup_notify_systemd("READY=1");
     supervisor->was_live = true;
@@ -377,7 +372,8 @@ static void judge_first_attempt(struct supervisor *supervisor)
 static void guard_ended(struct supervisor *supervisor, int status)
 {
     bool was_steady = supervisor->live_since_ms != 0 &&
-                      (supervisor->wants_exec || now_ms() >= supervisor->live_since_ms + STEADY_MS);
+                      (supervisor->wants_exec ||
+                       clock_now_ms(CLOCK_BOOTTIME) >= supervisor->live_since_ms + STEADY_MS);
     char *failure = supervisor->map.state->join_failure;
     snprintf(supervisor->join_failure, sizeof(supervisor->join_failure), "%.*s",
              (int)sizeof(supervisor->join_failure) - 1, failure);
@@ -390,7 +386,8 @@ static void guard_ended(struct supervisor *supervisor, int status)
     uint64_t wait_ms = supervisor->failure_count > 1 ? BACK_OFF_MS_MIN : 0;
     for (unsigned i = 2; i < supervisor->failure_count && wait_ms < BACK_OFF_MS_MAX; i++)
         wait_ms *= 2;
-    supervisor->start_at_ms = now_ms() + (wait_ms < BACK_OFF_MS_MAX ? wait_ms : BACK_OFF_MS_MAX);
+    supervisor->start_at_ms =
+        clock_now_ms(CLOCK_BOOTTIME) + (wait_ms < BACK_OFF_MS_MAX ? wait_ms : BACK_OFF_MS_MAX);
     judge_first_attempt(supervisor);
     // A killed guard has proved nothing, and a new one must not keep its watchdog from firing.
     if (WIFSIGNALED(status) && supervisor->config->options->watchdog[0] != '\0')
@@ -502,7 +499,7 @@ static bool stands_in(const struct supervisor *supervisor)
 
 static void hear_kernel(struct supervisor *supervisor)
 {
-    if (fuse_standby_read(&supervisor->standby, now_ms()))
+    if (fuse_standby_read(&supervisor->standby, clock_now_ms(CLOCK_BOOTTIME)))
         return;
     supervisor->is_unmounted = true;
     if (supervisor->guard != 0 && !supervisor->has_taken)
@@ -527,7 +524,7 @@ static void patrol_depot(struct supervisor *supervisor, uint64_t now)
 static void patrol(struct supervisor *supervisor)
 {
     uint32_t patience_ms = supervisor->config->options->stall_timeout_ms;
-    uint64_t now = now_ms(), waited_ms = now - supervisor->unserved_since_ms;
+    uint64_t now = clock_now_ms(CLOCK_BOOTTIME), waited_ms = now - supervisor->unserved_since_ms;
     if (stands_in(supervisor) && supervisor->needs_invalidation && supervisor->cleaner == 0 &&
         waited_ms >= INVALIDATE_AFTER_MS && !supervisor->is_ending)
         start_invalidation(supervisor);
@@ -538,7 +535,7 @@ static void patrol(struct supervisor *supervisor)
     patrol_depot(supervisor, now);
     if (!stands_in(supervisor))
         return;
-    waited_ms = now_ms() - supervisor->unserved_since_ms;
+    waited_ms = clock_now_ms(CLOCK_BOOTTIME) - supervisor->unserved_since_ms;
     if (!supervisor->standby.is_failing && patience_ms != 0 && waited_ms >= patience_ms) {
         log_error(supervisor->log, ERROR_REJOIN_OVERDUE,
                   "this node has not rejoined within %u s (stall-timeout): requests fail with EIO "
@@ -557,7 +554,7 @@ static bool is_between_incarnations(const struct supervisor *supervisor)
 
 static int wait_ms(const struct supervisor *supervisor)
 {
-    uint64_t now = now_ms();
+    uint64_t now = clock_now_ms(CLOCK_BOOTTIME);
     if (is_between_incarnations(supervisor) && supervisor->start_at_ms > now &&
         supervisor->start_at_ms < now + PATROL_MS)
         return (int)(supervisor->start_at_ms - now);
@@ -602,7 +599,7 @@ static bool continue_after_incarnation(struct supervisor *supervisor)
     adopt_remount(supervisor);
     if (supervisor->wants_exec)
         execute(supervisor);
-    if (now_ms() >= supervisor->start_at_ms)
+    if (clock_now_ms(CLOCK_BOOTTIME) >= supervisor->start_at_ms)
         start_incarnation(supervisor);
     return true;
 }
@@ -653,7 +650,7 @@ int supervisor_run(const struct supervisor_config *config)
         .has_request = config->inherited.client >= 0,
         .was_live = is_successor,
         .needs_invalidation = is_successor,
-        .unserved_since_ms = now_ms(),
+        .unserved_since_ms = clock_now_ms(CLOCK_BOOTTIME),
     };
     run_path(config->inherited.volume_id, SUPERVISOR_SOCKET_SUFFIX, socket_path);
     int result = prepare(&supervisor, socket_path);

@@ -6,12 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/timex.h>
-#include <time.h>
 
 #include "base/block/block_device.h"
 #include "base/block/block_device_file.h"
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/doctor/check.h"
@@ -63,12 +63,10 @@ static bool agrees(const struct peer *peer)
 static void sample(const struct lun *lun, struct peer *peer)
 {
     struct format_heartbeat heartbeat;
-    struct timespec now;
     if (!read_heartbeat(lun, (uint32_t)json_number(peer->node, "slot"), &heartbeat))
         return;
-    clock_gettime(CLOCK_REALTIME, &now);
     long long offset_ms =
-        (long long)(heartbeat.wall_ns / 1000000) - (now.tv_sec * 1000LL + now.tv_nsec / 1000000);
+        (long long)(heartbeat.wall_ns / 1000000) - (long long)clock_now_ms(CLOCK_REALTIME);
     if (peer->has_beat && heartbeat.beat != peer->beat) {
         if (peer->sample_count++ == 0 || offset_ms > peer->offset_ms)
             peer->offset_ms = offset_ms;
@@ -79,8 +77,9 @@ static void sample(const struct lun *lun, struct peer *peer)
 
 static void watch(const struct lun *lun, struct peer *peers, unsigned count)
 {
-    int64_t deadline_ms = task_now_ms() + WATCH_MS;
-    for (bool is_done = false; !is_done && task_now_ms() < deadline_ms; poll(NULL, 0, POLL_MS)) {
+    int64_t deadline_ms = (int64_t)clock_now_ms(CLOCK_MONOTONIC) + WATCH_MS;
+    for (bool is_done = false; !is_done && (int64_t)clock_now_ms(CLOCK_MONOTONIC) < deadline_ms;
+         poll(NULL, 0, POLL_MS)) {
         is_done = true;
         for (unsigned i = 0; i < count; i++) {
             sample(lun, &peers[i]);

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/host/clock.h"
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
@@ -67,7 +68,7 @@ static bool visit(void *context, const struct tool_directory *directory, const c
             ask_batch(batch, directory);
         paths_add(&batch->names, name);
     }
-    return task_now_ms() < batch->search->deadline_ms;
+    return (int64_t)clock_now_ms(CLOCK_MONOTONIC) < batch->search->deadline_ms;
 }
 
 static void search_in(struct search *search, const struct tool_directory *directory)
@@ -108,7 +109,8 @@ static struct json_object *ask_nodes(const char *socket)
 
 struct json_object *tool_export_owners_find(const char *mount, const char *socket, int64_t limit_ms)
 {
-    struct search search = {json_object_new_array(), task_now_ms() + limit_ms, true};
+    struct search search = {json_object_new_array(),
+                            (int64_t)clock_now_ms(CLOCK_MONOTONIC) + limit_ms, true};
     struct json_object *result = json_object_new_object(), *disks = json_object_new_array();
     TOOL_DIRECTORY(top);
     TEXT(ignored, 1);

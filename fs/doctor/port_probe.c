@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/memory.h"
 #include "fs/doctor/task.h"
 
@@ -46,13 +47,14 @@ static int start(struct port_probe *probe)
 void port_probe_all(struct port_probe *probes, size_t count, unsigned timeout_ms)
 {
     CLEANUP_FREE struct pollfd *sockets = memory_new((count + 1) * sizeof(*sockets));
-    int64_t deadline_ms = task_now_ms() + timeout_ms, left_ms = timeout_ms;
+    int64_t deadline_ms = (int64_t)clock_now_ms(CLOCK_MONOTONIC) + timeout_ms, left_ms = timeout_ms;
     size_t pending = 0;
     for (size_t i = 0; i < count; i++) {
         sockets[i] = (struct pollfd){.fd = start(&probes[i]), .events = POLLOUT};
         pending += sockets[i].fd >= 0;
     }
-    for (; pending > 0 && left_ms > 0; left_ms = deadline_ms - task_now_ms()) {
+    for (; pending > 0 && left_ms > 0;
+         left_ms = deadline_ms - (int64_t)clock_now_ms(CLOCK_MONOTONIC)) {
         poll(sockets, count, (int)left_ms);
         for (size_t i = 0; i < count; i++) {
             if (sockets[i].fd < 0 || sockets[i].revents == 0)

@@ -10,20 +10,13 @@
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/memory.h"
 
 enum { CHUNK_BYTES = 65536, EXIT_POLL_MS = 5 };
-
-int64_t task_now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
 
 static void become_child(int output)
 {
@@ -135,9 +128,9 @@ static bool wait_once(struct task *tasks, struct pollfd *pipes, size_t count, in
 void task_wait_all(struct task *tasks, size_t count, unsigned timeout_ms)
 {
     CLEANUP_FREE struct pollfd *pipes = memory_new((count + 1) * sizeof(*pipes));
-    int64_t deadline_ms = task_now_ms() + timeout_ms, left_ms = timeout_ms;
+    int64_t deadline_ms = (int64_t)clock_now_ms(CLOCK_MONOTONIC) + timeout_ms, left_ms = timeout_ms;
     while (left_ms > 0 && wait_once(tasks, pipes, count, (int)left_ms))
-        left_ms = deadline_ms - task_now_ms();
+        left_ms = deadline_ms - (int64_t)clock_now_ms(CLOCK_MONOTONIC);
     for (size_t i = 0; i < count; i++) {
         if (tasks[i].end == TASK_RUNNING)
             abandon(&tasks[i], TASK_TIMED_OUT);

@@ -30,6 +30,3 @@ int task_execute(const void *argv);
 // Collects output until all tasks have ended, for at most `timeout_ms`.
 void task_wait_all(struct task *tasks, size_t count, unsigned timeout_ms);
 void task_deinit(struct task *task);
-
-// CLOCK_MONOTONIC.
-int64_t task_now_ms(void);

@@ -12,11 +12,11 @@
 #include <sys/pidfd.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/host/clock.h"
 #include "base/text.h"
 #include "fs/cluster/fencing/fence.h"
 #include "fs/cluster/membership/membership_corosync.h"
@@ -59,13 +59,6 @@ struct guard {
     uint32_t slot;
     uint64_t incarnation;
 };
-
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 // --- what it is like -------------------------------------------------------------------------
 
@@ -266,7 +259,7 @@ static void worker_ended(struct guard *guard, int status)
 {
     guard->worker_gone = true;
     guard->worker_status = status;
-    guard->gone_at_ms = now_ms();
+    guard->gone_at_ms = clock_now_ms(CLOCK_BOOTTIME);
     hear_worker(guard);
     if (WIFSIGNALED(status))
         log_error(guard->log, 0, "the worker was killed by signal %d (%s)", WTERMSIG(status),
@@ -325,9 +318,9 @@ static void hear_signals(struct guard *guard)
 static void open_corosync(struct guard *guard)
 {
     if (guard->config->volume_id == NULL || guard->corosync != NULL ||
-        now_ms() < guard->corosync_retry_ms)
+        clock_now_ms(CLOCK_BOOTTIME) < guard->corosync_retry_ms)
         return;
-    guard->corosync_retry_ms = now_ms() + COROSYNC_RETRY_MS;
+    guard->corosync_retry_ms = clock_now_ms(CLOCK_BOOTTIME) + COROSYNC_RETRY_MS;
     if (corosync_guard_open(guard->config->volume_id, &guard->corosync) != 0)
         guard->corosync = NULL;
 }
@@ -355,8 +348,10 @@ static void try_lock(struct guard *guard)
         guard->config->supervision->state->state->drained_incarnation = guard->incarnation;
     if (guard->got_lock)
         log_notice(guard->log, "slot %u: the worker's I/O has drained, %llu ms after it exited",
-                   guard->slot, (unsigned long long)(now_ms() - guard->gone_at_ms));
-    else if (!guard->drain_warned && now_ms() > guard->gone_at_ms + DRAIN_WARNING_MS) {
+                   guard->slot,
+                   (unsigned long long)(clock_now_ms(CLOCK_BOOTTIME) - guard->gone_at_ms));
+    else if (!guard->drain_warned &&
+             clock_now_ms(CLOCK_BOOTTIME) > guard->gone_at_ms + DRAIN_WARNING_MS) {
         guard->drain_warned = true;
         log_warning(guard->log, "slot %u: I/O of the worker is still in flight (%s)", guard->slot,
                     strerror(-result));
@@ -370,7 +365,8 @@ static void announce(struct guard *guard)
         corosync_guard_drained(guard->corosync, guard->slot, guard->incarnation) == 0) {
         guard->announced = true;
         log_notice(guard->log, "told the other nodes that slot %u has drained", guard->slot);
-    } else if (is_local || now_ms() > guard->gone_at_ms + ANNOUNCE_PATIENCE_MS) {
+    } else if (is_local ||
+               clock_now_ms(CLOCK_BOOTTIME) > guard->gone_at_ms + ANNOUNCE_PATIENCE_MS) {
         guard->announced = true;
     }
 }
@@ -414,7 +410,7 @@ static struct guard_sight look(struct guard *guard)
 {
     struct gate *gate = &guard->page->gate;
     return (struct guard_sight){
-        .now_ms = now_ms(),
+        .now_ms = clock_now_ms(CLOCK_BOOTTIME),
         .lease_until_ms = gate_guarded_until_ns(gate) / 1000000,
         .lease_ms = guard->config->options->lease_ms,
         .has_ended = gate_has_ended(gate),

@@ -13,12 +13,12 @@
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/block/reservation_device.h"
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/host/clock.h"
 #include "base/log.h"
 #include "fs/cluster/fencing/fence.h"
 #include "fs/export/blockdev/blockdev_helper.h"
@@ -44,13 +44,6 @@ struct helper {
     bool has_mounted;
     bool is_over; // the guard is gone
 };
-
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 // --- a descriptor beside a message -----------------------------------------------------------
 
@@ -198,8 +191,8 @@ static void begin_reservation(struct helper *helper, const struct guard_message 
     pid_t child = fork();
     if (child == 0)
         ask_luns(helper, request);
-    guard_commands_reservation(&helper->commands, request, child < 0 ? -errno : child, now_ms(),
-                               helper->config->guard_socket);
+    guard_commands_reservation(&helper->commands, request, child < 0 ? -errno : child,
+                               clock_now_ms(CLOCK_BOOTTIME), helper->config->guard_socket);
 }
 
 static void reap(struct helper *helper)
@@ -269,8 +262,8 @@ static void hear_guard(struct helper *helper)
     int got;
     while ((got = guard_message_receive(config->guard_socket, &message)) > 0) {
         if (message.type == GUARD_FENCE_RUN)
-            guard_commands_fence(&helper->commands, config->options->fence, &message, now_ms(),
-                                 config->guard_socket);
+            guard_commands_fence(&helper->commands, config->options->fence, &message,
+                                 clock_now_ms(CLOCK_BOOTTIME), config->guard_socket);
         else if (message.type == GUARD_RESERVATION)
             begin_reservation(helper, &message);
         else if (message.type == GUARD_UNMOUNT)
@@ -339,7 +332,7 @@ static uint32_t measure_luns(struct helper *helper)
 {
     const struct guard_helper_config *config = helper->config;
     struct stat status;
-    uint64_t at_ms = now_ms();
+    uint64_t at_ms = clock_now_ms(CLOCK_BOOTTIME);
     if (config->luns == NULL || fstat(helper->first_lun, &status) != 0 || !S_ISBLK(status.st_mode))
         return LOOK_AGAIN_MS;
     if (at_ms < helper->measure_ms)
@@ -357,7 +350,8 @@ static uint32_t measure_luns(struct helper *helper)
 
 static void wait_for_news(struct helper *helper)
 {
-    uint32_t wait_ms = guard_commands_expire(&helper->commands, now_ms(), measure_luns(helper));
+    uint32_t wait_ms = guard_commands_expire(&helper->commands, clock_now_ms(CLOCK_BOOTTIME),
+                                             measure_luns(helper));
     struct pollfd news[] = {
         {.fd = helper->config->guard_socket, .events = POLLIN},
         {.fd = helper->worker, .events = POLLIN},
@@ -387,7 +381,7 @@ void guard_helper_run(const struct guard_helper_config *config)
                             .blocks = config->block_socket};
     helper.has_mounted = config->is_mounted;
     helper.first_lun = open(config->device, O_PATH | O_CLOEXEC);
-    helper.measure_ms = now_ms() + FIRST_MEASURE_MS;
+    helper.measure_ms = clock_now_ms(CLOCK_BOOTTIME) + FIRST_MEASURE_MS;
     guard_commands_init(&helper.commands, config->log);
     helper.signals = open_signals();
     if (helper.signals < 0)

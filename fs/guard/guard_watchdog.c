@@ -14,10 +14,10 @@
 #include <sys/pidfd.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/local_socket.h"
 #include "fs/protocol/run_lock.h"
 
@@ -43,13 +43,6 @@ struct watchdog_table {
         int32_t pid, descriptor;
     } guards[GUARDS_MAX];
 };
-
-static uint64_t boot_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 // --- the timeout ---------------------------------------------------------------------------------
 
@@ -130,7 +123,7 @@ static int enter_table(struct guard_watchdog *watchdog, const char *path, const 
             continue;
         table->guards[i].pid = getpid();
         table->guards[i].descriptor = watchdog->descriptor;
-        atomic_store(&table->guards[i].safe_ms, boot_ms());
+        atomic_store(&table->guards[i].safe_ms, clock_now_ms(CLOCK_BOOTTIME));
         watchdog->entry = i;
         return 0;
     }

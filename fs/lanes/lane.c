@@ -4,11 +4,11 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <time.h>
 
 #include "base/block/block_device_open.h"
 #include "base/block/io_meter.h"
 #include "base/block/lun_map.h"
+#include "base/host/clock.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/lanes/pass.h"
 #include "fs/volume/gate.h"
@@ -41,13 +41,6 @@ void lane_deinit(struct lane *lane)
     lane->bounce = NULL;
 }
 
-static uint64_t clock_ns(clockid_t clock)
-{
-    struct timespec now;
-    clock_gettime(clock, &now);
-    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
-
 // One writer a counter: no need for an atomic addition.
 static void count(_Atomic uint64_t *counter, uint64_t more)
 {
@@ -59,7 +52,7 @@ bool lane_enter(const struct lane_volume *volume, struct pass *pass, unsigned ki
 {
     if (!pass_enter(pass, kind))
         return false;
-    if (gate_is_open(volume->gate, clock_ns(CLOCK_BOOTTIME)))
+    if (gate_is_open(volume->gate, clock_now_ns(CLOCK_BOOTTIME)))
         return true;
     pass_leave(pass);
     return false;
@@ -71,7 +64,7 @@ bool lane_must_repeat(const struct lane_volume *volume, bool is_write, int error
         return volume->core_retries &&
                (io_error_is_transient(gate_filter_conflict(volume->gate, error)) ||
                 error == -EBADE);
-    return !is_write && !gate_has_lease(volume->gate, clock_ns(CLOCK_BOOTTIME));
+    return !is_write && !gate_has_lease(volume->gate, clock_now_ns(CLOCK_BOOTTIME));
 }
 
 static int device_failed(struct lane *lane, int error)
@@ -89,7 +82,7 @@ void lane_meter_transfer(struct lane *lane, int descriptor, bool is_write, size_
     uint64_t began_ns = lane_wait_began_ns(&lane->wait);
     if (began_ns < lane->metered_ns)
         began_ns = lane->metered_ns;
-    lane->metered_ns = clock_ns(CLOCK_MONOTONIC);
+    lane->metered_ns = clock_now_ns(CLOCK_MONOTONIC);
     lun_meter_record(lane->meter, descriptor, is_write ? IO_WRITE : IO_READ, length,
                      lane->metered_ns - began_ns, error);
 }
@@ -145,7 +138,7 @@ static bool transfer_mapped(struct lane *lane, struct pass *pass, bool is_write,
 
 void lane_note_read(struct pass *pass)
 {
-    uint64_t now = clock_ns(CLOCK_REALTIME);
+    uint64_t now = clock_now_ns(CLOCK_REALTIME);
     uint64_t noted = atomic_load_explicit(&pass->accessed_ns, memory_order_relaxed);
     if (now - noted >= access_grain_ns)
         atomic_store_explicit(&pass->accessed_ns, now, memory_order_relaxed);
@@ -153,7 +146,7 @@ void lane_note_read(struct pass *pass)
 
 void lane_note_write(struct pass *pass)
 {
-    atomic_store_explicit(&pass->modified_ns, clock_ns(CLOCK_REALTIME), memory_order_relaxed);
+    atomic_store_explicit(&pass->modified_ns, clock_now_ns(CLOCK_REALTIME), memory_order_relaxed);
 }
 
 static uint64_t smaller(uint64_t a, uint64_t b)

@@ -1,26 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/lanes/lane_wait.h"
 
-#include <time.h>
-
-static uint64_t monotonic_ns(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000U + (uint64_t)now.tv_nsec;
-}
+#include "base/host/clock.h"
 
 void lane_wait_begin_for(struct lane_wait *wait, const char *operation, uint64_t inode,
                          uint32_t pid)
 {
     atomic_store_explicit(&wait->inode, inode, memory_order_relaxed);
     atomic_store_explicit(&wait->pid, pid, memory_order_relaxed);
-    lane_wait_begin(wait, operation, monotonic_ns());
+    lane_wait_begin(wait, operation, clock_now_ns(CLOCK_MONOTONIC));
 }
 
 static void renew_mark(struct lane_wait *wait, uint64_t since_ns, uint64_t boot_ns)
 {
-    uint64_t now_ns = monotonic_ns();
+    uint64_t now_ns = clock_now_ns(CLOCK_MONOTONIC);
     uint64_t age_ns = now_ns > since_ns ? now_ns - since_ns : 0;
     wait->marked_since_ns = since_ns;
     wait->mark = (struct wait_mark){.since_ns = boot_ns > age_ns ? boot_ns - age_ns : 0};

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "fs/probe/volume_probe.h"
 
 enum { DEVICE_WAIT_S = 90, COMMAND_BYTES = 16384, TAG_BYTES = 300 };
@@ -137,13 +138,6 @@ static bool find_tag(const char *device, const char *directory, struct text *tag
 
 // --- resolving ---------------------------------------------------------------------------------
 
-static time_t seconds_now(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec;
-}
-
 // 0: without limit.
 static long device_timeout_s(void)
 {
@@ -155,12 +149,13 @@ static long device_timeout_s(void)
 
 static bool wait_for_device(const char *tag, char device[PATH_MAX], struct text *why)
 {
-    time_t began = seconds_now();
+    time_t began = clock_now(CLOCK_MONOTONIC).tv_sec;
     long timeout_s = device_timeout_s();
     for (bool is_first = true;; is_first = false) {
         text_init(why, why->bytes, why->capacity);
         int result = volume_find_settled(tag, device, why);
-        if (result != -ENODEV || (timeout_s != 0 && seconds_now() - began >= timeout_s))
+        if (result != -ENODEV ||
+            (timeout_s != 0 && clock_now(CLOCK_MONOTONIC).tv_sec - began >= timeout_s))
             return result == 0;
         if (is_first)
             fprintf(stderr, "mount.lunfs: waiting for the device: %s\n", why->bytes);

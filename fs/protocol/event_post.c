@@ -12,10 +12,10 @@
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <sys/un.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
 #include "base/json.h"
@@ -64,13 +64,6 @@ static void add_member(struct json_object *object, const char *name, const char 
     json_add_text(object, name, cut);
 }
 
-static int64_t clock_ms(clockid_t clock)
-{
-    struct timespec now;
-    clock_gettime(clock, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 // With its own id and time, the event is the same on each volume, however late it arrives there.
 static struct json_object *request_of(const struct event_post *event)
 {
@@ -80,7 +73,7 @@ static struct json_object *request_of(const struct event_post *event)
     uint64_t id;
     if (getrandom(&id, sizeof(id), GRND_NONBLOCK) == sizeof(id))
         json_add_number(arguments, "id", id);
-    json_add_number(arguments, "time_ms", (uint64_t)clock_ms(CLOCK_REALTIME));
+    json_add_number(arguments, "time_ms", clock_now_ms(CLOCK_REALTIME));
     add_member(arguments, "kind", event->kind);
     add_member(arguments, "level", event_level_name(event->level));
     add_member(arguments, "message", event->message);
@@ -117,7 +110,7 @@ static void deliver(const char *control_socket, const char *request, int64_t dea
     bool is_taken =
         descriptor >= 0 && connect(descriptor, (struct sockaddr *)&address, sizeof(address)) == 0 &&
         sendmsg(descriptor, &(struct msghdr){.msg_iov = line, .msg_iovlen = 2}, MSG_NOSIGNAL) > 0;
-    int64_t left_ms = deadline_ms - clock_ms(CLOCK_MONOTONIC);
+    int64_t left_ms = deadline_ms - (int64_t)clock_now_ms(CLOCK_MONOTONIC);
     struct pollfd readable = {.fd = descriptor, .events = POLLIN};
     if (is_taken && poll(&readable, 1, left_ms > 0 ? (int)left_ms : 0) > 0)
         is_taken = recv(descriptor, &reply, 1, 0) == 1;
@@ -156,7 +149,7 @@ void event_post(const char *path, const struct event_post *event)
     struct json_object *request = request_of(event);
     const char *line = json_object_to_json_string_ext(request, JSON_C_TO_STRING_PLAIN);
     const char *holder = path != NULL ? find_holder(&volumes, path) : NULL;
-    int64_t deadline_ms = clock_ms(CLOCK_MONOTONIC) + PATIENCE_MS;
+    int64_t deadline_ms = (int64_t)clock_now_ms(CLOCK_MONOTONIC) + PATIENCE_MS;
     for (size_t i = 0; i < volumes.count; i++) {
         uint8_t volume_id[16];
         char control_socket[RUN_PATH_BYTES];
@@ -175,7 +168,7 @@ void event_post_to_socket(const char *control_socket, const struct event_post *e
     int saved_errno = errno;
     struct json_object *request = request_of(event);
     deliver(control_socket, json_object_to_json_string_ext(request, JSON_C_TO_STRING_PLAIN),
-            clock_ms(CLOCK_MONOTONIC) + PATIENCE_MS);
+            (int64_t)clock_now_ms(CLOCK_MONOTONIC) + PATIENCE_MS);
     json_object_put(request);
     errno = saved_errno;
 }

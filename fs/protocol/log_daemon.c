@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/escape.h"
+#include "base/host/clock.h"
 #include "base/text.h"
 #include "fs/protocol/node_names.h"
 
@@ -127,8 +128,7 @@ static void report_dropped(struct log_daemon *daemon, uint64_t *reported)
     uint64_t dropped = atomic_load(&daemon->dropped);
     if (dropped == *reported)
         return;
-    struct line line = {.level = LOG_LEVEL_WARNING};
-    clock_gettime(CLOCK_REALTIME, &line.time);
+    struct line line = {.level = LOG_LEVEL_WARNING, .time = clock_now(CLOCK_REALTIME)};
     snprintf(line.text, sizeof(line.text), "the log could not keep up; lines dropped: %llu",
              (unsigned long long)(dropped - *reported));
     *reported = dropped;
@@ -176,9 +176,8 @@ static void put_line(struct log_daemon *daemon, const struct line *line)
 static void log_write(struct log *log, enum log_level level, int code, const char *text)
 {
     struct log_daemon *daemon = (struct log_daemon *)log;
-    struct line line = {.level = level, .code = code};
+    struct line line = {.level = level, .code = code, .time = clock_now(CLOCK_REALTIME)};
     struct text named;
-    clock_gettime(CLOCK_REALTIME, &line.time);
     text_init(&named, line.text, sizeof(line.text));
     log_daemon_add_node_names(daemon, text, &named);
     if (daemon->has_thread)

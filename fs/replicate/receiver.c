@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -182,7 +183,7 @@ static bool checkpoint(struct receiver *receiver)
     struct replicated *target = receiver->target;
     struct json_object *incoming = json_object_object_get(target->record, "incoming");
     struct tree_position *position = &receiver->tree->position;
-    receiver->checkpoint_us = wire_clock_us();
+    receiver->checkpoint_us = clock_now_us(CLOCK_MONOTONIC);
     if (memcmp(position, &receiver->saved, sizeof(*position)) == 0)
         return true;
     if (!tree_receiver_flush(receiver->tree)) {
@@ -200,7 +201,8 @@ static bool goes_on(void *context)
     struct receiver *receiver = context;
     if (replicated_should_yield(receiver->target))
         return replicated_refuse(receiver->target, "another command has taken over");
-    return receiver->tree == NULL || wire_clock_us() < receiver->checkpoint_us + CHECKPOINT_US ||
+    return receiver->tree == NULL ||
+           clock_now_us(CLOCK_MONOTONIC) < receiver->checkpoint_us + CHECKPOINT_US ||
            checkpoint(receiver);
 }
 
@@ -245,7 +247,7 @@ static bool build(struct receiver *receiver, const struct tool_directory *stagin
     struct text *why = target->why;
     TEXT(ignored, 1);
     receiver->tree = &tree;
-    receiver->checkpoint_us = wire_clock_us();
+    receiver->checkpoint_us = clock_now_us(CLOCK_MONOTONIC);
     replicated_reserve(target, RESERVE_BYTES);
     bool is_whole = tree_receive(&tree, staging, TREE, base) &&
                     wire_expect(&receiver->wire, WIRE_COMMIT, &frame);

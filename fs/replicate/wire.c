@@ -7,11 +7,11 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "base/host/clock.h"
 #include "base/memory.h"
 #include "base/text.h"
 
@@ -27,13 +27,6 @@ struct __attribute__((packed)) header_wire {
     uint64_t number;
     uint32_t crc;
 };
-
-uint64_t wire_clock_us(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * SECOND_US + (uint64_t)now.tv_nsec / 1000;
-}
 
 void wire_init(struct wire *wire, int in, int out, struct text *why)
 {
@@ -71,10 +64,11 @@ static uint32_t checksum(uint32_t previous, const struct header_wire *header, co
 static bool wait_for(struct wire *wire, int fd, short events)
 {
     for (unsigned seconds = 0; seconds < wire->silence_s; seconds++) {
-        if (wire->goes_on != NULL && events == POLLIN && wire_clock_us() >= wire->next_call_us) {
+        if (wire->goes_on != NULL && events == POLLIN &&
+            clock_now_us(CLOCK_MONOTONIC) >= wire->next_call_us) {
             if (!wire->goes_on(wire->context))
                 return false;
-            wire->next_call_us = wire_clock_us() + SECOND_US;
+            wire->next_call_us = clock_now_us(CLOCK_MONOTONIC) + SECOND_US;
         }
         if (poll(&(struct pollfd){fd, events, 0}, 1, 1000) > 0)
             return true;
@@ -125,7 +119,7 @@ bool wire_receive(struct wire *wire, struct wire_frame *frame)
 
 static void pace(struct wire *wire, size_t length)
 {
-    uint64_t now = wire_clock_us();
+    uint64_t now = clock_now_us(CLOCK_MONOTONIC);
     if (wire->next_send_us + CREDIT_US < now)
         wire->next_send_us = now - CREDIT_US;
     wire->next_send_us += length * SECOND_US / wire->bytes_per_s;

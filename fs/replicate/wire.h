@@ -77,5 +77,3 @@ struct json_object *wire_json(struct wire *wire, const struct wire_frame *frame)
 struct json_object *wire_expect_json(struct wire *wire, uint32_t type);
 // "invalid replication stream: WHAT". Returns false.
 bool wire_refuse(struct wire *wire, const char *what);
-// Microseconds of a clock that is never set.
-uint64_t wire_clock_us(void);

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "base/block/block_device_file.h"
+#include "base/host/clock.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
 #include "base/json.h"
@@ -59,13 +60,6 @@ static int refuse(const struct tool_target *target, const char *path)
 
 // --- watching ------------------------------------------------------------------------------------
 
-static uint64_t now_ns(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
-
 static struct json_object *watch(const struct tool_target *target, struct stop_request *stop)
 {
     const struct timespec pause = {0, LOOK_EVERY_MS * 1000000L};
@@ -74,7 +68,8 @@ static struct json_object *watch(const struct tool_target *target, struct stop_r
     progress_begin(&progress, target->name, "MiB");
     struct json_object *state = tool_target_ask(target, "device-list", NULL);
     while (state != NULL && json_flag(state, "adding")) {
-        progress_update(&progress, now_ns(), json_number(state, "copied_bytes") >> 20,
+        progress_update(&progress, clock_now_ns(CLOCK_BOOTTIME),
+                        json_number(state, "copied_bytes") >> 20,
                         json_number(state, "all_bytes") >> 20);
         json_object_put(state);
         nanosleep(&pause, NULL);

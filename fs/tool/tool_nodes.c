@@ -11,6 +11,7 @@
 #include "base/cli/table.h"
 #include "base/error.h"
 #include "base/escape.h"
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -69,9 +70,7 @@ static unsigned longest_beat_ms(const struct slot_reading *readings, uint32_t co
 
 static uint64_t age_ms(const struct format_heartbeat *heartbeat)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    uint64_t now_ns = (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
+    uint64_t now_ns = clock_now_ns(CLOCK_REALTIME);
     return now_ns > heartbeat->wall_ns ? (now_ns - heartbeat->wall_ns) / 1000000 : 0;
 }
 

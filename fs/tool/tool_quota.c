@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/cli/table.h"
 #include "base/error.h"
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/plural.h"
 #include "base/text.h"
@@ -120,25 +121,18 @@ static void pause_briefly(void)
     nanosleep(&wait, NULL);
 }
 
-static uint64_t monotonic_s(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec;
-}
-
 // Takes the arguments. A node that dies meanwhile is waited for: what it spent decides. 0, or the
 // error, which was printed but for -EALREADY.
 static int ask(const struct asking *asking, const char *verb, struct json_object *arguments,
                struct json_object **result)
 {
-    uint64_t end_s = monotonic_s() + PATIENCE_S;
+    uint64_t end_s = clock_now_s(CLOCK_MONOTONIC) + PATIENCE_S;
     int error;
     *result = NULL;
     for (;;) {
         TEXT(why, 512);
         error = control_client_call(asking->target.socket, verb, arguments, result, &why);
-        if (error == -EBUSY && monotonic_s() < end_s) {
+        if (error == -EBUSY && clock_now_s(CLOCK_MONOTONIC) < end_s) {
             pause_briefly();
             continue;
         }

@@ -8,6 +8,7 @@
 #include "base/block/block_device.h"
 #include "base/cli/value.h"
 #include "base/escape.h"
+#include "base/host/clock.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
 #include "base/json.h"
@@ -62,13 +63,11 @@ static void show_lines(struct scrubbing *scrubbing, struct json_object *answer)
 
 static void show_progress(struct scrubbing *scrubbing, struct json_object *answer)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
     if (strcmp(scrubbing->what, json_text(answer, "what")) != 0) {
         text_copy(scrubbing->what, sizeof(scrubbing->what), json_text(answer, "what"));
         progress_begin(&scrubbing->progress, scrubbing->what, NULL);
     }
-    progress_update(&scrubbing->progress, (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec,
+    progress_update(&scrubbing->progress, clock_now_ns(CLOCK_MONOTONIC),
                     json_number(answer, "done"), json_number(answer, "total"));
 }
 

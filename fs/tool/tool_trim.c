@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "base/host/clock.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
 #include "base/json.h"
@@ -22,13 +23,6 @@ static struct json_object *ask(const struct tool_target *target, const char *act
     return answer;
 }
 
-static uint64_t now_ns(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
-
 // One that runs already is watched. The last answer; NULL: the reason was printed.
 static struct json_object *watch(const struct tool_target *target)
 {
@@ -40,7 +34,7 @@ static struct json_object *watch(const struct tool_target *target)
     progress_begin(&progress, "free space", "groups");
     struct json_object *answer = ask(target, "start");
     while (answer != NULL && json_flag(answer, "running")) {
-        progress_update(&progress, now_ns(), json_number(answer, "group"),
+        progress_update(&progress, clock_now_ns(CLOCK_MONOTONIC), json_number(answer, "group"),
                         json_number(answer, "group_count"));
         json_object_put(answer);
         nanosleep(&pause, NULL);

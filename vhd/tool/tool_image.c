@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Opening and making images by name, for all verbs.
 #include <errno.h>
-#include <time.h>
 
 #include "base/error.h"
+#include "base/host/clock.h"
 #include "vhd/tool/tool.h"
 
 const char *tool_format_text(enum vhd_format format)
@@ -91,10 +91,7 @@ int tool_commit_image(struct vhd_image *image, const char *path)
 static bool report(struct vhd_progress *progress, uint64_t done_bytes, uint64_t total_bytes)
 {
     struct tool_progress *tool = (struct tool_progress *)progress;
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    progress_update(&tool->bar, (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec,
-                    done_bytes, total_bytes);
+    progress_update(&tool->bar, clock_now_ns(CLOCK_MONOTONIC), done_bytes, total_bytes);
     return !stop_request_has_come(&tool->stop);
 }
 

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <time.h>
 
+#include "base/host/clock.h"
 #include "base/runtime/environment.h"
 #include "fs/cluster/fencing/claim.h"
 
@@ -10,18 +11,14 @@
 
 static uint64_t system_boot_ns(void *context)
 {
-    struct timespec now;
     (void)context;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
+    return clock_now_ns(CLOCK_BOOTTIME);
 }
 
 static int64_t system_wall_ns(void *context)
 {
-    struct timespec now;
     (void)context;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
+    return (int64_t)clock_now_ns(CLOCK_REALTIME);
 }
 
 static void system_wait_ns(void *context, uint64_t ns)

@@ -18,6 +18,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/host/clock.h"
 #include "base/runtime/environment_event.h"
 
 enum {
@@ -185,13 +186,6 @@ static void sleep_until(const struct heartbeat *heartbeat, uint64_t wake_ns)
         return;
 }
 
-static int64_t wall_now_ns(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
-}
-
 static void *heartbeat_run(void *argument)
 {
     struct heartbeat *heartbeat = argument;
@@ -201,7 +195,7 @@ static void *heartbeat_run(void *argument)
     while (!heartbeat->is_ending) {
         uint64_t now_ns = environment_event_now_ns();
         check_core(heartbeat, now_ns);
-        heartbeat->machine.wall_ns = wall_now_ns();
+        heartbeat->machine.wall_ns = (int64_t)clock_now_ns(CLOCK_REALTIME);
         struct heartbeat_io io = *heartbeat_machine_next(&heartbeat->machine, now_ns);
         tell_end(heartbeat);
         pthread_mutex_unlock(&heartbeat->lock);
@@ -298,8 +292,7 @@ static void wake(struct heartbeat *heartbeat)
 // Waits until the last state is durable; past the lease it cannot become so.
 static int wait_for_state(struct heartbeat *heartbeat, enum heartbeat_state state)
 {
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
+    struct timespec until = clock_now(CLOCK_MONOTONIC);
     until.tv_sec += (time_t)(heartbeat->config.heartbeat.lease.lease_ns / 1000000000u) + 1;
     while (heartbeat->machine.state_durable != state) {
         if (heartbeat_machine_has_lost_slot(&heartbeat->machine) ||

@@ -4,21 +4,14 @@
 #include <errno.h>
 #include <poll.h>
 #include <sys/pidfd.h>
-#include <time.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "fs/export/blockdev/blockdev_queue.h"
 
 // The wait covers a restart of the owner's daemon. Each attempt reads the inode, which interrupts
 // the owner's fast path.
 enum { WAIT_MS_MAX = 20000, PAUSE_MS_MIN = 10, PAUSE_MS_MAX = 1280 };
-
-uint64_t blockdev_now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 static int tell(struct blockdev_handover *handover, enum blockdev_event event, bool is_final)
 {
@@ -123,8 +116,8 @@ static int take(struct blockdev_handover *handover, const struct blockdev_writer
     blockdev_queue_close(handover->queue);
     meet_writer(handover, writer);
     if (handover->pause_ms == 0)
-        handover->deadline_ms = blockdev_now_ms() + handover->wait_ms_max;
-    bool is_final = blockdev_now_ms() >= handover->deadline_ms;
+        handover->deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + handover->wait_ms_max;
+    bool is_final = clock_now_ms(CLOCK_MONOTONIC) >= handover->deadline_ms;
     int result = tell(handover, BLOCKDEV_TAKE_DISK, is_final);
     if (result == 0) {
         handover->pause_ms = 0;

@@ -41,6 +41,3 @@ void blockdev_handover_deinit(struct blockdev_handover *handover);
 // After any news, which includes `writer_exit`. Returns the milliseconds until it must be called
 // again, or -1.
 int blockdev_handover_step(struct blockdev_handover *handover, bool is_wanted);
-
-// The clock of this thread's deadlines.
-uint64_t blockdev_now_ms(void);

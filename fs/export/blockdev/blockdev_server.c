@@ -8,6 +8,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "base/memory.h"
 #include "fs/export/blockdev/blockdev_idle.h"
 #include "fs/export/blockdev/blockdev_queue.h"
@@ -151,18 +152,19 @@ static bool has_user(struct blockdev_server *server)
 static int end_if_idle(struct blockdev_server *server)
 {
     bool is_owner = server->handover.is_owner;
-    if (blockdev_idle_next_look(&server->idle, is_owner, blockdev_now_ms()) == 0) {
+    if (blockdev_idle_next_look(&server->idle, is_owner, clock_now_ms(CLOCK_MONOTONIC)) == 0) {
         // The daemon may make this wait, so the look at the users comes last.
         bool is_nameless = server->idle.is_idle && report(server, BLOCKDEV_IS_NAMELESS, 0) == 1;
         bool is_used = has_user(server);
         int none = NO_FATE;
-        if (blockdev_idle_note(&server->idle, is_used, blockdev_now_ms()) ||
+        if (blockdev_idle_note(&server->idle, is_used, clock_now_ms(CLOCK_MONOTONIC)) ||
             (is_nameless && !is_used))
             server->is_abandoned =
                 atomic_compare_exchange_strong(&server->fate, &none, BLOCKDEV_REMOVE_DEVICE);
     }
-    return must_end(server) ? 0
-                            : blockdev_idle_next_look(&server->idle, is_owner, blockdev_now_ms());
+    return must_end(server)
+               ? 0
+               : blockdev_idle_next_look(&server->idle, is_owner, clock_now_ms(CLOCK_MONOTONIC));
 }
 
 static void serve(struct blockdev_server *server)
@@ -172,7 +174,7 @@ static void serve(struct blockdev_server *server)
     handover->find_users = find_users;
     handover->context = server;
     handover->has_no_image_lock = server->config.has_no_image_lock;
-    server->idle.looked_ms = blockdev_now_ms();
+    server->idle.looked_ms = clock_now_ms(CLOCK_MONOTONIC);
     while (!must_end(server)) {
         int timeout_ms = -1;
         if (server->config.is_migratable)

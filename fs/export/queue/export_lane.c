@@ -16,6 +16,7 @@
 
 #include "base/block/io_meter.h"
 #include "base/check.h"
+#include "base/host/clock.h"
 
 enum {
     TRANSFERS_MAX = 1024, // in flight
@@ -302,9 +303,7 @@ static void run_calls(struct export_lane *lane)
 
 void export_lane_note_time(struct export_lane *lane)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    lane->now_ns = (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
+    lane->now_ns = clock_now_ns(CLOCK_MONOTONIC);
 }
 
 uint64_t export_lane_now_ns(const struct export_lane *lane)

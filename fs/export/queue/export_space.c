@@ -3,8 +3,8 @@
 
 #include <errno.h>
 #include <linux/virtio_blk.h>
-#include <time.h>
 
+#include "base/host/clock.h"
 #include "fs/export/queue/export_queue_private.h"
 
 // The core looks at the free space so often for one request of each queue.
@@ -47,15 +47,13 @@ static void tell(struct export_disk *disk)
 static void note_waiting(struct export_request *request)
 {
     struct export_space *space = &request->disk->space;
-    struct timespec now;
     if (request->is_waiting)
         return;
     request->is_waiting = true;
     request->queue->waiting_count++;
     if (atomic_fetch_add(&space->waiting_count, 1) > 0)
         return;
-    clock_gettime(CLOCK_REALTIME, &now);
-    atomic_store(&space->waiting_since_s, (uint64_t)now.tv_sec);
+    atomic_store(&space->waiting_since_s, clock_now_s(CLOCK_REALTIME));
     tell(request->disk);
 }
 

@@ -2,12 +2,12 @@
 // lunfs events: shows the cluster's event history, and follows it.
 #include <poll.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/cli/json.h"
 #include "base/cli/value.h"
 #include "base/escape.h"
+#include "base/host/clock.h"
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
 #include "base/json.h"
@@ -147,9 +147,7 @@ static bool parse_options(const struct cli_call *call, struct listing *listing, 
 {
     const struct value_rule rule = {.name = "--last", .example = "50"};
     const char *last = cli_value(call, "last"), *since = cli_value(call, "since");
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    uint64_t now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    uint64_t now_ms = clock_now_ms(CLOCK_REALTIME);
     *listing = (struct listing){
         .vm = cli_value(call, "vm"),
         .kind = cli_value(call, "kind"),

@@ -18,6 +18,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/text.h"
 #include "fs/doctor/task.h"
 #include "fs/tool/metrics/scrape.h"
@@ -72,7 +73,7 @@ static void collect(struct server *server)
         evbuffer_free(server->body);
     server->body = evbuffer_new();
     CHECK(server->body != NULL && evbuffer_add(server->body, bytes, length) == 0);
-    server->collected_ms = task_now_ms();
+    server->collected_ms = (int64_t)clock_now_ms(CLOCK_MONOTONIC);
     while (waitpid(-1, NULL, WNOHANG) > 0) // tasks that were killed at their deadline
         continue;
 }
@@ -81,7 +82,8 @@ static void answer(struct evhttp_request *request, void *context)
 {
     struct server *server = context;
     struct evkeyvalq *headers = evhttp_request_get_output_headers(request);
-    if (server->body == NULL || task_now_ms() - server->collected_ms >= FRESH_MS)
+    if (server->body == NULL ||
+        (int64_t)clock_now_ms(CLOCK_MONOTONIC) - server->collected_ms >= FRESH_MS)
         collect(server);
     evhttp_add_header(headers, "Content-Type", "text/plain; version=0.0.4; charset=utf-8");
     evhttp_add_header(headers, "X-Content-Type-Options", "nosniff");

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "base/escape.h"
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -51,9 +52,7 @@ void setup_warn(const char *format, ...)
 
 uint64_t setup_deadline(uint64_t timeout_ms)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000 + timeout_ms;
+    return clock_now_ms(CLOCK_MONOTONIC) + timeout_ms;
 }
 
 bool setup_pause_until(uint64_t deadline)

@@ -12,8 +12,8 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
-#include "base/block/io_meter.h"
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "fs/tool/top/answers.h"
 
@@ -114,9 +114,9 @@ static bool collect(struct file_names *names, int report, int patience_ms)
 {
     char bytes[2 * RECORD_BYTES_MAX];
     size_t length = 0;
-    int64_t deadline_ms = (int64_t)(io_meter_now_ns() / 1000000) + patience_ms;
+    int64_t deadline_ms = (int64_t)clock_now_ms(CLOCK_MONOTONIC) + patience_ms;
     for (;;) {
-        int64_t left_ms = deadline_ms - (int64_t)(io_meter_now_ns() / 1000000);
+        int64_t left_ms = deadline_ms - (int64_t)clock_now_ms(CLOCK_MONOTONIC);
         if (left_ms <= 0 || poll(&(struct pollfd){report, POLLIN, 0}, 1, (int)left_ms) <= 0)
             return false;
         ssize_t got = read(report, bytes + length, sizeof(bytes) - length);

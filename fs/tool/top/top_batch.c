@@ -6,6 +6,7 @@
 
 #include "base/cli/json.h"
 #include "base/escape.h"
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -96,12 +97,12 @@ int top_batch_run(struct top_state *state, struct top_sampler *sampler, enum top
         [TOP_FORMAT_CSV] = print_csv,
         [TOP_FORMAT_JSON] = print_json,
     };
-    uint64_t asked_ms = top_now_ms();
+    uint64_t asked_ms = clock_now_ms(CLOCK_MONOTONIC);
     if (format == TOP_FORMAT_CSV)
         print_csv_titles(&top_views[state->view]);
     for (uint64_t done = 0; (count == 0 || done < count) && fflush(stdout) == 0 && !ferror(stdout);
          done++) {
-        uint64_t now_ms = top_now_ms(), due_ms = asked_ms + state->interval_ms;
+        uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC), due_ms = asked_ms + state->interval_ms;
         asked_ms = due_ms > now_ms ? due_ms : now_ms;
         poll(NULL, 0, (int)(asked_ms - now_ms));
         top_state_add_sample(state, top_sample_take(sampler));

@@ -2,8 +2,8 @@
 #include "fs/tool/top/top_sample.h"
 
 #include <string.h>
-#include <time.h>
 
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/tool/top/answers.h"
@@ -16,18 +16,6 @@ enum {
     NAMES_LIFE_MS = 60000,  // files are renamed
     WAIT_MS_MIN = 500,      // a shorter wait is over before its file's name is read
 };
-
-static uint64_t clock_ms(clockid_t clock)
-{
-    struct timespec now;
-    clock_gettime(clock, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
-uint64_t top_now_ms(void)
-{
-    return clock_ms(CLOCK_MONOTONIC);
-}
 
 static void add_waits(struct json_object *rows, struct json_object *node)
 {
@@ -73,11 +61,12 @@ static void search_names(struct top_sampler *sampler, struct json_object *rows)
             pause_ms = SEARCH_PAUSE_MS;
     }
     if (json_length(wanted) > 0 &&
-        (sampler->searched == NULL || top_now_ms() >= sampler->searched_ms + pause_ms)) {
+        (sampler->searched == NULL ||
+         clock_now_ms(CLOCK_MONOTONIC) >= sampler->searched_ms + pause_ms)) {
         file_names_search(&sampler->names, sampler->target.name, wanted, SEARCH_MS);
         json_object_put(sampler->searched);
         sampler->searched = json_object_get(inodes);
-        sampler->searched_ms = top_now_ms();
+        sampler->searched_ms = clock_now_ms(CLOCK_MONOTONIC);
     }
     json_object_put(inodes);
     json_object_put(wanted);
@@ -106,7 +95,7 @@ static void add_holders(struct top_sampler *sampler, struct json_object *sample)
 struct json_object *top_sample_take(struct top_sampler *sampler)
 {
     TEXT(why, 512);
-    uint64_t time_ms = clock_ms(CLOCK_REALTIME);
+    uint64_t time_ms = clock_now_ms(CLOCK_REALTIME);
     struct json_object *sample = answers_ask(sampler->target.socket, "activity", &why);
     if (sample != NULL) {
         add_holders(sampler, sample);

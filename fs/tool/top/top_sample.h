@@ -25,6 +25,3 @@ struct top_sampler {
 // may be handed to another thread.
 struct json_object *top_sample_take(struct top_sampler *sampler);
 void top_sampler_deinit(struct top_sampler *sampler);
-
-// CLOCK_MONOTONIC.
-uint64_t top_now_ms(void);

@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/memory.h"
 #include "fs/tool/top/top_draw.h"
 #include "fs/tool/top/top_sample.h"
@@ -129,14 +130,14 @@ static int ms_to_next_sample(const struct top_state *state, uint64_t asked_ms)
 {
     bool is_first = state->before == NULL && state->interval_ms > FIRST_INTERVAL_MS;
     uint64_t due_ms = asked_ms + (is_first ? FIRST_INTERVAL_MS : state->interval_ms);
-    uint64_t now_ms = top_now_ms();
+    uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
     return state->is_paused ? -1 : due_ms > now_ms ? (int)(due_ms - now_ms) : 0;
 }
 
 // Returns the signal that ended it, or 0.
 static int run_loop(struct top_state *state, int sampling, int signals)
 {
-    uint64_t asked_ms = top_now_ms();
+    uint64_t asked_ms = clock_now_ms(CLOCK_MONOTONIC);
     bool is_asking = false;
     int ending = 0;
     while (!state->has_quit && ending == 0) {
@@ -144,7 +145,7 @@ static int run_loop(struct top_state *state, int sampling, int signals)
             {STDIN_FILENO, POLLIN, 0}, {sampling, POLLIN, 0}, {signals, POLLIN, 0}};
         top_draw(state);
         if (poll(watched, 3, is_asking ? -1 : ms_to_next_sample(state, asked_ms)) == 0) {
-            asked_ms = top_now_ms();
+            asked_ms = clock_now_ms(CLOCK_MONOTONIC);
             is_asking = send(sampling, "?", 1, MSG_NOSIGNAL) == 1;
         }
         if ((watched[0].revents & (POLLHUP | POLLERR | POLLNVAL)) != 0)

@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/clock.h"
+#include "base/host/draft.h"
 #include "base/json.h"
 #include "base/text.h"
 
@@ -39,15 +40,14 @@ static bool store(const struct cached_result *cache, struct json_object *result)
 {
     TEXT(partial, PATH_MAX);
     text_add(&partial, "%s.new", cache->path);
-    struct json_object *record = json_object_new_object();
+    CLEANUP_JSON struct json_object *record = json_object_new_object();
     json_add_signed(record, "boot_time_s", now_s());
     json_object_object_add(record, "result", result);
-    CLEANUP_CLOSE int file =
-        open(partial.bytes, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-    bool is_stored = file >= 0 && json_object_to_fd(file, record, JSON_C_TO_STRING_PLAIN) == 0 &&
-                     fchmod(file, cache->mode) == 0 && rename(partial.bytes, cache->path) == 0;
-    json_object_put(record);
-    return is_stored;
+    struct draft_content content = {
+        .mode = cache->mode, .temporary = partial.bytes, .is_volatile = true};
+    content.bytes =
+        json_object_to_json_string_length(record, JSON_C_TO_STRING_PLAIN, &content.length);
+    return draft_replace(AT_FDCWD, cache->path, &content) == 0;
 }
 
 // Under the lock.

@@ -11,6 +11,7 @@
 #include <sys/xattr.h>
 
 #include "base/cleanup.h"
+#include "base/host/draft.h"
 #include "base/memory.h"
 #include "base/text.h"
 
@@ -40,18 +41,6 @@ static bool copy_attributes(const char *from, int to)
            copy_xattrs(from, to) && fchmod(to, old.st_mode & ALLPERMS) == 0;
 }
 
-static bool write_all(int descriptor, const char *content, size_t length)
-{
-    for (size_t left = length; left > 0;) {
-        ssize_t written = write(descriptor, content, left);
-        if (written < 0)
-            return false;
-        content += written;
-        left -= (size_t)written;
-    }
-    return true;
-}
-
 // A second name for the old file keeps its content and all of its attributes.
 static bool make_backup(const char *path, char backup[PATH_MAX])
 {
@@ -70,45 +59,39 @@ static bool make_backup(const char *path, char backup[PATH_MAX])
     return false;
 }
 
-static bool sync_parent(const char *path)
-{
-    char parent[PATH_MAX];
-    text_copy(parent, sizeof(parent), path);
-    CLEANUP_CLOSE int directory = open(dirname(parent), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return directory >= 0 && fsync(directory) == 0;
-}
-
 // `model`: the file whose attributes the draft gets, or NULL.
 static bool write_draft(int draft, const struct config_content *content, const char *model)
 {
-    return write_all(draft, content->bytes, content->length) &&
-           (model != NULL ? copy_attributes(model, draft) : fchmod(draft, content->mode) == 0) &&
-           fsync(draft) == 0;
+    return draft_write(draft, content->bytes, content->length) == 0 &&
+           (model != NULL ? copy_attributes(model, draft) : fchmod(draft, content->mode) == 0);
 }
 
 bool config_replace(const char *path, const struct config_content *content, char *backup,
                     struct text *why)
 {
-    char real[PATH_MAX], kept[PATH_MAX] = "";
-    TEXT(draft, PATH_MAX + 16);
+    char real[PATH_MAX], parent[PATH_MAX], kept[PATH_MAX] = "";
+    struct draft draft = {.has_name = false};
+    TEXT(temporary, NAME_MAX + 1);
     bool exists = realpath(path, real) != NULL;
     if (!exists)
         text_copy(real, sizeof(real), path);
-    text_add(&draft, "%s.lunfs-new", real);
-    unlink(draft.bytes); // left by a run that was killed
-    CLEANUP_CLOSE int file = open(draft.bytes, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (file < 0 || !write_draft(file, content, exists && !content->is_secret ? real : NULL) ||
-        (exists && backup != NULL && !make_backup(real, kept)) || rename(draft.bytes, real) != 0) {
-        text_add(why, "cannot write %s: %s", real, strerror(errno));
-        unlink(draft.bytes);
-        if (kept[0] != '\0')
-            unlink(kept);
-        return false;
-    }
-    if (backup != NULL)
+    const char *slash = strrchr(real, '/'), *name = slash != NULL ? slash + 1 : real;
+    text_copy(parent, sizeof(parent), real);
+    text_add(&temporary, "%.200s.lunfs-new", name);
+    CLEANUP_CLOSE int folder = open(dirname(parent), O_PATH | O_DIRECTORY | O_CLOEXEC);
+    CLEANUP_CLOSE int file =
+        folder >= 0 ? draft_open_named(&draft, folder, temporary.bytes, 0600) : -1;
+    bool is_done = file >= 0 &&
+                   write_draft(file, content, exists && !content->is_secret ? real : NULL) &&
+                   (!exists || backup == NULL || make_backup(real, kept)) &&
+                   draft_publish(&draft, file, name, true) == 0;
+    if (!is_done)
+        text_add(why, "cannot %s %s: %s", draft.is_published ? "flush the directory of" : "write",
+                 real, strerror(errno));
+    draft_discard(&draft);
+    if (!draft.is_published && kept[0] != '\0')
+        unlink(kept);
+    if (draft.is_published && backup != NULL)
         text_copy(backup, PATH_MAX, kept);
-    if (sync_parent(real))
-        return true;
-    text_add(why, "cannot flush the directory of %s: %s", real, strerror(errno));
-    return false;
+    return is_done;
 }

@@ -21,6 +21,7 @@
 #include "base/cleanup.h"
 #include "base/error.h"
 #include "base/host/clock.h"
+#include "base/host/draft.h"
 #include "base/host/local_socket.h"
 #include "base/log.h"
 #include "base/sanitizer.h"
@@ -125,10 +126,9 @@ static void publish_wait(struct supervisor *supervisor)
     }
     run_path(volume_id, SUPERVISOR_WAIT_SUFFIX, path);
     run_path(volume_id, SUPERVISOR_WAIT_SUFFIX ".new", draft);
-    CLEANUP_CLOSE int file =
-        open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (file < 0 || dprintf(file, "%s", lines.bytes) < 0 || rename(draft, path) != 0)
-        unlink(draft);
+    const struct draft_content content = {lines.bytes, lines.length, 0600, draft,
+                                          .is_volatile = true};
+    draft_replace(AT_FDCWD, path, &content);
 }
 
 // --- children ------------------------------------------------------------------------------------

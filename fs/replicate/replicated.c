@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/draft.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/text.h"
@@ -259,12 +260,11 @@ bool replicated_save(struct replicated *replicated)
         json_add_text(replicated->record, "volume", replicated->home.uuid);
     if (!replicated_holds_lock(replicated))
         return false;
-    CLEANUP_CLOSE int file =
-        openat(control->fd, RECORD_NEW, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (file < 0 || json_object_to_fd(file, replicated->record, JSON_C_TO_STRING_PRETTY) != 0 ||
-        fsync(file) != 0 || renameat(control->fd, RECORD_NEW, control->fd, RECORD) != 0)
-        return tool_tree_fail(replicated->why, control, RECORD, "cannot write it");
-    return tool_tree_sync(control, replicated->why);
+    struct draft_content content = {.mode = 0600, .temporary = RECORD_NEW};
+    content.bytes = json_object_to_json_string_length(replicated->record, JSON_C_TO_STRING_PRETTY,
+                                                      &content.length);
+    return draft_replace(control->fd, RECORD, &content) == 0 ||
+           tool_tree_fail(replicated->why, control, RECORD, "cannot write it");
 }
 
 void replicated_reserve(const struct replicated *replicated, uint64_t bytes)

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/host/draft.h"
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/json.h"
@@ -144,18 +145,12 @@ bool schedule_save(const struct schedule *schedule, struct text *why)
 {
     const struct tool_directory *folder = &schedule->store->folder;
     struct file_name name = name_of(schedule, "json"), next = name_of(schedule, "next");
-    size_t length;
-    const char *text =
-        json_object_to_json_string_length(schedule->record, JSON_C_TO_STRING_PRETTY, &length);
+    struct draft_content content = {.mode = 0600, .temporary = next.bytes};
+    content.bytes = json_object_to_json_string_length(schedule->record, JSON_C_TO_STRING_PRETTY,
+                                                      &content.length);
     if (!tool_lock_check(schedule->lock, folder, name_of(schedule, "lock").bytes, why))
         return false;
-    CLEANUP_CLOSE int file =
-        path_beneath_open(folder->fd, next.bytes, O_WRONLY | O_CREAT | O_TRUNC, 0600);
-    if (file >= 0)
-        errno = ENOSPC; // of a short write
-    return (file >= 0 && write(file, text, length) == (ssize_t)length && fsync(file) == 0 &&
-            renameat(folder->fd, next.bytes, folder->fd, name.bytes) == 0 &&
-            fsync(folder->fd) == 0) ||
+    return draft_replace(folder->fd, name.bytes, &content) == 0 ||
            tool_tree_fail(why, folder, NULL, "cannot save the schedule");
 }
 

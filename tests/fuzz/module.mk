@@ -16,7 +16,7 @@ FUZZ_lock_message := $(FUZZ_BASE) base/siphash.c $(wildcard dlm/*.c)
 FUZZ_membership   := $(FUZZ_BASE) $(filter fs/cluster/membership/%,$(PURE)) \
                      fs/cluster/membership/membership_guard.c
 FUZZ_control      := $(FUZZ_BASE) base/json.c fs/control/control_request.c
-FUZZ_vhd          := $(FUZZ_BASE) $(filter-out %/file_posix.c %/new_file.c vhd/tool/%,$(wildcard vhd/*.c vhd/*/*.c)) \
+FUZZ_vhd          := $(FUZZ_BASE) $(filter-out %/file_posix.c vhd/tool/%,$(wildcard vhd/*.c vhd/*/*.c)) \
                      base/random.c tests/lib/image_states.c tests/sim/image/cut_file.c tests/sim/lib/disk_pages.c
 NATIVE            := hypervisor/engine/native
 FUZZ_ring         := $(FUZZ_BASE) base/virtio/virtio_ring.c fs/export/queue/virtio_block.c base/virtio/guest_memory.c

@@ -15,19 +15,19 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/draft.h"
 #include "base/host/path_beneath.h"
 #include "base/host/path_walk.h"
 #include "base/memory.h"
 #include "vhd/host/file_locks.h"
-#include "vhd/host/new_file.h"
 
 struct posix_file {
     struct vhd_file file; // first
     int fd;
-    struct timespec modified;  // when it was opened
-    bool shares_by_copy;       // copy_file_range shares extents here
-    struct path_walk walk;     // paths to parents begin in its folder
-    struct vhd_new_file draft; // until vhd_posix_commit
+    struct timespec modified; // when it was opened
+    bool shares_by_copy;      // copy_file_range shares extents here
+    struct path_walk walk;    // paths to parents begin in its folder
+    struct draft draft;       // until vhd_posix_commit
 };
 
 static int fd_of(const struct vhd_file *file)
@@ -143,7 +143,7 @@ static void close_file(struct vhd_file *file)
     // FUSE would end the locks only after close(2) has returned, too late for the next open.
     (void)fcntl(posix->fd, F_OFD_SETLK, &(struct flock){.l_type = F_UNLCK});
     close(posix->fd);
-    vhd_new_file_abort(&posix->draft, posix->walk.folder);
+    draft_discard(&posix->draft);
     close(posix->walk.folder);
     free(posix);
 }
@@ -319,9 +319,10 @@ int vhd_posix_create(const char *path, struct vhd_file **file)
 int vhd_posix_create_unnamed(const char *path, struct vhd_file **file)
 {
     struct path_walk walk = {.folder = -1};
-    struct vhd_new_file draft = {0};
+    struct draft draft;
     int result = resolve_new(&walk, path);
-    int fd = result < 0 ? result : vhd_new_file_open(&draft, walk.folder);
+    draft_init(&draft, walk.folder, "lunvhd-", ".partial");
+    int fd = result < 0 ? result : draft_open(&draft);
     result = fd < 0 ? fd : lock_file(fd, true);
     if (result == 0)
         result = wrap(fd, &walk, path, true, file);
@@ -330,7 +331,7 @@ int vhd_posix_create_unnamed(const char *path, struct vhd_file **file)
         return 0;
     }
     cleanup_close_descriptor(&fd);
-    vhd_new_file_abort(&draft, walk.folder);
+    draft_discard(&draft);
     cleanup_close_descriptor(&walk.folder);
     return result;
 }
@@ -338,7 +339,7 @@ int vhd_posix_create_unnamed(const char *path, struct vhd_file **file)
 int vhd_posix_commit(struct vhd_file *file)
 {
     struct posix_file *posix = (struct posix_file *)file;
-    return vhd_new_file_commit(&posix->draft, posix->fd, posix->walk.folder, posix->walk.name);
+    return draft_publish(&posix->draft, posix->fd, posix->walk.name, false);
 }
 
 static const struct posix_file *opened_file(const struct vhd_file *file)

@@ -27,7 +27,7 @@ void vhd_posix_opener_init(struct vhd_posix_opener *opener, unsigned flags);
 
 // Makes a new file with mode 0600, never over one that is there: -EEXIST.
 int vhd_posix_create(const char *path, struct vhd_file **file);
-// The same, but the file appears at `path` only with vhd_posix_commit (vhd/host/new_file.h). If it
+// The same, but the file appears at `path` only with vhd_posix_commit (base/host/draft.h). If it
 // is closed before that, nothing is left.
 int vhd_posix_create_unnamed(const char *path, struct vhd_file **file);
 // Makes it durable and gives it its name. -EEXIST: another file has taken the name meanwhile.

@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/control_client.h"
+#include "fs/protocol/reply_states.h"
 
 enum { LOOK_EVERY_US = 100000, RETURNED_MS = 15000, WAIT = -1 };
 
@@ -40,8 +41,7 @@ static struct json_object *find_writer(struct fencing *fencing, struct json_obje
 {
     for (unsigned i = 0; i < json_count(answer, "nodes"); i++) {
         struct json_object *row = json_element(answer, "nodes", i);
-        bool may_write =
-            json_flag(row, "member") || strstr(json_text(row, "state"), "being fenced") != NULL;
+        bool may_write = json_flag(row, "member") || reply_node_is_being_fenced(row);
         if (!may_write || !is_named(row, fencing->node))
             continue;
         if (fencing->incarnation == 0)

@@ -124,6 +124,7 @@ struct cluster_node_status {
     uint64_t heartbeat_age_ms;
     bool is_self;
     bool is_member;
+    bool is_being_fenced;        // it has failed and may still write
     bool is_absent;              // a member that corosync does not see
     uint64_t connected_ms;       // since another member joined or returned; 0: unknown
     bool is_stalled;             // a member that cannot reach the LUN

@@ -89,6 +89,7 @@ static void add_dead(struct cluster *cluster, struct cluster_status *status,
         struct cluster_node_status *node =
             add_node(cluster, status, dead->node_id, dead->slot, dead->incarnation);
         node->state = states[dead->phase];
+        node->is_being_fenced = dead->phase == MEMBERSHIP_DEAD;
     }
 }
 

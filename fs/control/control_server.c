@@ -131,14 +131,20 @@ static void set_answer(struct client *client, struct json_object *answer)
     json_object_put(answer);
 }
 
-static void set_error(struct client *client, int result, const char *why)
+static struct json_object *error_answer(int result, const char *why, bool is_unfinished)
 {
     struct json_object *answer = json_object_new_object();
     json_add_flag(answer, "ok", false);
     json_add_text(answer, "error", why != NULL ? why : error_text(result));
     json_add_signed(answer, "errno", error_to_errno(result));
     json_add_signed(answer, "code", error_is_check(result) ? -result : 0);
-    set_answer(client, answer);
+    json_add_flag(answer, "unfinished", is_unfinished);
+    return answer;
+}
+
+static void set_error(struct client *client, int result, const char *why)
+{
+    set_answer(client, error_answer(result, why, false));
 }
 
 static void set_result(struct client *client, struct query *query)
@@ -338,9 +344,9 @@ static void look_at_query(struct client *client, uint64_t now_ns)
         return;
     if (!is_done && atomic_exchange(&query->state, QUERY_ABANDONED) != QUERY_DONE) {
         client->query = NULL;
-        set_error(
-            client, -EBUSY,
-            "the daemon did not answer in time: it is waiting for other nodes or for the LUN");
+        const char *why =
+            "the daemon did not answer in time: it is waiting for other nodes or for the LUN";
+        set_answer(client, error_answer(-EBUSY, why, true));
         return;
     }
     set_result(client, query);

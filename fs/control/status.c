@@ -207,6 +207,7 @@ static void add_node(struct json_object *nodes, const struct cluster_node_status
     json_add_number(row, "heartbeat_age_ms", node->heartbeat_age_ms);
     json_add_flag(row, "self", node->is_self);
     json_add_flag(row, "member", node->is_member);
+    json_add_flag(row, "fencing", node->is_being_fenced);
     if (node->connected_ms != 0) {
         json_add_flag(row, "absent", node->is_absent);
         json_add_number(row, "connected_ms", node->connected_ms);

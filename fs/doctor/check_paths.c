@@ -45,10 +45,8 @@ static bool find_other_route(const struct lun_paths *lun, struct text *why)
             text_add(why, "/dev/%s is another path to the same LUN", other);
     }
     globfree(&disks);
-    TEXT(cover, 512);
-    if (why->length == 0 && lun_stack_is_covered(lun->name, &cover) &&
-        strstr(cover.bytes, "multipath") != NULL)
-        text_add(why, "%s", cover.bytes);
+    if (why->length == 0 && lun_stack_is_multipath_path(lun->name))
+        lun_stack_is_covered(lun->name, why);
     return why->length > 0;
 }
 

@@ -19,6 +19,7 @@
 #include "fs/doctor/volume_list.h"
 #include "fs/probe/volume_probe.h"
 #include "fs/protocol/control_client.h"
+#include "fs/protocol/reply_states.h"
 
 // Longer than the 5 s that the control client and the search for a device wait by themselves.
 enum { STEP_TIMEOUT_MS = 8000 };
@@ -40,7 +41,7 @@ bool volume_facts_is_clustered(const struct volume_facts *volume)
 
 bool volume_facts_fences_by(const struct volume_facts *volume, const char *method)
 {
-    return strstr(json_text(volume_facts_answer(volume, "nodes"), "fenced_by"), method) != NULL;
+    return reply_has_fence_method(volume_facts_answer(volume, "nodes"), method);
 }
 
 bool volume_facts_is_denied(const struct volume_facts *volume)

@@ -93,19 +93,38 @@ static bool is_claimed_by_multipath(const char *name)
     return is_claimed;
 }
 
+static bool is_multipath_map(const char *name)
+{
+    char uuid[VALUE_BYTES];
+    return read_attribute(name, "dm/uuid", uuid) && strncmp(uuid, "mpath-", 6) == 0;
+}
+
 static void describe_holder(const char *holder, struct text *why)
 {
-    char path[PATH_MAX], uuid[VALUE_BYTES];
-    bool is_map = read_attribute(holder, "dm/uuid", uuid) && strncmp(uuid, "mpath-", 6) == 0;
+    char path[PATH_MAX];
     lun_stack_path("/dev", holder, path);
-    text_add(why, is_map ? "it is a path of the multipath map %s" : "it is part of %s", path);
+    text_add(why,
+             is_multipath_map(holder) ? "it is a path of the multipath map %s" : "it is part of %s",
+             path);
+}
+
+static bool find_cover(const char *name, char holder[LUN_NAME_BYTES])
+{
+    char number[VALUE_BYTES];
+    return find_holder(name, ".", holder) ||
+           (read_attribute(name, "partition", number) && find_holder(name, "..", holder));
+}
+
+bool lun_stack_is_multipath_path(const char *name)
+{
+    char holder[LUN_NAME_BYTES];
+    return find_cover(name, holder) ? is_multipath_map(holder) : is_claimed_by_multipath(name);
 }
 
 bool lun_stack_is_covered(const char *name, struct text *why)
 {
-    char holder[LUN_NAME_BYTES], number[VALUE_BYTES];
-    if (find_holder(name, ".", holder) ||
-        (read_attribute(name, "partition", number) && find_holder(name, "..", holder))) {
+    char holder[LUN_NAME_BYTES];
+    if (find_cover(name, holder)) {
         if (why != NULL)
             describe_holder(holder, why);
         return true;

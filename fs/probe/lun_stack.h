@@ -19,6 +19,8 @@ void lun_stack_path(const char *directory, const char *name, char path[PATH_MAX]
 // of another device such as a multipath map, or multipath-tools have claimed it for a map to come.
 // `why`, unless NULL, gets a phrase: "it is a path of the multipath map /dev/mapper/lun0".
 bool lun_stack_is_covered(const char *name, struct text *why);
+// Whether it is covered by a multipath map, or claimed for one.
+bool lun_stack_is_multipath_path(const char *name);
 // Whether udev is running and has not yet finished with this new device.
 bool lun_stack_is_unsettled(const char *name);
 // Whether a lunfs daemon may be what serves the device: it is an export's device, a loop device on

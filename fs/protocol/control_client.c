@@ -13,6 +13,7 @@
 #include "base/host/local_socket.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "fs/protocol/reply_states.h"
 
 enum { ANSWER_SECONDS_MAX = 5, CHUNK_BYTES = 65536 };
 
@@ -80,7 +81,8 @@ static int error_of(struct json_object *answer, struct text *why)
     return code > 0 ? -code : number > 0 ? -number : -EIO;
 }
 
-static int take_answer(const char *line, struct json_object **result, struct text *why)
+static int take_answer(const char *line, struct json_object **result, bool *is_unfinished,
+                       struct text *why)
 {
     struct json_object *answer = json_tokener_parse(line), *ok, *found;
     int error = 0;
@@ -90,6 +92,7 @@ static int take_answer(const char *line, struct json_object **result, struct tex
         error = -EPROTO;
     } else if (!json_object_get_boolean(ok)) {
         error = error_of(answer, why);
+        *is_unfinished = reply_is_unfinished(answer);
     } else if (!json_object_object_get_ex(answer, "result", &found)) {
         text_add(why, "the daemon's answer has no result");
         error = -EPROTO;
@@ -115,6 +118,14 @@ static int connect_to_daemon(const char *path)
 int control_client_call(const char *path, const char *verb, struct json_object *arguments,
                         struct json_object **result, struct text *why)
 {
+    bool is_unfinished;
+    return control_client_try(path, verb, arguments, result, &is_unfinished, why);
+}
+
+int control_client_try(const char *path, const char *verb, struct json_object *arguments,
+                       struct json_object **result, bool *is_unfinished, struct text *why)
+{
+    *is_unfinished = false;
     CLEANUP_CLOSE int descriptor = connect_to_daemon(path);
     if (descriptor == -EACCES)
         text_add(why, "permission denied: run as root (this daemon has no read-only socket)");
@@ -131,5 +142,5 @@ int control_client_call(const char *path, const char *verb, struct json_object *
         text_add(why, "no answer from the daemon at %s: %s", path, strerror(-error));
         return error;
     }
-    return take_answer(line, result, why);
+    return take_answer(line, result, is_unfinished, why);
 }

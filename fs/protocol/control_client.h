@@ -2,6 +2,7 @@
 // The tool's side of the control protocol.
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "fs/protocol/control_protocol.h"
@@ -15,3 +16,7 @@ struct text;
 // `arguments` may be NULL and stays the caller's.
 int control_client_call(const char *path, const char *verb, struct json_object *arguments,
                         struct json_object **result, struct text *why);
+// The same. `*is_unfinished`: the error is -EBUSY only because the operation takes longer than a
+// request waits.
+int control_client_try(const char *path, const char *verb, struct json_object *arguments,
+                       struct json_object **result, bool *is_unfinished, struct text *why);

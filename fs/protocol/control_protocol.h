@@ -4,7 +4,7 @@
 //
 //   -> {"verb": "stat", "arguments": {"inode": 8241}}
 //   <- {"ok": true, "result": {...}}
-//   <- {"ok": false, "error": "no such node", "errno": 2, "code": 0}
+//   <- {"ok": false, "error": "no such node", "errno": 2, "code": 0, "unfinished": false}
 //
 // `code` is a number of errors.def if a check of ours failed, else 0. Unknown members are ignored
 // on both sides, so that either may be newer. docs/reference/control-protocol.md lists verbs and

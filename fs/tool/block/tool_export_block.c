@@ -75,11 +75,6 @@ bool tool_export_block_check_host(bool may_be_direct)
     return false;
 }
 
-static bool is_unfinished(int error, const struct text *why)
-{
-    return error == -EALREADY || (error == -EBUSY && strstr(why->bytes, "in time") != NULL);
-}
-
 struct json_object *tool_export_block_ask(const struct tool_target *target, const char *verb,
                                           struct json_object *arguments)
 {
@@ -87,12 +82,14 @@ struct json_object *tool_export_block_ask(const struct tool_target *target, cons
     for (bool is_repeated = false;; is_repeated = true) {
         struct json_object *result = NULL;
         TEXT(why, 512);
-        int error = control_client_call(target->socket, verb, arguments, &result, &why);
+        bool is_unfinished;
+        int error =
+            control_client_try(target->socket, verb, arguments, &result, &is_unfinished, &why);
         if (error == 0)
             return result;
         if (error == -ENOENT && is_repeated && strcmp(verb, "export-delete") == 0)
             return json_object_new_object();
-        if (!is_unfinished(error, &why) || time(NULL) >= deadline) {
+        if ((!is_unfinished && error != -EALREADY) || time(NULL) >= deadline) {
             tool_fail(0, "%s: %s", target->name,
                       error == -ENOSYS
                           ? "the running daemon is too old for --block: run `lunfs restart`"

@@ -17,10 +17,10 @@
 #include <unistd.h>
 
 #include <cmocka.h>
-#include <json-c/json.h>
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "base/log.h"
 #include "base/random.h"
 #include "base/runtime/coroutine.h"
@@ -28,6 +28,7 @@
 #include "base/text.h"
 #include "fs/control/control_server.h"
 #include "fs/protocol/control_client.h"
+#include "fs/protocol/reply_states.h"
 
 struct world {
     char directory[32], path[64];
@@ -312,11 +313,40 @@ static void ask_a_busy_core(void)
     send_bytes(gone, request, sizeof(request) - 1);
     close(gone);
     uint64_t before = environment_event_now_ns();
-    CHECK(control_client_call(world.path, "stall", NULL, &result, &why) == -EBUSY);
+    bool is_unfinished;
+    CHECK(control_client_try(world.path, "stall", NULL, &result, &is_unfinished, &why) == -EBUSY);
+    CHECK(is_unfinished);
     CHECK(strstr(why.bytes, "in time") != NULL);
     CHECK(environment_event_now_ns() - before >= (uint64_t)CONTROL_PATIENCE_MS * 1000000);
     CHECK(control_client_call(world.path, "echo", NULL, &result, &why) == 0);
     json_object_put(result);
+}
+
+static bool has_state(bool (*read)(struct json_object *), const char *text)
+{
+    CLEANUP_JSON struct json_object *object = json_tokener_parse(text);
+    return read(object);
+}
+
+static bool has_lease(struct json_object *nodes)
+{
+    return reply_has_fence_method(nodes, "lease");
+}
+
+static void test_only_old_daemons_have_states_in_sentences(void **state)
+{
+    (void)state;
+    assert_true(has_state(reply_is_unfinished, "{'error': 'other words', 'unfinished': true}"));
+    assert_true(
+        has_state(reply_is_unfinished, "{'error': 'the daemon did not answer in time: x'}"));
+    assert_false(has_state(reply_is_unfinished, "{'error': 'the disk is in use'}"));
+    assert_true(has_state(reply_node_is_being_fenced, "{'state': 'dead', 'fencing': true}"));
+    assert_true(has_state(reply_node_is_being_fenced, "{'state': 'dead, being fenced'}"));
+    assert_false(
+        has_state(reply_node_is_being_fenced, "{'state': 'being fenced', 'fencing': false}"));
+    assert_true(has_state(has_lease, "{'fenced_by': 'command, lease'}"));
+    assert_false(has_state(has_lease, "{'fenced_by': 'command, released'}"));
+    assert_false(has_state(has_lease, "{}"));
 }
 
 static void test_busy_core(void **state)
@@ -387,6 +417,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_nonsense, setup, teardown),
         cmocka_unit_test_setup_teardown(test_garbage, setup, teardown),
         cmocka_unit_test_setup_teardown(test_busy_core, setup, teardown),
+        cmocka_unit_test(test_only_old_daemons_have_states_in_sentences),
         cmocka_unit_test_setup_teardown(test_places_are_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(test_only_root, setup, teardown),
     };

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/host/file_users.h"
 
-#include <json-c/json.h>
 #include <limits.h>
 #include <stdlib.h>
 
@@ -10,6 +9,7 @@
 #include "base/host/paths.h"
 #include "base/host/program_answer.h"
 #include "base/host/program_find.h"
+#include "base/json.h"
 #include "base/text.h"
 
 // Another volume may be suspended, and must not hold up work on this one for good.
@@ -32,10 +32,4 @@ struct json_object *file_users_ask(const char *path)
         return rows;
     json_object_put(rows);
     return NULL;
-}
-
-const char *file_users_text(struct json_object *row, const char *name)
-{
-    const char *text = json_object_get_string(json_object_object_get(row, name));
-    return text != NULL ? text : "";
 }

@@ -7,8 +7,6 @@ struct json_object;
 // The rows of `lunvm users` for a file or a directory: an array that
 // the caller releases. It is empty without lunvm. NULL: lunvm cannot tell, and has said why.
 struct json_object *file_users_ask(const char *path);
-// A row's "vm", "directory", "use", "file" or "below"; never NULL.
-const char *file_users_text(struct json_object *row, const char *name);
 
 #define FILE_USERS_UNKNOWN                                                                         \
     "cannot tell whether a VM uses it; --ignore-vms continues without this check"

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <event2/event.h>
-#include <json-c/json.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_clock.h"
 #include "hypervisor/keeper/keeper_devices.h"
@@ -97,7 +97,7 @@ bool keeper_order(const struct keeper *keeper, enum order order, uint64_t number
 static void announce_action(const struct keeper *keeper, const char *event, const char *action)
 {
     struct json_object *data = json_object_new_object();
-    json_object_object_add(data, "action", json_object_new_string(action));
+    json_add_text(data, "action", action);
     control_socket_announce(keeper->control, event, data);
 }
 
@@ -238,8 +238,8 @@ static bool tell_end(struct keeper *keeper)
     struct json_object *data = json_object_new_object();
     if (keeper->started < 0) // else whoever starts it is shown the log
         vm_log("the VM %s: %s", begins ? "was reset" : "stopped on this host", why);
-    json_object_object_add(data, "guest", json_object_new_boolean(strncmp(why, "guest", 5) == 0));
-    json_object_object_add(data, "reason", json_object_new_string(why));
+    json_add_flag(data, "guest", strncmp(why, "guest", 5) == 0);
+    json_add_text(data, "reason", why);
     if (!begins)
         keeper_outcome_post(keeper);
     control_socket_settle(keeper->control, 0, "the VM has stopped");

@@ -2,11 +2,11 @@
 #include "hypervisor/keeper/keeper_cdrom.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/log/vm_log.h"
@@ -111,8 +111,8 @@ static void note_tray(struct keeper *keeper, uint64_t tray)
     if (!has_moved)
         return;
     struct json_object *data = json_object_new_object();
-    json_object_object_add(data, "device", json_object_new_string(DRIVE_NAME));
-    json_object_object_add(data, "tray-open", json_object_new_boolean((tray & TRAY_OPEN) != 0));
+    json_add_text(data, "device", DRIVE_NAME);
+    json_add_flag(data, "tray-open", (tray & TRAY_OPEN) != 0);
     control_socket_announce(keeper->control, "DEVICE_TRAY_MOVED", data);
 }
 
@@ -196,7 +196,7 @@ int keeper_cdrom_eject(struct keeper *keeper, struct json_object *arguments, con
 
 int keeper_cdrom_change(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
-    const char *file = json_object_get_string(json_object_object_get(arguments, "filename"));
+    const char *file = json_text_or(arguments, "filename", NULL);
     *why = file == NULL || *file != '/' || strlen(file) >= PATH_MAX
                ? "expected the argument filename (the absolute path of a CD image)"
                : find_hindrance(keeper, arguments);
@@ -213,15 +213,14 @@ int keeper_cdrom_query(struct keeper *keeper, struct json_object **result, const
         return 0;
     struct json_object *row = json_object_new_object();
     json_object_array_add(*result, row);
-    json_object_object_add(row, "device", json_object_new_string(DRIVE_NAME));
-    json_object_object_add(row, "removable", json_object_new_boolean(true));
-    json_object_object_add(row, "locked", json_object_new_boolean((tray & TRAY_LOCKED) != 0));
-    json_object_object_add(row, "tray_open", json_object_new_boolean((tray & TRAY_OPEN) != 0));
+    json_add_text(row, "device", DRIVE_NAME);
+    json_add_flag(row, "removable", true);
+    json_add_flag(row, "locked", (tray & TRAY_LOCKED) != 0);
+    json_add_flag(row, "tray_open", (tray & TRAY_OPEN) != 0);
     if (drive->file != NULL) {
-        struct json_object *inserted = json_object_new_object();
-        json_object_object_add(inserted, "file", json_object_new_string(drive->file));
-        json_object_object_add(inserted, "ro", json_object_new_boolean(true));
-        json_object_object_add(row, "inserted", inserted);
+        struct json_object *inserted = json_add_object(row, "inserted");
+        json_add_text(inserted, "file", drive->file);
+        json_add_flag(inserted, "ro", true);
     }
     return 0;
 }

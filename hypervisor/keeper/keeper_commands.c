@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
 #include <inttypes.h>
-#include <json-c/json.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_screen.h"
@@ -39,8 +39,8 @@ static int query_status(struct keeper *keeper, struct json_object **result, cons
     const struct departure *departure = keeper->move.departure;
     if (departure != NULL && departure->may_be_offered)
         name = "finish-migrate";
-    json_object_object_add(*result, "status", json_object_new_string(name));
-    json_object_object_add(*result, "running", json_object_new_boolean(name == names[KEEPER_RUNS]));
+    json_add_text(*result, "status", name);
+    json_add_flag(*result, "running", name == names[KEEPER_RUNS]);
     return 0;
 }
 
@@ -66,11 +66,9 @@ static int query_usage(struct keeper *keeper, struct json_object **result, const
         return -ESRCH;
     }
     query_status(keeper, result, why);
-    json_object_object_add(*result, "clock_ns",
-                           json_object_new_uint64(host_clock_ns(CLOCK_MONOTONIC)));
-    json_object_object_add(*result, "cpu_ns", json_object_new_uint64(host_clock_ns(clock)));
-    json_object_object_add(*result, "memory_bytes",
-                           json_object_new_int64(resident_bytes(keeper->life.process)));
+    json_add_number(*result, "clock_ns", host_clock_ns(CLOCK_MONOTONIC));
+    json_add_number(*result, "cpu_ns", host_clock_ns(clock));
+    json_add_signed(*result, "memory_bytes", resident_bytes(keeper->life.process));
     json_object_object_add(*result, "disks", disk_exports_count(&keeper->exports));
     return 0;
 }
@@ -84,12 +82,10 @@ static int query_resources(struct keeper *keeper, struct json_object **result, c
     if (keeper->life.process <= 0 || clock_getcpuclockid(keeper->life.process, &clock) != 0)
         return -ESRCH;
     *result = json_object_new_object();
-    json_object_object_add(*result, "cpu_ns", json_object_new_uint64(host_clock_ns(clock)));
-    json_object_object_add(*result, "vcpus", json_object_new_uint64(machine->vcpu_count));
-    json_object_object_add(*result, "memory_bytes",
-                           json_object_new_int64(resident_bytes(keeper->life.process)));
-    json_object_object_add(*result, "memory_size_bytes",
-                           json_object_new_uint64(machine->memory_bytes));
+    json_add_number(*result, "cpu_ns", host_clock_ns(clock));
+    json_add_number(*result, "vcpus", machine->vcpu_count);
+    json_add_signed(*result, "memory_bytes", resident_bytes(keeper->life.process));
+    json_add_number(*result, "memory_size_bytes", machine->memory_bytes);
     return 0;
 }
 
@@ -148,19 +144,16 @@ static int query_balloon(struct keeper *keeper, struct json_object **result, con
     struct json_object *statistics = json_object_new_object();
     uint64_t all = keeper->vm->machine.memory_bytes;
     for (unsigned i = 0; i < VIRTIO_BALLOON_S_NR; i++)
-        json_object_object_add(statistics, names[i],
-                               json_object_new_int64((int64_t)keeper->memory[i]));
+        json_add_signed(statistics, names[i], (int64_t)keeper->memory[i]);
     uint64_t has = all - keeper->memory[VIRTIO_BALLOON_LENT] + keeper->memory[VIRTIO_MEM_PLUGGED];
     *result = json_object_new_object();
-    json_object_object_add(*result, "actual", json_object_new_int64((int64_t)has));
+    json_add_signed(*result, "actual", (int64_t)has);
     json_object_object_add(*result, "statistics", statistics);
     uint64_t shares = keeper->vm->memory.shares != 0 ? keeper->vm->memory.shares : all >> 20;
-    json_object_object_add(*result, "memory_bytes", json_object_new_uint64(all));
-    json_object_object_add(*result, "reserved_bytes",
-                           json_object_new_uint64(vm_reserved_bytes(keeper->vm)));
-    json_object_object_add(*result, "limit_bytes",
-                           json_object_new_uint64(vm_limit_bytes(keeper->vm)));
-    json_object_object_add(*result, "shares", json_object_new_uint64(shares));
+    json_add_number(*result, "memory_bytes", all);
+    json_add_number(*result, "reserved_bytes", vm_reserved_bytes(keeper->vm));
+    json_add_number(*result, "limit_bytes", vm_limit_bytes(keeper->vm));
+    json_add_number(*result, "shares", shares);
     return give(keeper, ORDER_ASK, why);
 }
 
@@ -204,8 +197,8 @@ static int resize(struct keeper *keeper, struct json_object *arguments, const ch
 // {"device": its file, "target": the one to which that has been mirrored}
 static int switch_disk(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
-    const char *device = json_object_get_string(json_object_object_get(arguments, "device"));
-    const char *target = json_object_get_string(json_object_object_get(arguments, "target"));
+    const char *device = json_text_or(arguments, "device", NULL);
+    const char *target = json_text_or(arguments, "target", NULL);
     int index = device != NULL ? vm_find_disk(keeper->vm, device) : -1;
     char folder[PATH_MAX];
     struct text text;
@@ -235,8 +228,7 @@ static int set_host_shutdown(struct keeper *keeper, struct json_object *argument
     enum vm_host_shutdown before = vm->on_host_shutdown;
     struct text text;
     *why = "expected the argument policy: " VM_HOST_SHUTDOWN_CHOICES;
-    if (!vm_host_shutdown_parse(json_object_get_string(json_object_object_get(arguments, "policy")),
-                                &vm->on_host_shutdown))
+    if (!vm_host_shutdown_parse(json_text_or(arguments, "policy", NULL), &vm->on_host_shutdown))
         return -EINVAL;
     text_init(&text, keeper->why, sizeof(keeper->why));
     *why = keeper_devices_find_hindrance(keeper);
@@ -306,7 +298,7 @@ static int query_commands(struct keeper *keeper, struct json_object **result, co
     *result = json_object_new_array();
     for (size_t i = 0; i < COMMANDS; i++) {
         struct json_object *command = json_object_new_object();
-        json_object_object_add(command, "name", json_object_new_string(commands[i].name));
+        json_add_text(command, "name", commands[i].name);
         json_object_array_add(*result, command);
     }
     return 0;

@@ -3,13 +3,13 @@
 
 #include <errno.h>
 #include <event2/event.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/cli/value.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/card_pool.h"
@@ -144,12 +144,6 @@ static bool forget(struct keeper *keeper, unsigned slot, struct text *why)
 
 // --- coming --------------------------------------------------------------------------------------
 
-static const char *text_of(struct json_object *arguments, const char *name)
-{
-    struct json_object *value = json_object_object_get(arguments, name);
-    return json_object_is_type(value, json_type_string) ? json_object_get_string(value) : NULL;
-}
-
 // `card` and `files` are NULL for a disk.
 static bool send_plug(struct keeper *keeper, unsigned slot, const struct card_options *card,
                       const struct card_files *files, struct text *why)
@@ -176,7 +170,7 @@ static void take_back_disk(struct keeper *keeper, unsigned index)
 static bool add_disk(struct keeper *keeper, struct json_object *arguments, struct text *why)
 {
     struct vm *vm = keeper->vm;
-    const char *drive = text_of(arguments, "drive");
+    const char *drive = json_string(arguments, "drive");
     bool *is_new = &keeper->change.is_new;
     if (drive == NULL || json_object_object_length(arguments) != 2) {
         text_add(why, "a disk needs exactly the arguments driver and drive (a file, or the size of "
@@ -255,7 +249,7 @@ const char *keeper_devices_find_hindrance(const struct keeper *keeper)
 
 int keeper_device_add(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
-    const char *driver = text_of(arguments, "driver");
+    const char *driver = json_string(arguments, "driver");
     struct text text;
     text_init(&text, keeper->why, sizeof(keeper->why));
     *why = keeper_devices_find_hindrance(keeper);
@@ -277,7 +271,7 @@ int keeper_device_add(struct keeper *keeper, struct json_object *arguments, cons
 
 int keeper_set_link(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
-    const char *name = text_of(arguments, "name");
+    const char *name = json_string(arguments, "name");
     struct json_object *up = json_object_object_get(arguments, "up");
     struct text text;
     *why = "expected the arguments name (a NIC's MAC address, bridge or tap device) and up (true "
@@ -340,8 +334,8 @@ static unsigned find_slot(const struct keeper *keeper, const char *id)
 
 int keeper_device_del(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
-    const char *id = text_of(arguments, "id");
-    bool is_forced = json_object_get_boolean(json_object_object_get(arguments, "force"));
+    const char *id = json_string(arguments, "id");
+    bool is_forced = json_flag(arguments, "force");
     unsigned slot = id != NULL ? find_slot(keeper, id) : 0;
     *why = keeper_devices_find_hindrance(keeper);
     if (*why != NULL)
@@ -377,7 +371,7 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
 static void announce_gone(const struct keeper *keeper, const char *id)
 {
     struct json_object *data = json_object_new_object();
-    json_object_object_add(data, "device", json_object_new_string(id));
+    json_add_text(data, "device", id);
     control_socket_announce(keeper->control, "DEVICE_DELETED", data);
 }
 

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <event2/event.h>
-#include <json-c/json.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -12,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/json.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/link/moving/arrival.h"
@@ -42,9 +42,9 @@ static void announce(const struct keeper *keeper, const char *status)
         {"hand_over_us", departure->hand_over_us},
     };
     struct json_object *data = json_object_new_object();
-    json_object_object_add(data, "status", json_object_new_string(status));
+    json_add_text(data, "status", status);
     for (size_t i = 0; i < sizeof(figures) / sizeof(figures[0]); i++)
-        json_object_object_add(data, figures[i].name, json_object_new_uint64(figures[i].number));
+        json_add_number(data, figures[i].name, figures[i].number);
     control_socket_announce(keeper->control, "MIGRATION", data);
 }
 
@@ -312,8 +312,8 @@ static int depart(struct keeper *keeper, const struct departure_wish *wish, cons
 
 static struct departure_wish wish_of(enum departure_kind kind, struct json_object *arguments)
 {
-    uint64_t downtime_ms = json_object_get_uint64(json_object_object_get(arguments, "downtime_ms"));
-    uint64_t bytes_per_s = json_object_get_uint64(json_object_object_get(arguments, "bytes_per_s"));
+    uint64_t downtime_ms = json_number(arguments, "downtime_ms");
+    uint64_t bytes_per_s = json_number(arguments, "bytes_per_s");
     downtime_ms = downtime_ms < DOWNTIME_MS_MAX ? downtime_ms : DOWNTIME_MS_MAX;
     return (struct departure_wish){
         .kind = kind,
@@ -321,22 +321,22 @@ static struct departure_wish wish_of(enum departure_kind kind, struct json_objec
         .bytes_per_s =
             bytes_per_s > 0 && bytes_per_s < BYTES_PER_S_MIN ? BYTES_PER_S_MIN : bytes_per_s,
         .if_busy = DEPARTURE_FORCE,
-        .compresses = json_object_get_boolean(json_object_object_get(arguments, "compress")),
+        .compresses = json_flag(arguments, "compress"),
     };
 }
 
 int keeper_migrate(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     struct departure_wish wish = wish_of(DEPARTURE_MIGRATES, arguments);
-    const char *node = json_object_get_string(json_object_object_get(arguments, "name"));
-    const char *if_busy = json_object_get_string(json_object_object_get(arguments, "if_busy"));
+    const char *node = json_text_or(arguments, "name", NULL);
+    const char *if_busy = json_text_or(arguments, "if_busy", NULL);
     *why = "expected the argument name (a node); if_busy must be cancel, force or lun";
     if (node == NULL || !departure_parse_busy(if_busy != NULL ? if_busy : "cancel", &wish.if_busy))
         return -EINVAL;
     text_copy(wish.name, sizeof(wish.name), node);
-    uint64_t streams = json_object_get_uint64(json_object_object_get(arguments, "streams"));
+    uint64_t streams = json_number(arguments, "streams");
     wish.stream_count = streams < STREAMS_MAX ? (unsigned)streams : STREAMS_MAX;
-    wish.is_through_lun = json_object_get_boolean(json_object_object_get(arguments, "through_lun"));
+    wish.is_through_lun = json_flag(arguments, "through_lun");
     return depart(keeper, &wish, why);
 }
 
@@ -350,7 +350,7 @@ int keeper_save(struct keeper *keeper, struct json_object *arguments, const char
 int keeper_snapshot(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     struct departure_wish wish = wish_of(DEPARTURE_SNAPSHOTS, arguments);
-    const char *name = json_object_get_string(json_object_object_get(arguments, "name"));
+    const char *name = json_text_or(arguments, "name", NULL);
     text_copy(wish.name, sizeof(wish.name), name != NULL ? name : "");
     return depart(keeper, &wish, why);
 }

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <event2/event.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -14,6 +13,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_state.h"
@@ -39,9 +39,9 @@ static void describe_error(const struct keeper_nvram *nvram, struct text *why)
 static void announce(const struct keeper_nvram *nvram, const char *error)
 {
     struct json_object *data = json_object_new_object();
-    json_object_object_add(data, "file", json_object_new_string(nvram_file_name(nvram->kind)));
+    json_add_text(data, "file", nvram_file_name(nvram->kind));
     if (error != NULL)
-        json_object_object_add(data, "error", json_object_new_string(error));
+        json_add_text(data, "error", error);
     control_socket_announce(nvram->keeper->control, error != NULL ? "NVRAM_ERROR" : "NVRAM_SAVED",
                             data);
 }

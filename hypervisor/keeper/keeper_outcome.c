@@ -2,9 +2,9 @@
 #include "hypervisor/keeper/keeper_outcome.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/events/vm_event.h"
@@ -23,9 +23,8 @@ static bool is_recent(const struct keeper_stop *stop, uint64_t limit_ns)
 int keeper_set_stop_cause(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     struct keeper_stop *stop = &keeper->outcome.announced;
-    const char *reason = json_object_get_string(json_object_object_get(arguments, "reason"));
-    enum run_actor by =
-        run_actor_parse(json_object_get_string(json_object_object_get(arguments, "by")));
+    const char *reason = json_text_or(arguments, "reason", NULL);
+    enum run_actor by = run_actor_parse(json_text_or(arguments, "by", NULL));
     *why = "expected the arguments by (ha or host) and reason";
     if ((by != RUN_BY_HA && by != RUN_BY_HOST) || reason == NULL)
         return -EINVAL;
@@ -98,7 +97,7 @@ void keeper_outcome_end(struct keeper *keeper)
 static void read_action(struct json_object *arguments, const char *name, const char *continues,
                         const char *ends, bool *is_end, int *known)
 {
-    const char *action = json_object_get_string(json_object_object_get(arguments, name));
+    const char *action = json_text_or(arguments, name, NULL);
     if (action == NULL || (strcmp(action, continues) != 0 && strcmp(action, ends) != 0))
         return;
     *is_end = strcmp(action, ends) == 0;

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <event2/event.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -11,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
 #include "base/host/socket_files.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_state.h"
@@ -132,11 +132,6 @@ static void on_connection(int socket, short what, void *context)
 
 // --- QMP -----------------------------------------------------------------------------------------
 
-static void add_text(struct json_object *object, const char *member, const char *text)
-{
-    json_object_object_add(object, member, json_object_new_string(text));
-}
-
 int keeper_screen_query(struct keeper *keeper, struct json_object **result, const char **why)
 {
     char path[VM_RUN_PATH_BYTES];
@@ -144,15 +139,15 @@ int keeper_screen_query(struct keeper *keeper, struct json_object **result, cons
     TEXT(ignored, 1);
     (void)why;
     *result = json_object_new_object();
-    json_object_object_add(*result, "enabled", json_object_new_boolean(keeper->screen != NULL));
+    json_add_flag(*result, "enabled", keeper->screen != NULL);
     if (keeper->screen == NULL)
         return 0;
     vm_run_path(keeper->vm, socket_name(true), path);
-    add_text(*result, "family", "unix");
-    add_text(*result, "host", path);
-    add_text(*result, "auth", "none");
+    json_add_text(*result, "family", "unix");
+    json_add_text(*result, "host", path);
+    json_add_text(*result, "auth", "none");
     if (nodes_read(&nodes, &ignored))
-        add_text(*result, "node", nodes.each[nodes.own].name);
+        json_add_text(*result, "node", nodes.each[nodes.own].name);
     return 0;
 }
 
@@ -167,7 +162,7 @@ static void release_held(int none, short what, void *context)
 // {"type": "qcode", "data": a name} or {"type": "number", "data": a key}; 0 if it is neither.
 static uint8_t read_key(struct json_object *key)
 {
-    const char *type = json_object_get_string(json_object_object_get(key, "type"));
+    const char *type = json_text_or(key, "type", NULL);
     struct json_object *data = json_object_object_get(key, "data");
     if (type != NULL && strcmp(type, "qcode") == 0 && json_object_is_type(data, json_type_string))
         return screen_key_of_name(json_object_get_string(data));
@@ -178,7 +173,7 @@ static uint8_t read_key(struct json_object *key)
 
 static bool read_chord(struct json_object *keys, struct screen_chord *chord)
 {
-    size_t count = json_object_is_type(keys, json_type_array) ? json_object_array_length(keys) : 0;
+    size_t count = json_length(keys);
     if (count > SCREEN_CHORD_KEYS_MAX)
         return false;
     for (chord->count = 0; chord->count < count; chord->count++) {

@@ -2,9 +2,9 @@
 #include "hypervisor/keeper/keeper_shares.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 
 #include "base/cli/value_shares.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
@@ -12,7 +12,7 @@
 
 int keeper_shares_set(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
-    const char *value = json_object_get_string(json_object_object_get(arguments, "shares"));
+    const char *value = json_text_or(arguments, "shares", NULL);
     struct hardware *hardware = &keeper->vm->machine.hardware;
     unsigned before = hardware->disk_shares;
     struct text problem;

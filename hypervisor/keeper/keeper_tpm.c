@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/keeper/keeper_tpm.h"
 
-#include <json-c/json.h>
 #include <string.h>
 #include <sys/wait.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/log/vm_log.h"
@@ -73,7 +73,7 @@ void keeper_tpm_hear_loss(struct keeper *keeper)
     const int files[] = {process->commands, process->control};
     engine_order_files(&keeper->life, ORDER_TPM, files, is_restarted ? 2 : 0);
     struct json_object *data = json_object_new_object();
-    json_object_object_add(data, "error", json_object_new_string(cause.bytes));
-    json_object_object_add(data, "restarted", json_object_new_boolean(is_restarted));
+    json_add_text(data, "error", cause.bytes);
+    json_add_flag(data, "restarted", is_restarted);
     control_socket_announce(keeper->control, "TPM_ERROR", data);
 }

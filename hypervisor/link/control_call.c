@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/link/control_call.h"
 
-#include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/text.h"
 
 enum { AGENT_MARK = 0xff, AGENT_SYNC_MS = 5000, AGENT_WORK_MS = 60000 };
@@ -49,7 +49,7 @@ static struct json_object *receive(const struct talk *talk, const char *good, co
 static bool send_request(int socket, const char *command, struct json_object *arguments)
 {
     struct json_object *request = json_object_new_object();
-    json_object_object_add(request, "execute", json_object_new_string(command));
+    json_add_text(request, "execute", command);
     if (arguments != NULL)
         json_object_object_add(request, "arguments", json_object_get(arguments));
     size_t length;
@@ -127,7 +127,7 @@ static bool find_agent(const struct talk *talk)
     bool is_good = getrandom(&number, sizeof(number), 0) == sizeof(number) &&
                    send(talk->socket, &mark, 1, MSG_NOSIGNAL) == 1;
     struct json_object *arguments = json_object_new_object(), *answer = NULL;
-    json_object_object_add(arguments, "id", json_object_new_int64(number));
+    json_add_signed(arguments, "id", number);
     is_good = is_good && send_request(talk->socket, "guest-sync-delimited", arguments);
     while (is_good && json_object_get_int64(answer) != number) {
         json_object_put(answer);

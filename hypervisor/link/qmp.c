@@ -2,11 +2,11 @@
 #include "hypervisor/link/qmp.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <stdbool.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/json.h"
 
 // --- requests ------------------------------------------------------------------------------------
 
@@ -37,21 +37,14 @@ static const char *look_through(struct json_object *whole, struct qmp_request *r
 
 int qmp_take(const char *bytes, size_t count, struct qmp_request *request, const char **why)
 {
-    struct json_tokener *parser = json_tokener_new_ex(QMP_DEPTH_MAX);
-    CHECK(parser != NULL && count <= QMP_REQUEST_BYTES_MAX);
-    *request = (struct qmp_request){.whole = NULL};
-    json_tokener_set_flags(parser, JSON_TOKENER_STRICT | JSON_TOKENER_ALLOW_TRAILING_CHARS);
-    struct json_object *whole = json_tokener_parse_ex(parser, bytes, (int)count);
-    enum json_tokener_error error = json_tokener_get_error(parser);
-    int taken = (int)json_tokener_get_parse_end(parser);
-    json_tokener_free(parser);
-    if (error == json_tokener_continue)
-        return 0;
-    if (error != json_tokener_success)
-        return -EINVAL;
-    request->whole = whole;
-    *why = look_through(whole, request);
-    return taken;
+    CHECK(count <= QMP_REQUEST_BYTES_MAX);
+    struct json_parsed parsed =
+        json_parse(bytes, count, QMP_DEPTH_MAX, JSON_TOKENER_ALLOW_TRAILING_CHARS);
+    *request = (struct qmp_request){.whole = parsed.value};
+    if (parsed.error != json_tokener_success)
+        return parsed.error == json_tokener_continue ? 0 : -EINVAL;
+    *why = look_through(parsed.value, request);
+    return (int)parsed.end;
 }
 
 void qmp_request_deinit(struct qmp_request *request)
@@ -81,11 +74,11 @@ struct json_object *qmp_greeting(void)
 {
     struct json_object *number = json_object_new_object(), *version = wrap("qemu", number),
                        *greeting = wrap("version", version);
-    json_object_object_add(number, "major", json_object_new_int(7));
-    json_object_object_add(number, "minor", json_object_new_int(2));
-    json_object_object_add(number, "micro", json_object_new_int(0));
-    json_object_object_add(version, "package", json_object_new_string("lunvm"));
-    json_object_object_add(greeting, "capabilities", json_object_new_array());
+    json_add_signed(number, "major", 7);
+    json_add_signed(number, "minor", 2);
+    json_add_signed(number, "micro", 0);
+    json_add_text(version, "package", "lunvm");
+    json_add_array(greeting, "capabilities");
     return wrap("QMP", greeting);
 }
 
@@ -97,7 +90,7 @@ struct json_object *qmp_return(struct json_object *result, struct json_object *i
 struct json_object *qmp_error(const char *class, const char *why, struct json_object *id)
 {
     struct json_object *error = wrap("class", json_object_new_string(class));
-    json_object_object_add(error, "desc", json_object_new_string(why));
+    json_add_text(error, "desc", why);
     return with_id(wrap("error", error), id);
 }
 
@@ -105,7 +98,7 @@ struct json_object *qmp_event(const char *name, struct json_object *data, struct
 {
     struct json_object *event = wrap("event", json_object_new_string(name)),
                        *timestamp = wrap("seconds", json_object_new_int64(when.tv_sec));
-    json_object_object_add(timestamp, "microseconds", json_object_new_int64(when.tv_nsec / 1000));
+    json_add_signed(timestamp, "microseconds", when.tv_nsec / 1000);
     if (data != NULL)
         json_object_object_add(event, "data", data);
     json_object_object_add(event, "timestamp", timestamp);

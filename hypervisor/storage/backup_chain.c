@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/storage/backup_chain.h"
 
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/host/descriptors.h"
 #include "base/host/progress.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/vm/hardware/host_clock.h"
@@ -125,8 +125,7 @@ static bool verify_description(struct verifying *v)
     struct json_object *disks = json_object_object_get(description, "disks");
     bool is_good = json_object_is_type(description, json_type_object) ||
                    section_stream_fail(from, "it has no valid " VM_DESCRIPTION);
-    size_t count =
-        json_object_is_type(disks, json_type_array) ? json_object_array_length(disks) : 0;
+    size_t count = json_length(disks);
     for (size_t i = 0; is_good && i < count; i++) {
         const char *name = json_object_get_string(json_object_array_get_idx(disks, i));
         while (name != NULL && strncmp(name, "./", 2) == 0)

@@ -6,7 +6,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <linux/landlock.h>
 #include <seccomp.h>
 #include <signal.h>
@@ -21,6 +20,7 @@
 #include "base/cleanup.h"
 #include "base/error.h"
 #include "base/host/progress.h"
+#include "base/json.h"
 #include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/program.h"
 
@@ -176,22 +176,16 @@ static int fail(const struct run *run)
 
 // --- checks --------------------------------------------------------------------------------------
 
-static uint64_t number_of(struct json_object *object, const char *name)
-{
-    return json_object_get_uint64(json_object_object_get(object, name));
-}
-
 // One line of `qemu-img map`. Its range lies in one extent.
 static bool is_in_file(const struct qemu_layer *layer, const char *line)
 {
     struct json_object *range = strchr(line, '{') ? json_tokener_parse(strchr(line, '{')) : NULL;
     const struct qemu_extent *extent = layer->extents;
     while (extent + 1 < layer->extents + layer->extent_count &&
-           extent->end_bytes <= number_of(range, "start"))
+           extent->end_bytes <= json_number(range, "start"))
         extent++;
-    bool is_stored = json_object_get_boolean(json_object_object_get(range, "data")) &&
-                     json_object_object_get(range, "offset") != NULL;
-    uint64_t end = number_of(range, "offset") + number_of(range, "length");
+    bool is_stored = json_flag(range, "data") && json_object_object_get(range, "offset") != NULL;
+    uint64_t end = json_number(range, "offset") + json_number(range, "length");
     json_object_put(range);
     return !is_stored || end <= extent->file->size_bytes;
 }

@@ -3,7 +3,6 @@
 #include "hypervisor/storage/qemu_source.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -11,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/endian.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "hypervisor/storage/vmdk_descriptor.h"
 #include "vhd/edit/source.h"
@@ -307,9 +307,8 @@ static struct json_object *file_options(int descriptor)
     bool is_device = fstat(descriptor, &status) == 0 && S_ISBLK(status.st_mode);
     TEXT(path, 32);
     text_add(&path, "/proc/self/fd/%d", descriptor);
-    json_object_object_add(options, "driver",
-                           json_object_new_string(is_device ? "host_device" : "file"));
-    json_object_object_add(options, "filename", json_object_new_string(path.bytes));
+    json_add_text(options, "driver", is_device ? "host_device" : "file");
+    json_add_text(options, "filename", path.bytes);
     return options;
 }
 
@@ -320,8 +319,7 @@ struct json_object *qemu_source_options(const struct qemu_source *source, unsign
     for (unsigned i = has_backing ? source->layer_count : layer + 1; i-- > layer;) {
         const struct qemu_layer *at = &source->layers[i];
         struct json_object *options = json_object_new_object();
-        json_object_object_add(options, "driver",
-                               json_object_new_string(vhd_content_driver(at->content)));
+        json_add_text(options, "driver", vhd_content_driver(at->content));
         json_object_object_add(
             options, "file",
             file_options(at->descriptor >= 0 ? at->descriptor : vhd_posix_descriptor(at->file)));

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Verbs that ask QEMU's agent in the guest.
-#include <json-c/json.h>
 #include <stdio.h>
 
 #include "base/cli/json.h"
 #include "base/cli/table.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool.h"
@@ -47,30 +47,23 @@ static int thaw(struct vm *vm, const struct tool_options *options)
     return switch_freeze(vm, "guest-fsfreeze-thaw", "thawed");
 }
 
-static const char *text_of(struct json_object *object, const char *name)
-{
-    const char *text = json_object_get_string(json_object_object_get(object, name));
-    return text != NULL ? text : "-";
-}
-
 static void add_interface(struct cli_table *table, struct json_object *interface)
 {
     struct json_object *addresses = json_object_object_get(interface, "ip-addresses");
-    size_t count =
-        json_object_is_type(addresses, json_type_array) ? json_object_array_length(addresses) : 0;
+    size_t count = json_length(addresses);
     for (size_t i = 0; i < count; i++) {
         struct json_object *address = json_object_array_get_idx(addresses, i);
-        cli_table_add(table, "%s", text_of(interface, "name"));
-        cli_table_add(table, "%s", text_of(interface, "hardware-address"));
-        cli_table_add(table, "%s/%s", text_of(address, "ip-address"), text_of(address, "prefix"));
+        cli_table_add(table, "%s", json_text_or(interface, "name", "-"));
+        cli_table_add(table, "%s", json_text_or(interface, "hardware-address", "-"));
+        cli_table_add(table, "%s/%s", json_text_or(address, "ip-address", "-"),
+                      json_text_or(address, "prefix", "-"));
     }
 }
 
 static void print_interfaces(struct json_object *interfaces)
 {
     struct cli_table table;
-    size_t count =
-        json_object_is_type(interfaces, json_type_array) ? json_object_array_length(interfaces) : 0;
+    size_t count = json_length(interfaces);
     cli_table_init(&table, "\t\t");
     for (size_t i = 0; i < count; i++)
         add_interface(&table, json_object_array_get_idx(interfaces, i));

@@ -3,13 +3,13 @@
 // nobody can start it meanwhile; while it runs its keeper does it, on whichever node that is.
 #include <errno.h>
 #include <inttypes.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool.h"
@@ -129,11 +129,6 @@ static bool ask(const struct vm *vm, const char *command, struct json_object *ar
     return is_done;
 }
 
-static void add_text(struct json_object *object, const char *name, const char *text)
-{
-    json_object_object_add(object, name, json_object_new_string(text));
-}
-
 static bool plug_disk(const struct vm *vm, const char *wish, struct text *why)
 {
     char path[PATH_MAX];
@@ -144,8 +139,8 @@ static bool plug_disk(const struct vm *vm, const char *wish, struct text *why)
     if (*path == '\0') // in bytes, which the supervisor of an earlier release understands too
         snprintf(path, sizeof(path), "%" PRIu64, bytes);
     struct json_object *arguments = json_object_new_object();
-    add_text(arguments, "driver", "virtio-blk-pci");
-    add_text(arguments, "drive", path);
+    json_add_text(arguments, "driver", "virtio-blk-pci");
+    json_add_text(arguments, "drive", path);
     return ask(vm, "device_add", arguments, why);
 }
 
@@ -153,7 +148,7 @@ static bool plug_card(const struct vm *vm, const struct card_options *card, stru
 {
     struct json_object *arguments = vm_nic_describe(card);
     json_object_object_del(arguments, "model");
-    add_text(arguments, "driver", card->model == CARD_E1000 ? "e1000" : "virtio-net-pci");
+    json_add_text(arguments, "driver", card->model == CARD_E1000 ? "e1000" : "virtio-net-pci");
     return ask(vm, "device_add", arguments, why);
 }
 
@@ -178,8 +173,8 @@ static bool unplug(const struct vm *vm, const char *id, const char *wish, bool i
 {
     struct json_object *arguments = json_object_new_object();
     TEXT(problem, PATH_MAX + 300);
-    add_text(arguments, "id", id);
-    json_object_object_add(arguments, "force", json_object_new_boolean(is_forced));
+    json_add_text(arguments, "id", id);
+    json_add_flag(arguments, "force", is_forced);
     bool is_done = ask(vm, "device_del", arguments, &problem);
     if (!is_done)
         text_add(why, "%s: %s", wish, problem.bytes);

@@ -3,13 +3,13 @@
 // (hypervisor/manage/memory/shares.h). It keeps nothing from one look to the next.
 #include <glob.h>
 #include <inttypes.h>
-#include <json-c/json.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
@@ -33,26 +33,21 @@ static bool call(const char *path, const char *command, struct json_object *argu
     return control_call(socket, command, arguments, result, &ignored);
 }
 
-static uint64_t number_of(struct json_object *object, const char *name)
-{
-    return json_object_get_uint64(json_object_object_get(object, name));
-}
-
 // Returns what it has. One without a balloon's driver, or that was given more by hand, keeps that.
 static uint64_t ask(const char *path, struct memory_claim *claim)
 {
     struct json_object *answer = NULL;
     call(path, "query-balloon", NULL, &answer);
     struct json_object *statistics = json_object_object_get(answer, "statistics");
-    uint64_t has = number_of(answer, "actual"),
-             available = number_of(statistics, "available-memory");
+    uint64_t has = json_number(answer, "actual"),
+             available = json_number(statistics, "available-memory");
     bool is_fixed =
-        number_of(statistics, "total-memory") == 0 || has > number_of(answer, "memory_bytes");
+        json_number(statistics, "total-memory") == 0 || has > json_number(answer, "memory_bytes");
     *claim = (struct memory_claim){
-        .reserved_bytes = is_fixed ? has : number_of(answer, "reserved_bytes"),
-        .limit_bytes = is_fixed ? has : number_of(answer, "limit_bytes"),
+        .reserved_bytes = is_fixed ? has : json_number(answer, "reserved_bytes"),
+        .limit_bytes = is_fixed ? has : json_number(answer, "limit_bytes"),
         .needed_bytes = available < has ? has - available : has,
-        .shares = is_fixed ? 1 : number_of(answer, "shares"),
+        .shares = is_fixed ? 1 : json_number(answer, "shares"),
     };
     json_object_put(answer);
     return has;
@@ -65,7 +60,7 @@ static void set_balloon(const char *path, uint64_t has, uint64_t given)
     enum { NEAR_BYTES = 16 << 20 };
     struct json_object *arguments = json_object_new_object();
     uint64_t value = has > given + NEAR_BYTES ? has - (has - given) / 4 : given;
-    json_object_object_add(arguments, "value", json_object_new_uint64(value));
+    json_add_number(arguments, "value", value);
     call(path, "balloon", arguments, NULL);
     json_object_put(arguments);
 }

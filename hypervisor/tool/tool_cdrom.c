@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The option --cdrom, and `lunvm cdrom`, which also changes the medium of a running VM.
-#include <json-c/json.h>
 #include <poll.h>
 #include <string.h>
 #include <strings.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool.h"
@@ -32,9 +32,9 @@ static bool ask_for_change(const struct vm *vm, bool is_forced, struct text *why
 {
     const char *file = vm->machine.cdrom.file;
     struct json_object *arguments = json_object_new_object();
-    json_object_object_add(arguments, "force", json_object_new_boolean(is_forced));
+    json_add_flag(arguments, "force", is_forced);
     if (file != NULL)
-        json_object_object_add(arguments, "filename", json_object_new_string(file));
+        json_add_text(arguments, "filename", file);
     int socket = vm_connect(vm, "control", why);
     bool is_done =
         socket >= 0 && control_call(socket, file != NULL ? "blockdev-change-medium" : "eject",
@@ -49,7 +49,7 @@ static bool drive_has(const struct vm *vm, const char *flag)
     struct json_object *drives = tool_ask(vm, "query-block");
     struct json_object *drive =
         json_object_is_type(drives, json_type_array) ? json_object_array_get_idx(drives, 0) : NULL;
-    bool has = json_object_get_boolean(json_object_object_get(drive, flag));
+    bool has = json_flag(drive, flag);
     json_object_put(drives);
     return has;
 }

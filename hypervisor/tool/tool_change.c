@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Verbs that change what a machine is, while it is off: nobody can start it meanwhile.
-#include <json-c/json.h>
 #include <string.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool.h"
@@ -113,7 +113,7 @@ static int tell_supervisor(const struct vm *vm, const char *command, const char 
     if (socket < 0)
         return tool_fail("%s", why.bytes);
     struct json_object *arguments = json_object_new_object();
-    json_object_object_add(arguments, name, json_object_new_string(value));
+    json_add_text(arguments, name, value);
     bool is_done = control_call(socket, command, arguments, NULL, &why);
     json_object_put(arguments);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s: %s", vm->name, why.bytes);

@@ -2,12 +2,12 @@
 #include "hypervisor/tool/tool_cloud_init.h"
 
 #include <ctype.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/cleanup.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/storage/cloud_init/guest_network.h"
@@ -166,7 +166,7 @@ static const char *take_word(struct tool_cloud_init *wish, const struct cli_opti
         wish->is_off = strcasecmp(word, "off") == 0;
         return wish->is_off || strcasecmp(word, "on") == 0 ? NULL : "on or off";
     }
-    json_object_object_add(wish->changes, option->name, json_object_new_string(word));
+    json_add_text(wish->changes, option->name, word);
     if (option->id == OPTION_USER)
         return is_user_name(word) ? NULL : "up to 32 letters, digits and _.-, and not only digits";
     return is_hostname(word) ? NULL : "letters, digits and hyphens, with dots between the labels";
@@ -251,7 +251,7 @@ static bool complete(struct json_object *settings, const struct tool_cloud_init 
     json_object_object_del(settings, SEED_MAC);
     if (vm->machine.card_count > 0 && (has(settings, "ip") || has(settings, "dns"))) {
         card_add_mac(&mac, vm->machine.cards[0].mac);
-        json_object_object_add(settings, SEED_MAC, json_object_new_string(mac.bytes));
+        json_add_text(settings, SEED_MAC, mac.bytes);
     }
     return seed_check_settings(settings, why);
 }

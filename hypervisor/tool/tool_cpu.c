@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // `lunvm cpu`, and how the options for vCPUs depend on each other.
 #include <errno.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -12,6 +11,7 @@
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/engine/engine.h"
 #include "hypervisor/link/nodes.h"
@@ -166,7 +166,7 @@ static struct json_object *split_names(char *names)
     struct json_object *array = json_object_new_array();
     for (char *name; (name = strsep(&names, " ")) != NULL;) {
         if (*name != '\0')
-            json_object_array_add(array, json_object_new_string(name));
+            json_append_text(array, name);
     }
     return array;
 }
@@ -181,10 +181,10 @@ static struct json_object *list_features(const struct cpu_features *features)
 static struct json_object *describe_node(const struct survey *survey, const struct cpu_node *node)
 {
     struct json_object *json = json_object_new_object(), *lacks = json_object_new_object();
-    cli_json_add_text(json, "name", node->name);
-    cli_json_add_text(json, "vendor", node->features.vendor);
-    cli_json_add_text(json, "level", highest_level(&node->features));
-    cli_json_add_number(json, "address_bits", node->features.address_bits);
+    json_add_text(json, "name", node->name);
+    json_add_text(json, "vendor", node->features.vendor);
+    json_add_text(json, "level", highest_level(&node->features));
+    json_add_number(json, "address_bits", node->features.address_bits);
     json_object_object_add(json, "features", list_features(&node->features));
     for (unsigned baseline = 0; cpu_baseline_names[baseline] != NULL; baseline++) {
         TEXT(gaps, VM_SETTING_TEXT_BYTES);
@@ -199,8 +199,8 @@ static struct json_object *describe_node(const struct survey *survey, const stru
 static void print_json(const struct survey *survey)
 {
     struct json_object *json = json_object_new_object(), *nodes = json_object_new_array();
-    cli_json_add_text(json, "volume", survey->volume);
-    cli_json_add_text(json, "default", default_name(survey));
+    json_add_text(json, "volume", survey->volume);
+    json_add_text(json, "default", default_name(survey));
     json_object_object_add(json, "default_features", list_features(&survey->standard));
     for (unsigned i = 0; i < survey->nodes.count; i++)
         json_object_array_add(nodes, describe_node(survey, &survey->nodes.each[i]));

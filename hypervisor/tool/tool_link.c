@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm link: plugs in or pulls out the cable of a NIC.
-#include <json-c/json.h>
 #include <strings.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool.h"
@@ -11,8 +11,8 @@
 static bool set_running(const struct vm *vm, const char *nic, bool is_up, struct text *why)
 {
     struct json_object *arguments = json_object_new_object();
-    json_object_object_add(arguments, "name", json_object_new_string(nic));
-    json_object_object_add(arguments, "up", json_object_new_boolean(is_up));
+    json_add_text(arguments, "name", nic);
+    json_add_flag(arguments, "up", is_up);
     int socket = vm_connect(vm, "control", why);
     bool is_done = socket >= 0 && control_call(socket, "set_link", arguments, NULL, why);
     json_object_put(arguments);

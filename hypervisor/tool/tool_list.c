@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/cli/json.h"
 #include "base/cli/table.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/parallel_map.h"
 #include "hypervisor/manage/cluster/vm_survey.h"
@@ -20,19 +20,14 @@
 // Fewer VMs are asked one by one, which is as fast as a survey and needs no listener.
 enum { SURVEY_FROM_VMS = 8 };
 
-static int64_t number_of(struct json_object *row, const char *name)
-{
-    return json_object_get_int64(json_object_object_get(row, name));
-}
-
 // --- what their keepers say ----------------------------------------------------------------------
 
 static int64_t sum(struct json_object *usage, const char *name)
 {
     struct json_object *disks = json_object_object_get(usage, "disks");
     int64_t all = 0;
-    for (size_t i = 0; disks != NULL && i < json_object_array_length(disks); i++)
-        all += number_of(json_object_array_get_idx(disks, i), name);
+    for (size_t i = 0; i < json_length(disks); i++)
+        all += json_signed(json_object_array_get_idx(disks, i), name);
     return all;
 }
 
@@ -47,15 +42,15 @@ static uint64_t rate(struct json_object *before, struct json_object *now, const 
 // Between two answers to query-usage.
 static void add_rates(struct json_object *row, struct json_object *before, struct json_object *now)
 {
-    int64_t passed_ns = number_of(now, "clock_ns") - number_of(before, "clock_ns");
-    int64_t cpu_ns = number_of(now, "cpu_ns") - number_of(before, "cpu_ns");
+    int64_t passed_ns = json_signed(now, "clock_ns") - json_signed(before, "clock_ns");
+    int64_t cpu_ns = json_signed(now, "cpu_ns") - json_signed(before, "cpu_ns");
     double seconds = (double)passed_ns / 1e9;
     if (passed_ns <= 0 || cpu_ns < 0)
         return; // it has begun again meanwhile
-    cli_json_add_number(row, "cpu_percent", 100 * cpu_ns / passed_ns);
-    cli_json_add_number(row, "resident_bytes", number_of(now, "memory_bytes"));
-    cli_json_add_number(row, "read_bytes_per_s", rate(before, now, "read_bytes", seconds));
-    cli_json_add_number(row, "write_bytes_per_s", rate(before, now, "write_bytes", seconds));
+    json_add_number(row, "cpu_percent", 100 * cpu_ns / passed_ns);
+    json_add_number(row, "resident_bytes", json_signed(now, "memory_bytes"));
+    json_add_number(row, "read_bytes_per_s", rate(before, now, "read_bytes", seconds));
+    json_add_number(row, "write_bytes_per_s", rate(before, now, "write_bytes", seconds));
 }
 
 struct usage_question {
@@ -66,9 +61,9 @@ static struct json_object *ask_usage(struct json_object *row, struct json_object
 {
     static struct vm vm;
     TEXT(ignored, 1);
-    if (!vm_load(&vm, json_object_get_string(json_object_object_get(row, "directory")), &ignored))
+    if (!vm_load(&vm, json_text_or(row, "directory", NULL), &ignored))
         return NULL;
-    const char *host = json_object_get_string(json_object_object_get(row, "node"));
+    const char *host = json_text_or(row, "node", NULL);
     struct json_object *answer = vm_survey_find(survey, &vm, host);
     if (answer == NULL)
         answer = tool_ask(&vm, "query-usage");
@@ -131,21 +126,20 @@ static void add_state(struct json_object *row, const struct vm *vm, struct json_
     TEXT(state, 32);
     TEXT(reason, 400);
     tool_find_state_in(survey, vm, &runner, &state);
-    cli_json_add_text(row, "node", runner.is_running ? runner.node : NULL);
-    cli_json_add_text(row, "state", state.bytes);
-    cli_json_add_text(row, "status", vm_status_find(&source, vm, state.bytes, &reason));
-    cli_json_add_text(row, "reason", reason.length > 0 ? reason.bytes : NULL);
+    json_add_text(row, "node", runner.is_running ? runner.node : NULL);
+    json_add_text(row, "state", state.bytes);
+    json_add_text(row, "status", vm_status_find(&source, vm, state.bytes, &reason));
+    json_add_text(row, "reason", reason.length > 0 ? reason.bytes : NULL);
 }
 
 static void add_networks(struct json_object *row, const struct vm *vm)
 {
-    struct json_object *networks = json_object_new_array();
+    struct json_object *networks = json_add_array(row, "networks");
     for (unsigned i = 0; i < vm->machine.card_count; i++) {
         TEXT(network, 100);
         card_add_network(&network, &vm->machine.cards[i]);
-        json_object_array_add(networks, json_object_new_string(network.bytes));
+        json_append_text(networks, network.bytes);
     }
-    json_object_object_add(row, "networks", networks);
 }
 
 static struct json_object *describe_vm(const char *directory, struct json_object *survey,
@@ -155,21 +149,21 @@ static struct json_object *describe_vm(const char *directory, struct json_object
     static struct vm_notes notes;
     TEXT(why, PATH_MAX + 300);
     struct json_object *row = json_object_new_object();
-    cli_json_add_text(row, "name", strrchr(directory, '/') + 1);
-    cli_json_add_text(row, "directory", directory);
+    json_add_text(row, "name", strrchr(directory, '/') + 1);
+    json_add_text(row, "directory", directory);
     if (!vm_glance_load(glance, &vm, directory, &why)) {
-        cli_json_add_text(row, "problem", why.bytes);
-        cli_json_add_text(row, "status", "unknown");
+        json_add_text(row, "problem", why.bytes);
+        json_add_text(row, "status", "unknown");
         return row;
     }
     add_state(row, &vm, survey);
-    cli_json_add_number(row, "memory_bytes", vm.machine.memory_bytes);
-    cli_json_add_number(row, "vcpus", vm.machine.vcpu_count);
-    cli_json_add_number(row, "disks", vm.disk_count);
+    json_add_number(row, "memory_bytes", vm.machine.memory_bytes);
+    json_add_number(row, "vcpus", vm.machine.vcpu_count);
+    json_add_number(row, "disks", vm.disk_count);
     json_object_object_add(row, "disk_capacity_bytes", tool_disk_capacities(&vm));
     add_networks(row, &vm);
     vm_notes_read(&vm, &notes, &why);
-    cli_json_add_text(row, "summary", vm_notes_summarize(&notes));
+    json_add_text(row, "summary", vm_notes_summarize(&notes));
     vm_unload(&vm);
     return row;
 }
@@ -185,12 +179,12 @@ static struct json_object *describe(const void *directory)
 static struct json_object *describe_unknown(const char *directory, const char *reason)
 {
     struct json_object *row = json_object_new_object();
-    cli_json_add_text(row, "name", strrchr(directory, '/') + 1);
-    cli_json_add_text(row, "directory", directory);
-    cli_json_add_text(row, "node", NULL);
-    cli_json_add_text(row, "state", "unknown");
-    cli_json_add_text(row, "status", "unknown");
-    cli_json_add_text(row, "reason", reason);
+    json_add_text(row, "name", strrchr(directory, '/') + 1);
+    json_add_text(row, "directory", directory);
+    json_add_text(row, "node", NULL);
+    json_add_text(row, "state", "unknown");
+    json_add_text(row, "status", "unknown");
+    json_add_text(row, "reason", reason);
     return row;
 }
 
@@ -218,7 +212,7 @@ static struct json_object *describe_folder(const void *folder)
     TEXT(why, PATH_MAX + 200);
     if (!vm_names_list(folder, &machines, &why)) {
         struct json_object *failure = json_object_new_object();
-        cli_json_add_text(failure, "error", why.bytes);
+        json_add_text(failure, "error", why.bytes);
         return failure;
     }
     struct listing listing = {
@@ -246,14 +240,14 @@ static struct json_object *describe_all(const char *folder, struct text *why)
 static void add_text_cell(struct cli_table *table, struct json_object *row, const char *name,
                           const char *suffix)
 {
-    const char *text = json_object_get_string(json_object_object_get(row, name));
+    const char *text = json_text_or(row, name, NULL);
     cli_table_add(table, "%s%s", text != NULL ? text : "-", text != NULL ? suffix : "");
 }
 
 static void add_size_cell(struct cli_table *table, struct json_object *row, const char *name)
 {
     if (json_object_object_get(row, name) != NULL)
-        cli_table_add_size(table, (uint64_t)number_of(row, name));
+        cli_table_add_size(table, (uint64_t)json_signed(row, name));
     else
         cli_table_add(table, "-");
 }
@@ -262,7 +256,7 @@ static void add_networks_cell(struct cli_table *table, struct json_object *row)
 {
     struct json_object *networks = json_object_object_get(row, "networks");
     TEXT(all, 400);
-    for (size_t i = 0; networks != NULL && i < json_object_array_length(networks); i++)
+    for (size_t i = 0; i < json_length(networks); i++)
         text_add(&all, "%s%s", i > 0 ? " " : "",
                  json_object_get_string(json_object_array_get_idx(networks, i)));
     cli_table_add(table, "%s", all.length > 0 ? all.bytes : "-");
@@ -319,7 +313,7 @@ static void add_replicas(struct json_object *rows, const char *folder)
     vm_names_list_replicas(folder, &replicas);
     for (size_t i = 0; i < replicas.count; i++) {
         struct json_object *row = describe_unknown(replicas.each[i], NULL);
-        cli_json_add_text(row, "status", "replica");
+        json_add_text(row, "status", "replica");
         json_object_array_add(rows, row);
     }
 }

@@ -2,12 +2,12 @@
 // Verbs that send a machine on its way, and watch. Its keeper does the work: it goes on when we are
 // killed, and Ctrl-C cancels it.
 #include <inttypes.h>
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/cli/json.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "hypervisor/link/control_call.h"
@@ -27,7 +27,7 @@ struct watch {
 
 static uint64_t figure(const struct watch *watch, const char *name)
 {
-    return json_object_get_uint64(json_object_object_get(watch->last, name));
+    return json_number(watch->last, name);
 }
 
 static void draw(struct watch *watch)
@@ -48,13 +48,13 @@ static void hear(void *context, struct json_object *event)
 {
     struct watch *watch = context;
     const char *const cancel[] = {"/proc/self/exe", "cancel", watch->vm->directory, NULL};
-    const char *name = json_object_get_string(json_object_object_get(event, "event"));
+    const char *name = json_text_or(event, "event", NULL);
     if (name == NULL || strcmp(name, "MIGRATION") != 0)
         return;
     json_object_put(watch->last);
     watch->last = json_object_get(json_object_object_get(event, "data"));
     if (watch->json) {
-        cli_json_add_text(event, "machine", watch->vm->name);
+        json_add_text(event, "machine", watch->vm->name);
         cli_json_print_line(event);
     }
     draw(watch);
@@ -81,16 +81,14 @@ static bool follow(struct watch *watch, const char *command, struct json_object 
 static struct json_object *arguments_of(const char *name, const struct tool_options *options)
 {
     struct json_object *arguments = json_object_new_object();
-    json_object_object_add(arguments, "downtime_ms", json_object_new_uint64(options->downtime_ms));
-    json_object_object_add(arguments, "bytes_per_s", json_object_new_uint64(options->bytes_per_s));
-    json_object_object_add(arguments, "streams", json_object_new_uint64(options->stream_count));
-    json_object_object_add(arguments, "compress",
-                           json_object_new_boolean(tool_is_given(options, "compress")));
-    json_object_object_add(arguments, "through_lun",
-                           json_object_new_boolean(tool_is_given(options, "quick")));
-    json_object_object_add(arguments, "name", json_object_new_string(name));
+    json_add_number(arguments, "downtime_ms", options->downtime_ms);
+    json_add_number(arguments, "bytes_per_s", options->bytes_per_s);
+    json_add_number(arguments, "streams", options->stream_count);
+    json_add_flag(arguments, "compress", tool_is_given(options, "compress"));
+    json_add_flag(arguments, "through_lun", tool_is_given(options, "quick"));
+    json_add_text(arguments, "name", name);
     if (options->if_busy != NULL)
-        json_object_object_add(arguments, "if_busy", json_object_new_string(options->if_busy));
+        json_add_text(arguments, "if_busy", options->if_busy);
     return arguments;
 }
 

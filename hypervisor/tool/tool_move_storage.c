@@ -3,7 +3,6 @@
 // (hypervisor/storage/mirror.h). All rounds but the last are ours; that one is of whoever has the
 // machine.
 #include <errno.h>
-#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -13,6 +12,7 @@
 #include "base/host/path_beneath.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
+#include "base/json.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/storage/disk_switch.h"
 #include "hypervisor/storage/mirror.h"
@@ -70,8 +70,8 @@ static bool switch_over(struct vm *vm, unsigned index, const struct mirror *mirr
     if (vm->lock >= 0)
         return disk_switch(vm, NULL, index, mirror->target, mirror->why);
     struct json_object *arguments = json_object_new_object();
-    json_object_object_add(arguments, "device", json_object_new_string(mirror->source));
-    json_object_object_add(arguments, "target", json_object_new_string(mirror->target));
+    json_add_text(arguments, "device", mirror->source);
+    json_add_text(arguments, "target", mirror->target);
     int socket = vm_connect(vm, "control", mirror->why);
     bool is_done =
         socket >= 0 && control_call(socket, "block-switch", arguments, NULL, mirror->why);

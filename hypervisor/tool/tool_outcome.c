@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a verb says of how it went: sentences, or {"status": 1, "notes": [], "errors": ["..."]}.
-#include <json-c/json.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -8,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/cli/json.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "fs/protocol/command_event.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/log/vm_log.h"
@@ -48,8 +48,7 @@ static void tell(bool is_error, const char *format, va_list arguments)
     if (is_error)
         command_event_note_error(sentence);
     if (outcome != NULL)
-        json_object_array_add(json_object_object_get(outcome, is_error ? "errors" : "notes"),
-                              json_object_new_string(sentence));
+        json_append_text(json_object_object_get(outcome, is_error ? "errors" : "notes"), sentence);
     CLEANUP_FREE char *line = NULL;
     CHECK(asprintf(&line, "%s%s\n", is_error ? "lunvm: " : "", format) >= 0);
     if (is_error && vm_log_has_begun())

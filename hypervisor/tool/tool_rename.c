@@ -3,13 +3,13 @@
 // saved state, serial numbers and grants are in the directory, and do not contain its path.
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool_protected.h"
@@ -36,8 +36,7 @@ static bool names_own_directory(const struct vm *vm, struct json_object *value)
                 return true;
         }
     }
-    size_t count =
-        json_object_is_type(value, json_type_array) ? json_object_array_length(value) : 0;
+    size_t count = json_length(value);
     for (size_t i = 0; i < count; i++) {
         if (names_own_directory(vm, json_object_array_get_idx(value, i)))
             return true;

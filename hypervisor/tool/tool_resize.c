@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
@@ -11,6 +10,7 @@
 #include "base/cli/value.h"
 #include "base/error.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/storage/disk_capacity.h"
@@ -31,8 +31,8 @@ static bool resize_running(const struct vm *vm, const char *file, uint64_t bytes
     if (socket < 0)
         return false;
     struct json_object *arguments = json_object_new_object();
-    json_object_object_add(arguments, "device", json_object_new_string(file));
-    json_object_object_add(arguments, "size", json_object_new_int64((int64_t)bytes));
+    json_add_text(arguments, "device", file);
+    json_add_signed(arguments, "size", (int64_t)bytes);
     bool is_done = control_call(socket, "block_resize", arguments, NULL, why);
     json_object_put(arguments);
     return is_done;

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <inttypes.h>
-#include <json-c/json.h>
 #include <stdio.h>
 
 #include "base/cli/json.h"
 #include "base/error.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/ha/vm_status.h"
 #include "hypervisor/storage/disk_capacity.h"
@@ -156,12 +156,12 @@ static int show(struct vm *vm, const struct tool_options *options)
     }
     struct json_object *json = vm_describe(vm);
     json_object_object_add(json, "disk_capacity_bytes", tool_disk_capacities(vm));
-    cli_json_add_text(json, "directory", vm->directory);
-    cli_json_add_text(json, "state", state.bytes);
-    cli_json_add_text(json, "status", status);
-    cli_json_add_text(json, "reason", reason.length > 0 ? reason.bytes : NULL);
-    cli_json_add_text(json, "node", runner.is_running ? runner.node : NULL);
-    cli_json_add_text(json, "notes", notes.text);
+    json_add_text(json, "directory", vm->directory);
+    json_add_text(json, "state", state.bytes);
+    json_add_text(json, "status", status);
+    json_add_text(json, "reason", reason.length > 0 ? reason.bytes : NULL);
+    json_add_text(json, "node", runner.is_running ? runner.node : NULL);
+    json_add_text(json, "notes", notes.text);
     cli_json_print(json);
     json_object_put(json);
     return TOOL_EXIT_OK;

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -9,6 +8,7 @@
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/host/stop_request.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/moving/saved_state.h"
@@ -83,10 +83,10 @@ static void print_snapshots(struct json_object *rows)
     cli_table_init(&table, "\t\t");
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
-        bool has_memory = json_object_get_boolean(json_object_object_get(row, "memory"));
-        cli_table_add(&table, "%s", json_object_get_string(json_object_object_get(row, "made")));
+        bool has_memory = json_flag(row, "memory");
+        cli_table_add(&table, "%s", json_text_or(row, "made", NULL));
         cli_table_add(&table, "%s", has_memory ? "memory" : "disks");
-        cli_table_add(&table, "%s", json_object_get_string(json_object_object_get(row, "name")));
+        cli_table_add(&table, "%s", json_text_or(row, "name", NULL));
     }
     cli_table_finish(&table, stdout);
 }
@@ -99,8 +99,8 @@ static int list(struct vm *vm, const struct tool_options *options)
         return TOOL_EXIT_FAILURE;
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
-        const char *name = json_object_get_string(json_object_object_get(row, "name"));
-        cli_json_add_flag(row, "memory", snapshot_has(vm, name, SNAPSHOT_STATE));
+        const char *name = json_text_or(row, "name", NULL);
+        json_add_flag(row, "memory", snapshot_has(vm, name, SNAPSHOT_STATE));
     }
     if (options->json)
         cli_json_print(rows);

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -11,6 +10,7 @@
 
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
@@ -229,9 +229,8 @@ static struct claim_found find_claim(const char *file)
 {
     const char *const arguments[] = {"lunfs", "stat", file, "--json", NULL};
     struct json_object *answer = has_daemon(file) ? program_ask(arguments) : NULL;
-    const struct claim_found claim = {
-        json_object_get_int64(json_object_object_get(answer, "disk_of_node")),
-        json_object_get_uint64(json_object_object_get(answer, "disk_generation"))};
+    const struct claim_found claim = {json_signed(answer, "disk_of_node"),
+                                      json_number(answer, "disk_generation")};
     json_object_put(answer);
     return claim;
 }
@@ -367,7 +366,7 @@ struct json_object *disk_exports_find(const struct disk_exports *exports, unsign
         json_object_object_get_ex(answer, "exports", &rows) ? json_object_array_length(rows) : 0;
     for (size_t i = 0; i < count && found == NULL; i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
-        const char *socket = json_object_get_string(json_object_object_get(row, "socket"));
+        const char *socket = json_text_or(row, "socket", NULL);
         if (socket != NULL && strcmp(socket, exports->used[index]) == 0)
             found = json_object_get(row);
     }

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -13,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/vm/foreign_disk.h"
@@ -108,9 +108,8 @@ static void add_default(const char *file, struct text *serial)
     struct json_object *answer =
         program_ask((const char *const[]){"lunfs", "stat", file, "--json", NULL});
     if (answer != NULL)
-        text_add(serial, "%" PRIx64 ".%" PRIx64,
-                 json_object_get_uint64(json_object_object_get(answer, "inode")),
-                 json_object_get_uint64(json_object_object_get(answer, "generation")) & 0xffffff);
+        text_add(serial, "%llx.%llx", json_number(answer, "inode"),
+                 json_number(answer, "generation") & 0xffffff);
     json_object_put(answer);
 }
 
@@ -145,7 +144,7 @@ struct json_object *disk_serials_collect(const struct vm *vm)
             continue;
         if (is_taken(vm, record, i, serial.bytes))
             snprintf(serial.bytes, serial.capacity, "%016" PRIx64, random_number());
-        json_object_object_add(record, key, json_object_new_string(serial.bytes));
+        json_add_text(record, key, serial.bytes);
     }
     return record;
 }
@@ -178,8 +177,7 @@ bool disk_serials_inherit(const struct vm *vm, const char *source, const char *t
                           struct text *why)
 {
     struct json_object *record = disk_serials_collect(vm);
-    json_object_object_add(record, key_of(vm, target),
-                           json_object_new_string(get(record, key_of(vm, source))));
+    json_add_text(record, key_of(vm, target), get(record, key_of(vm, source)));
     return store_if_changed(vm, record, why);
 }
 

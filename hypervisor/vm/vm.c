@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +15,7 @@
 #include "base/cleanup.h"
 #include "base/cli/value.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/vm/machine_files.h"
@@ -340,21 +340,13 @@ static bool take_members(struct vm *vm, struct text *why)
 
 static bool parse(struct vm *vm, const char *bytes, size_t count, struct text *why)
 {
-    struct json_tokener *parser = json_tokener_new();
-    CHECK(parser != NULL);
-    json_tokener_set_flags(parser, JSON_TOKENER_STRICT);
-    vm->json = json_tokener_parse_ex(parser, bytes, (int)count);
-    enum json_tokener_error error = json_tokener_get_error(parser);
-    size_t end = json_tokener_get_parse_end(parser);
-    json_tokener_free(parser);
-    if (error == json_tokener_success)
+    struct json_parsed parsed = json_parse(bytes, count, JSON_TOKENER_DEFAULT_DEPTH, 0);
+    vm->json = parsed.value;
+    if (parsed.error == json_tokener_success)
         return take_members(vm, why);
-    unsigned line = 1;
-    for (size_t i = 0; i < end && i < count; i++)
-        line += bytes[i] == '\n';
-    text_add(why, "line %u: %s", line,
-             error == json_tokener_continue ? "unexpected end of file"
-                                            : json_tokener_error_desc(error));
+    text_add(why, "line %u: %s", parsed.line,
+             parsed.error == json_tokener_continue ? "unexpected end of file"
+                                                   : json_tokener_error_desc(parsed.error));
     return false;
 }
 

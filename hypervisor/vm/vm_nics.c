@@ -2,11 +2,11 @@
 #include "hypervisor/vm/vm_nics.h"
 
 #include <ctype.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/cli/value.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/vm/hardware/hardware.h"
 #include "hypervisor/vm/vm_check.h"
@@ -197,13 +197,13 @@ bool vm_nic_read(struct card_options *card, struct json_object *object, bool is_
 static void add_text(struct json_object *object, enum key key, const char *text)
 {
     if (text != NULL && *text != '\0')
-        json_object_object_add(object, keys[key], json_object_new_string(text));
+        json_add_text(object, keys[key], text);
 }
 
 static void add_number(struct json_object *object, enum key key, unsigned number)
 {
     if (number != 0)
-        json_object_object_add(object, keys[key], json_object_new_int64(number));
+        json_add_signed(object, keys[key], number);
 }
 
 struct json_object *vm_nic_describe(const struct card_options *card)

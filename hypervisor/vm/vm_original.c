@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/vm/vm_original.h"
 
-#include <json-c/json.h>
 #include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
 #include "base/host/program_answer.h"
+#include "base/json.h"
 #include "base/text.h"
 
 static bool is_disk(const struct vm *vm, const char *path)
@@ -46,7 +46,7 @@ enum vm_original vm_original_find(const char *home, const char *path)
         mount_type_is_foreign(path))
         return VM_ORIGINAL_NO;
     struct json_object *own = ask_volume(home);
-    bool is_copy = json_object_get_boolean(json_object_object_get(own, "is_copy"));
+    bool is_copy = json_flag(own, "is_copy");
     struct json_object *other = is_copy ? ask_volume(path) : NULL;
     bool is_known = own != NULL && (!is_copy || other != NULL);
     bool is_original =

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
@@ -33,7 +33,7 @@ static struct json_object *describe_cards(const struct machine_options *machine)
 static void add_number(struct json_object *json, const char *name, uint64_t number)
 {
     if (number != 0)
-        json_object_object_add(json, name, json_object_new_int64((int64_t)number));
+        json_add_signed(json, name, (int64_t)number);
 }
 
 static bool has_only(struct json_object *object, const char *const *names)
@@ -86,8 +86,7 @@ struct json_object *vm_describe(const struct vm *vm)
     add_number(json, "memory_limit_bytes", vm->memory.limit_bytes);
     add_number(json, "memory_shares", vm->memory.shares);
     if (machine->pages != GUEST_PAGES_THP)
-        json_object_object_add(json, "pages",
-                               json_object_new_string(guest_pages_names[machine->pages]));
+        json_add_text(json, "pages", guest_pages_names[machine->pages]);
     add_number(json, "vcpus", machine->vcpu_count);
     add_number(json, "vsock", machine->vsock_cid);
     if (machine->boot.kernel != NULL)
@@ -96,18 +95,14 @@ struct json_object *vm_describe(const struct vm *vm)
         json_object_object_add(json, "firmware", name_of(vm, machine->boot.firmware));
     if (machine->boot.initrd != NULL)
         json_object_object_add(json, "initrd", name_of(vm, machine->boot.initrd));
-    json_object_object_add(json, "command_line",
-                           json_object_new_string(machine->boot.command_line));
+    json_add_text(json, "command_line", machine->boot.command_line);
     json_object_object_add(json, "disks", disks);
     if (machine->cdrom.is_present)
         json_object_object_add(json, "cdrom",
                                name_of(vm, machine->cdrom.file != NULL ? machine->cdrom.file : ""));
-    json_object_object_add(json, "on_disk_loss",
-                           json_object_new_string(vm_loss_names[vm->on_disk_loss]));
+    json_add_text(json, "on_disk_loss", vm_loss_names[vm->on_disk_loss]);
     if (vm->on_host_shutdown != VM_HOST_SHUTDOWN_MIGRATE)
-        json_object_object_add(
-            json, "on_host_shutdown",
-            json_object_new_string(vm_host_shutdown_names[vm->on_host_shutdown]));
+        json_add_text(json, "on_host_shutdown", vm_host_shutdown_names[vm->on_host_shutdown]);
     json_object_object_add(json, "cards", describe_cards(machine));
     vm_settings_describe(&machine->hardware, json);
     if (is_version_1(json))

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm-web: the REST API and the web console. See docs/internals/web.md.
 #include "base/cli/json.h"
+#include "base/json.h"
 #include "hypervisor/web/api/members.h"
 #include "hypervisor/web/api/openapi.h"
 #include "hypervisor/web/commands.h"
 
 static int run_openapi(const struct cli_call *call)
 {
-    CLEANUP_MEMBERS struct json_object *document = openapi_make();
+    CLEANUP_JSON struct json_object *document = openapi_make();
     (void)call;
     cli_json_print(document);
     return 0;

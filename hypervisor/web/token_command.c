@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm-web token: API tokens from the command line. It needs no running service.
-#include <json-c/json.h>
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
@@ -8,6 +7,7 @@
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/cli/value.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/web/api/members.h"
 #include "hypervisor/web/broker/account.h"
@@ -21,8 +21,8 @@ enum { DAY_MS = 24 * 3600 * 1000 };
 static void record(const char *action, struct json_object *token)
 {
     TEXT(sentence, EVENT_MESSAGE_BYTES);
-    text_add(&sentence, "%s the %s token %s (%s) of %s", action, member_text(token, "role"),
-             member_text(token, "id"), member_text(token, "name"), member_text(token, "user"));
+    text_add(&sentence, "%s the %s token %s (%s) of %s", action, json_string(token, "role"),
+             json_string(token, "id"), json_string(token, "name"), json_string(token, "user"));
     event_post(NULL, &(struct event_post){.kind = "web.token", .message = sentence.bytes});
 }
 
@@ -36,7 +36,7 @@ static int run_create(const struct cli_call *call)
                                            .step = DAY_MS};
     const char *user = cli_has(call, "user") ? cli_value(call, "user") : "root";
     enum role role = cli_has(call, "role") ? role_parse(cli_value(call, "role")) : ROLE_VIEWER;
-    CLEANUP_MEMBERS struct json_object *token = NULL;
+    CLEANUP_JSON struct json_object *token = NULL;
     uint64_t ms = 0;
     TEXT(why, PATH_MAX);
     if (role == ROLE_NONE)
@@ -57,7 +57,7 @@ static int run_create(const struct cli_call *call)
     if (cli_has(call, "json"))
         cli_json_print(token);
     else
-        puts(member_text(token, "secret"));
+        puts(json_string(token, "secret"));
     return 0;
 }
 
@@ -74,7 +74,7 @@ static void add_date(struct cli_table *table, int64_t time_ms)
 static int run_list(const struct cli_call *call)
 {
     static const char *const members[] = {"id", "name", "user", "role"};
-    CLEANUP_MEMBERS struct json_object *tokens = NULL;
+    CLEANUP_JSON struct json_object *tokens = NULL;
     struct cli_table table;
     TEXT(why, PATH_MAX);
     if (geteuid() != 0)
@@ -89,7 +89,7 @@ static int run_list(const struct cli_call *call)
     for (size_t i = 0; i < json_object_array_length(tokens); i++) {
         struct json_object *token = json_object_array_get_idx(tokens, i);
         for (size_t j = 0; j < sizeof(members) / sizeof(members[0]); j++)
-            cli_table_add(&table, "%s", member_text(token, members[j]));
+            cli_table_add(&table, "%s", json_string(token, members[j]));
         add_date(&table, member_number(token, "created_ms"));
         add_date(&table, member_number(token, "expires_ms"));
     }
@@ -99,7 +99,7 @@ static int run_list(const struct cli_call *call)
 
 static int run_revoke(const struct cli_call *call)
 {
-    CLEANUP_MEMBERS struct json_object *token = NULL;
+    CLEANUP_JSON struct json_object *token = NULL;
     TEXT(why, PATH_MAX);
     if (geteuid() != 0)
         return web_fail(NEEDS_ROOT);

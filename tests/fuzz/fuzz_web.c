@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a worker of lunvm-web reads as root. The script is "METHOD PATH", a newline and a body. The
 // values of an accepted request are fields of its route, and within the limits.
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/api/limits.h"
@@ -50,8 +50,8 @@ static uint64_t run(const uint8_t *bytes, size_t length)
     *path++ = '\0';
     if (route_find(line, path, &match) != 0)
         return 1u << MARK_NO_ROUTE;
-    CLEANUP_MEMBERS struct json_object *values = fields_read(
-        match.route, NULL, (const char *)end + 1, (size_t)(bytes + length - end - 1), &why);
+    CLEANUP_JSON struct json_object *values = fields_read(match.route, NULL, (const char *)end + 1,
+                                                          (size_t)(bytes + length - end - 1), &why);
     CHECK((values == NULL) == (why.length > 0));
     return (match.parameter_count == 2 ? 1u << MARK_PARAMETERS : 0) |
            (values != NULL ? check_values(match.route, values) : 1u << MARK_REFUSED);

@@ -65,7 +65,7 @@ FUZZ_TARGETS      += nbd
 FUZZ_nbd          := $(FUZZ_BASE) fs/nbd/nbd_negotiate.c fs/nbd/nbd_transmit.c
 
 FUZZ_TARGETS      += web
-FUZZ_web          := $(FUZZ_BASE) base/escape.c $(addprefix hypervisor/web/api/,fields.c members.c) \
+FUZZ_web          := $(FUZZ_BASE) base/escape.c base/json.c $(addprefix hypervisor/web/api/,fields.c members.c) \
                      $(wildcard hypervisor/web/api/route*.c)
 
 FUZZ_TARGETS      += import

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Plays a front that checks nothing. Each line of the input is the first message of a request
 // (hypervisor/web/api/channel.h). It goes to a real worker, whose status is printed.
-#include <json-c/json.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -9,21 +8,22 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "hypervisor/web/api/channel.h"
 #include "hypervisor/web/api/members.h"
 #include "hypervisor/web/broker/worker.h"
 
 static int ask(int channel, const char *line)
 {
-    CLEANUP_MEMBERS struct json_object *head = json_tokener_parse(line);
-    CLEANUP_MEMBERS struct json_object *rest =
+    CLEANUP_JSON struct json_object *head = json_tokener_parse(line);
+    CLEANUP_JSON struct json_object *rest =
         json_tokener_parse("{\"body\": \"\", \"role\": \"administrator\"}");
     CHECK(head != NULL && channel_send(channel, head));
-    CLEANUP_MEMBERS struct json_object *first = channel_receive(channel);
+    CLEANUP_JSON struct json_object *first = channel_receive(channel);
     if (member_number(first, "status") != 0)
         return (int)member_number(first, "status");
     CHECK(channel_send(channel, rest));
-    CLEANUP_MEMBERS struct json_object *reply = channel_receive(channel);
+    CLEANUP_JSON struct json_object *reply = channel_receive(channel);
     return (int)member_number(reply, "status");
 }
 

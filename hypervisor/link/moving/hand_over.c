@@ -2,10 +2,10 @@
 #include "hypervisor/link/moving/hand_over.h"
 
 #include <inttypes.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/control_client.h"
 #include "hypervisor/link/moving/step.h"
@@ -20,7 +20,7 @@ bool hand_over_prepare(const struct disk_exports *exports, uint64_t *generations
     for (unsigned i = 0; i < exports->count; i++) {
         struct json_object *row = disk_exports_find(exports, i);
         bool waits = json_object_get_int(json_object_object_get(row, "waiting_for_space")) > 0;
-        generations[i] = json_object_get_uint64(json_object_object_get(row, "generation"));
+        generations[i] = json_number(row, "generation");
         json_object_put(row);
         if (generations[i] != 0 && !waits && !exports->is_foreign[i])
             continue;
@@ -60,13 +60,6 @@ void hand_over_deinit(struct hand_over *hand_over)
         json_object_put(hand_over->disks[--hand_over->count]);
 }
 
-// "": there is none.
-static const char *text_of(struct json_object *object, const char *name)
-{
-    const char *text = json_object_get_string(json_object_object_get(object, name));
-    return text != NULL ? text : "";
-}
-
 static struct json_object *arguments_of(const struct hand_over *hand_over, unsigned index)
 {
     return json_object_object_get(hand_over->disks[index], "arguments");
@@ -75,13 +68,13 @@ static struct json_object *arguments_of(const struct hand_over *hand_over, unsig
 // The disks from `first` to there are of one daemon, and fit into one request.
 static unsigned find_batch_end(const struct hand_over *hand_over, unsigned first)
 {
-    const char *daemon = text_of(hand_over->disks[first], "daemon");
+    const char *daemon = json_text(hand_over->disks[first], "daemon");
     size_t bytes = 0;
     for (unsigned i = first; i < hand_over->count; i++) {
         bytes += REQUEST_BYTES_BUT_FILE +
-                 JSON_BYTES_A_BYTE_MAX * strlen(text_of(arguments_of(hand_over, i), "file"));
+                 JSON_BYTES_A_BYTE_MAX * strlen(json_text(arguments_of(hand_over, i), "file"));
         if (i > first && (bytes >= CONTROL_REQUEST_BYTES_MAX ||
-                          strcmp(text_of(hand_over->disks[i], "daemon"), daemon) != 0))
+                          strcmp(json_text(hand_over->disks[i], "daemon"), daemon) != 0))
             return i;
     }
     return hand_over->count;
@@ -95,11 +88,9 @@ static struct json_object *make_batch(const struct hand_over *hand_over, unsigne
     const char *verb = hand_over->takes ? "export-create" : "export-offer";
     json_object_object_add(batch, "requests", requests);
     for (unsigned i = first, batch_end = find_batch_end(hand_over, first); i < batch_end; i++) {
-        struct json_object *request = json_object_new_object();
-        json_object_object_add(request, "verb",
-                               json_object_new_string(i < end ? verb : "export-expect"));
+        struct json_object *request = json_append_object(requests);
+        json_add_text(request, "verb", i < end ? verb : "export-expect");
         json_object_object_add(request, "arguments", json_object_get(arguments_of(hand_over, i)));
-        json_object_array_add(requests, request);
     }
     return batch;
 }
@@ -109,7 +100,7 @@ static enum hand_over_outcome judge(const char *file, struct json_object *result
 {
     if (result != NULL && !json_object_object_get_ex(result, "error", NULL))
         return json_object_object_get_ex(result, "taken", NULL) ? HAND_OVER_LOST : HAND_OVER_OURS;
-    vm_log("%s: %s", file, result != NULL ? text_of(result, "error") : why);
+    vm_log("%s: %s", file, result != NULL ? json_text(result, "error") : why);
     return HAND_OVER_OPEN;
 }
 
@@ -121,13 +112,14 @@ static enum hand_over_outcome ask_daemon(const struct hand_over *hand_over, unsi
     struct json_object *batch = make_batch(hand_over, first, end), *answer = NULL;
     enum hand_over_outcome outcome = HAND_OVER_OURS;
     TEXT(why, 512);
-    control_client_call(text_of(hand_over->disks[first], "daemon"), "batch", batch, &answer, &why);
+    control_client_call(json_text(hand_over->disks[first], "daemon"), "batch", batch, &answer,
+                        &why);
     struct json_object *results = json_object_object_get(answer, "results");
     for (unsigned i = first; i < end; i++) {
         struct json_object *result =
             results != NULL ? json_object_array_get_idx(results, i - first) : NULL;
         outcome = hand_over_combine(
-            outcome, judge(text_of(arguments_of(hand_over, i), "file"), result, why.bytes));
+            outcome, judge(json_text(arguments_of(hand_over, i), "file"), result, why.bytes));
     }
     json_object_put(answer);
     json_object_put(batch);

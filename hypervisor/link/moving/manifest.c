@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/link/moving/manifest.h"
 
-#include <json-c/json.h>
 #include <string.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/vm/vm_settings.h"
 
@@ -15,19 +15,19 @@ struct passing {
 
 static void pass_text(const struct passing *p, const char *name, char *text, size_t capacity)
 {
-    const char *found = json_object_get_string(json_object_object_get(p->object, name));
+    const char *found = json_text_or(p->object, name, NULL);
     if (p->loads)
         text_copy(text, capacity, found != NULL ? found : "");
     else
-        json_object_object_add(p->object, name, json_object_new_string(text));
+        json_add_text(p->object, name, text);
 }
 
 // 0 is left out.
 static uint64_t pass_number(const struct passing *p, const char *name, uint64_t number)
 {
     if (!p->loads && number != 0)
-        json_object_object_add(p->object, name, json_object_new_uint64(number));
-    return json_object_get_uint64(json_object_object_get(p->object, name));
+        json_add_number(p->object, name, number);
+    return json_number(p->object, name);
 }
 
 static uint64_t pass_of(const struct passing *p, const char *kind, unsigned index, uint64_t number)

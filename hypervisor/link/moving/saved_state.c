@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/link/moving/saved_state.h"
 
-#include <json-c/json.h>
 #include <string.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/moving/manifest.h"
 #include "hypervisor/link/moving/state_file.h"
@@ -60,8 +60,7 @@ void saved_state_release_detached(struct vm *vm)
     struct manifest manifest = {0};
     struct json_object *disks =
         read_manifest(vm, &manifest) ? json_object_object_get(manifest.description, "disks") : NULL;
-    size_t count =
-        json_object_is_type(disks, json_type_array) ? json_object_array_length(disks) : 0;
+    size_t count = json_length(disks);
     for (size_t i = 0; i < count && i < MACHINE_DISKS_MAX; i++) {
         const char *name = json_object_get_string(json_object_array_get_idx(disks, i));
         if (name != NULL && manifest.generations[i] != 0)

@@ -2,13 +2,13 @@
 #include "hypervisor/link/viewing/screen_link.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <sys/socket.h>
 
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
 #include "base/host/socket_files.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/link.h"
@@ -91,7 +91,7 @@ static bool ask_for_node(struct screen_link *link, const struct vm *vm)
     int socket = vm_connect(vm, "control", link->why);
     if (socket < 0 || !control_call(socket, "query-vnc", NULL, &answer, link->why))
         return false;
-    const char *node = json_object_get_string(json_object_object_get(answer, "node"));
+    const char *node = json_text_or(answer, "node", NULL);
     text_copy(link->node, sizeof(link->node), node != NULL ? node : "");
     json_object_put(answer);
     return true;

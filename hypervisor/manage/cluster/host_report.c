@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/cluster/host_report.h"
 
-#include <json-c/json.h>
 #include <stdio.h>
 #include <time.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/host/local_socket.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/manage/host/host_fitness.h"
@@ -65,18 +64,13 @@ static struct json_object *sample_vms(void)
     return samples;
 }
 
-static int64_t number_of(struct json_object *object, const char *name)
-{
-    return json_object_get_int64(json_object_object_get(object, name));
-}
-
 static int64_t disk_bytes(struct json_object *usage)
 {
     struct json_object *disks = json_object_object_get(usage, "disks");
     int64_t bytes = 0;
-    for (size_t i = 0; disks != NULL && i < json_object_array_length(disks); i++) {
+    for (size_t i = 0; i < json_length(disks); i++) {
         struct json_object *disk = json_object_array_get_idx(disks, i);
-        bytes += number_of(disk, "read_bytes") + number_of(disk, "write_bytes");
+        bytes += json_signed(disk, "read_bytes") + json_signed(disk, "write_bytes");
     }
     return bytes;
 }
@@ -84,16 +78,17 @@ static int64_t disk_bytes(struct json_object *usage)
 // NULL if the VM was reset or started between the samples.
 static struct json_object *rates_between(struct json_object *before, struct json_object *after)
 {
-    int64_t passed_ms = (number_of(after, "clock_ns") - number_of(before, "clock_ns")) / NS_PER_MS;
-    int64_t cpu_ns = number_of(after, "cpu_ns") - number_of(before, "cpu_ns");
+    int64_t passed_ms =
+        (json_signed(after, "clock_ns") - json_signed(before, "clock_ns")) / NS_PER_MS;
+    int64_t cpu_ns = json_signed(after, "cpu_ns") - json_signed(before, "cpu_ns");
     int64_t bytes = disk_bytes(after) - disk_bytes(before);
     if (before == NULL || passed_ms <= 0 || cpu_ns < 0)
         return NULL;
     struct json_object *rates = json_object_new_object();
-    cli_json_add_number(rates, "cpu_milli", (uint64_t)(cpu_ns / MILLI / passed_ms));
-    cli_json_add_number(rates, "memory_bytes", (uint64_t)number_of(after, "memory_bytes"));
-    cli_json_add_number(rates, "disk_bytes_per_s",
-                        bytes > 0 ? (uint64_t)(bytes / passed_ms * MILLI) : 0);
+    json_add_number(rates, "cpu_milli", (uint64_t)(cpu_ns / MILLI / passed_ms));
+    json_add_number(rates, "memory_bytes", (uint64_t)json_signed(after, "memory_bytes"));
+    json_add_number(rates, "disk_bytes_per_s",
+                    bytes > 0 ? (uint64_t)(bytes / passed_ms * MILLI) : 0);
     return rates;
 }
 
@@ -112,8 +107,8 @@ static void add_load(struct json_object *report, uint64_t cpus, uint64_t measure
                                rates_between(json_object_object_get(before, directory), usage));
     }
     if (last.all > first.all && last.busy >= first.busy)
-        cli_json_add_number(report, "cpu_milli",
-                            cpus * MILLI * (last.busy - first.busy) / (last.all - first.all));
+        json_add_number(report, "cpu_milli",
+                        cpus * MILLI * (last.busy - first.busy) / (last.all - first.all));
     json_object_object_add(report, "vms", vms);
     json_object_put(before);
     json_object_put(after);
@@ -127,7 +122,7 @@ static struct json_object *list_running(void)
     for (size_t i = 0; i < folders.count; i++) {
         char directory[PATH_MAX];
         if (local_vm_read_directory(folders.each[i], directory))
-            json_object_array_add(directories, json_object_new_string(directory));
+            json_append_text(directories, directory);
     }
     return directories;
 }
@@ -138,7 +133,7 @@ static void add_objection(struct json_object *report, const char *directory)
     TEXT(why, LINE_BYTES);
     bool is_loaded = vm_load(&vm, directory, &why);
     if (!is_loaded || !host_fitness_check(&vm, false, &why))
-        cli_json_add_text(report, "objection", why.bytes);
+        json_add_text(report, "objection", why.bytes);
     if (is_loaded)
         vm_unload(&vm);
 }
@@ -147,11 +142,11 @@ struct json_object *host_report_make(uint64_t measure_ms, const char *directory)
 {
     struct json_object *report = json_object_new_object();
     uint64_t cpus = (uint64_t)sysconf(_SC_NPROCESSORS_ONLN);
-    cli_json_add_number(report, "memory_bytes", memory_pool_bytes());
-    cli_json_add_number(report, "cpus", cpus);
-    cli_json_add_flag(report, "shutting_down", host_shutdown_has_begun());
+    json_add_number(report, "memory_bytes", memory_pool_bytes());
+    json_add_number(report, "cpus", cpus);
+    json_add_flag(report, "shutting_down", host_shutdown_has_begun());
     json_object_object_add(report, "running", list_running());
-    cli_json_add_flag(report, "plans", true);
+    json_add_flag(report, "plans", true);
     if (directory != NULL)
         add_objection(report, directory);
     if (measure_ms > 0)

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/cluster/host_request.h"
 
-#include <json-c/json.h>
 #include <limits.h>
 #include <string.h>
 
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "hypervisor/link/link.h"
@@ -49,9 +48,9 @@ struct json_object *host_request_report(const char *host, uint64_t measure_ms,
 {
     struct json_object *request = json_object_new_object();
     bool is_reached;
-    cli_json_add_text(request, "what", "report");
-    cli_json_add_number(request, "measure_ms", measure_ms);
-    cli_json_add_text(request, "directory", directory);
+    json_add_text(request, "what", "report");
+    json_add_number(request, "measure_ms", measure_ms);
+    json_add_text(request, "directory", directory);
     struct json_object *report = ask(host, request, &is_reached, why);
     return report == NULL && is_reached ? json_object_new_object() : report;
 }
@@ -61,8 +60,8 @@ struct json_object *host_request_survey(const char *host, const char *command)
     struct json_object *request = json_object_new_object();
     bool is_reached;
     TEXT(ignored, 1);
-    cli_json_add_text(request, "what", "survey");
-    cli_json_add_text(request, "command", command);
+    json_add_text(request, "what", "survey");
+    json_add_text(request, "command", command);
     return ask(host, request, &is_reached, &ignored);
 }
 
@@ -70,11 +69,11 @@ bool host_request_start(const char *host, const struct host_start *wish, struct 
 {
     struct json_object *request = json_object_new_object(), *error = NULL;
     bool is_reached;
-    cli_json_add_text(request, "what", wish->restores ? "restore" : "start");
-    cli_json_add_text(request, "directory", wish->directory);
-    cli_json_add_flag(request, "force", wish->is_forced);
-    cli_json_add_flag(request, "eager", wish->is_eager);
-    cli_json_add_text(request, "bandwidth", wish->bandwidth);
+    json_add_text(request, "what", wish->restores ? "restore" : "start");
+    json_add_text(request, "directory", wish->directory);
+    json_add_flag(request, "force", wish->is_forced);
+    json_add_flag(request, "eager", wish->is_eager);
+    json_add_text(request, "bandwidth", wish->bandwidth);
     struct json_object *result = ask(host, request, &is_reached, why);
     if (json_object_object_get_ex(result, "error", &error))
         text_add(why, "%s: %s", host, json_object_get_string(error));
@@ -89,8 +88,8 @@ bool host_request_step(const char *host, const char *step, const char *argument,
 {
     struct json_object *request = json_object_new_object(), *error = NULL;
     bool is_reached;
-    cli_json_add_text(request, "what", step);
-    cli_json_add_text(request, "argument", argument);
+    json_add_text(request, "what", step);
+    json_add_text(request, "argument", argument);
     struct json_object *result = ask(host, request, &is_reached, why);
     if (json_object_object_get_ex(result, "error", &error))
         text_add(why, "%s", json_object_get_string(error));
@@ -106,8 +105,8 @@ void host_request_release(const char *host, const char *directory)
     struct json_object *request = json_object_new_object();
     bool is_reached;
     TEXT(ignored, 1);
-    cli_json_add_text(request, "what", "release");
-    cli_json_add_text(request, "directory", directory);
+    json_add_text(request, "what", "release");
+    json_add_text(request, "directory", directory);
     json_object_put(ask(host, request, &is_reached, &ignored));
 }
 
@@ -117,13 +116,13 @@ void host_request_release(const char *host, const char *directory)
 static struct json_object *start(struct json_object *request, const char *subcommand)
 {
     enum { FIXED = 4, ARGUMENTS_MAX = 9 };
-    const char *directory = json_object_get_string(json_object_object_get(request, "directory"));
-    const char *bandwidth = json_object_get_string(json_object_object_get(request, "bandwidth"));
+    const char *directory = json_text_or(request, "directory", NULL);
+    const char *bandwidth = json_text_or(request, "bandwidth", NULL);
     const char *arguments[ARGUMENTS_MAX] = {COMMAND_SELF, subcommand, "--no-ha", directory};
     size_t count = FIXED;
-    if (json_object_get_boolean(json_object_object_get(request, "force")))
+    if (json_flag(request, "force"))
         arguments[count++] = "--force";
-    if (json_object_get_boolean(json_object_object_get(request, "eager")))
+    if (json_flag(request, "eager"))
         arguments[count++] = "--eager";
     if (bandwidth != NULL) {
         arguments[count++] = "--bandwidth";
@@ -132,34 +131,33 @@ static struct json_object *start(struct json_object *request, const char *subcom
     struct json_object *result = json_object_new_object();
     TEXT(why, WHY_BYTES);
     if (directory == NULL || directory[0] != '/')
-        cli_json_add_text(result, "error", "the request does not name a VM's directory");
+        json_add_text(result, "error", "the request does not name a VM's directory");
     else if (!command_run(arguments, NULL, NULL, &why))
-        cli_json_add_text(result, "error", why.bytes);
+        json_add_text(result, "error", why.bytes);
     return result;
 }
 
 static struct json_object *take_step(struct json_object *request, const char *step)
 {
-    const char *argument = json_object_get_string(json_object_object_get(request, "argument"));
+    const char *argument = json_text_or(request, "argument", NULL);
     struct json_object *result = json_object_new_object();
     TEXT(why, WHY_BYTES);
     if (!host_step_run(step, argument != NULL ? argument : "", &why))
-        cli_json_add_text(result, "error", why.bytes);
+        json_add_text(result, "error", why.bytes);
     return result;
 }
 
 static struct json_object *work(const void *text)
 {
     struct json_object *request = json_tokener_parse(text);
-    const char *what = json_object_get_string(json_object_object_get(request, "what"));
-    uint64_t measure_ms = json_object_get_uint64(json_object_object_get(request, "measure_ms"));
+    const char *what = json_text_or(request, "what", NULL);
+    uint64_t measure_ms = json_number(request, "measure_ms");
     if (what != NULL && strcmp(what, "report") == 0 && measure_ms <= HOST_MEASURE_MS_MAX)
-        return host_report_make(
-            measure_ms, json_object_get_string(json_object_object_get(request, "directory")));
+        return host_report_make(measure_ms, json_text_or(request, "directory", NULL));
     if (what != NULL && strcmp(what, "survey") == 0)
-        return vm_survey_answer(json_object_get_string(json_object_object_get(request, "command")));
+        return vm_survey_answer(json_text_or(request, "command", NULL));
     if (what != NULL && strcmp(what, "release") == 0) {
-        stale_claims_release(json_object_get_string(json_object_object_get(request, "directory")));
+        stale_claims_release(json_text_or(request, "directory", NULL));
         return json_object_new_object();
     }
     if (what != NULL && host_step_exists(what))

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/cluster/host_steps.h"
 
-#include <json-c/json.h>
 #include <limits.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/link/nodes.h"
@@ -126,7 +125,7 @@ static struct json_object *give(const void *context)
     TEXT(why, WHY_BYTES);
     if (order->host != NULL ? !host_request_step(order->host, order->step, order->argument, &why)
                             : !host_step_run(order->step, order->argument, &why))
-        cli_json_add_text(result, "error", why.bytes);
+        json_add_text(result, "error", why.bytes);
     return result;
 }
 
@@ -152,7 +151,7 @@ bool host_step_run_everywhere(const char *step, const char *argument, struct tex
         if ((members.online >> i & 1) == 0)
             continue;
         struct json_object *result = background_end(&jobs[i], local_now_ms() + STEP_MS);
-        const char *error = json_object_get_string(json_object_object_get(result, "error"));
+        const char *error = json_text_or(result, "error", NULL);
         if (result == NULL || error != NULL) {
             text_add(why, "%s%s: %s", separator, nodes.each[i].name,
                      error != NULL ? error : "no answer");

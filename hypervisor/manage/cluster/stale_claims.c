@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/cluster/stale_claims.h"
 
-#include <json-c/json.h>
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
@@ -65,7 +65,7 @@ static bool is_unserved(const char *disk)
     bool is_free = rows != NULL && stat(disk, &status) == 0;
     for (size_t i = 0; is_free && i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
-        is_free = json_object_get_uint64(json_object_object_get(row, "inode")) != status.st_ino;
+        is_free = json_number(row, "inode") != status.st_ino;
     }
     json_object_put(answer);
     return is_free;

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/cluster/vm_survey.h"
 
-#include <json-c/json.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/host/node_name.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/link/section.h"
@@ -28,7 +27,7 @@ enum { VM_MS = 500, HOST_MS = 2000, SURVEY_MS = 3000, ANSWER_BYTES_MAX = SECTION
 static void add_disk(struct json_object *answers, struct json_object *export)
 {
     static const char prefix[] = VM_RUN "/";
-    const char *socket = json_object_get_string(json_object_object_get(export, "socket"));
+    const char *socket = json_text_or(export, "socket", NULL);
     if (socket == NULL || strncmp(socket, prefix, strlen(prefix)) != 0)
         return;
     const char *folder = socket + strlen(prefix);
@@ -38,12 +37,9 @@ static void add_disk(struct json_object *answers, struct json_object *export)
         json_object_object_get(json_object_object_get(answers, name.bytes), "disks");
     if (disks == NULL)
         return;
-    struct json_object *disk = json_object_new_object();
-    cli_json_add_number(disk, "read_bytes",
-                        json_object_get_uint64(json_object_object_get(export, "lane_read_bytes")));
-    cli_json_add_number(disk, "write_bytes",
-                        json_object_get_uint64(json_object_object_get(export, "lane_write_bytes")));
-    json_object_array_add(disks, disk);
+    struct json_object *disk = json_append_object(disks);
+    json_add_number(disk, "read_bytes", json_number(export, "lane_read_bytes"));
+    json_add_number(disk, "write_bytes", json_number(export, "lane_write_bytes"));
 }
 
 static void add_disks(struct json_object *answers)
@@ -54,7 +50,7 @@ static void add_disks(struct json_object *answers)
         struct json_object *answer = program_ask(
             (const char *const[]){"lunfs", "export", "list", volumes.each[i], "--json", NULL});
         struct json_object *exports = json_object_object_get(answer, "exports");
-        for (size_t j = 0; exports != NULL && j < json_object_array_length(exports); j++)
+        for (size_t j = 0; j < json_length(exports); j++)
             add_disk(answers, json_object_array_get_idx(exports, j));
         json_object_put(answer);
     }
@@ -66,8 +62,8 @@ static struct json_object *ask_vm(const char *folder, bool is_for_usage)
     struct json_object *answer = local_vm_ask(
         folder, is_for_usage ? "query-resources" : "query-status", local_now_ms() + VM_MS);
     if (answer != NULL && is_for_usage) {
-        cli_json_add_number(answer, "clock_ns", host_clock_ns(CLOCK_MONOTONIC));
-        json_object_object_add(answer, "disks", json_object_new_array());
+        json_add_number(answer, "clock_ns", host_clock_ns(CLOCK_MONOTONIC));
+        json_add_array(answer, "disks");
     }
     return answer;
 }

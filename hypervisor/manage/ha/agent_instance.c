@@ -2,7 +2,6 @@
 // The agent's means: the VM's instance on this host, a look at the volume, and notes.
 #include <fcntl.h>
 #include <inttypes.h>
-#include <json-c/json.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,11 +9,11 @@
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/host/local_socket.h"
 #include "base/host/mount_type.h"
 #include "base/host/node_name.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/nodes.h"
@@ -114,8 +113,8 @@ void agent_pass_policies(const struct agent *agent)
     bool resets = agent->policies[POLICY_ON_WATCHDOG] == POLICY_GUEST_IN_PLACE;
     bool ignores = agent->policies[POLICY_ON_PANIC] == POLICY_GUEST_IN_PLACE;
     TEXT(ignored, 1);
-    cli_json_add_text(actions, "watchdog", resets ? "reset" : "poweroff");
-    cli_json_add_text(actions, "panic", ignores ? "none" : "shutdown");
+    json_add_text(actions, "watchdog", resets ? "reset" : "poweroff");
+    json_add_text(actions, "panic", ignores ? "none" : "shutdown");
     local_vm_call(agent->folder, "set-action", actions, local_now_ms() + AGENT_ANSWER_MS, &ignored);
     json_object_put(actions);
 }
@@ -133,9 +132,9 @@ bool agent_waits_for_space(const struct agent *agent)
     control_limit_wait(socket, AGENT_ANSWER_MS);
     control_call(socket, "query-usage", NULL, &usage, &ignored);
     struct json_object *disks = json_object_object_get(usage, "disks");
-    for (size_t i = 0; disks != NULL && i < json_object_array_length(disks); i++) {
+    for (size_t i = 0; i < json_length(disks); i++) {
         struct json_object *disk = json_object_array_get_idx(disks, i);
-        waits |= json_object_get_int64(json_object_object_get(disk, "waiting_for_space")) > 0;
+        waits |= json_signed(disk, "waiting_for_space") > 0;
     }
     json_object_put(usage);
     return waits;
@@ -198,13 +197,13 @@ static struct json_object *look(const void *directory)
         return NULL;
     run_record_read(&vm, &record);
     struct json_object *seen = json_object_new_object();
-    cli_json_add_text(seen, "node", runner.is_running ? runner.node : "");
-    cli_json_add_flag(seen, "saved", vm_is_saved(&vm));
+    json_add_text(seen, "node", runner.is_running ? runner.node : "");
+    json_add_flag(seen, "saved", vm_is_saved(&vm));
     // The supervisor of an earlier release records nothing, so its end may have been a crash.
-    cli_json_add_number(seen, "end", record.since_s != 0 ? record.end : RUN_OPEN);
-    cli_json_add_number(seen, "by", record.by);
-    cli_json_add_flag(seen, "unrecorded", record.since_s == 0);
-    cli_json_add_text(seen, "reason", record.reason);
+    json_add_number(seen, "end", record.since_s != 0 ? record.end : RUN_OPEN);
+    json_add_number(seen, "by", record.by);
+    json_add_flag(seen, "unrecorded", record.since_s == 0);
+    json_add_text(seen, "reason", record.reason);
     return seen;
 }
 
@@ -214,14 +213,13 @@ void agent_look(const struct agent *agent, uint64_t limit_ms, struct sighting *s
     *sighting = (struct sighting){.is_known = seen != NULL};
     if (seen == NULL)
         return;
-    text_copy(sighting->node, sizeof(sighting->node),
-              json_object_get_string(json_object_object_get(seen, "node")));
+    text_copy(sighting->node, sizeof(sighting->node), json_text_or(seen, "node", NULL));
     text_copy(sighting->record.reason, sizeof(sighting->record.reason),
-              json_object_get_string(json_object_object_get(seen, "reason")));
+              json_text_or(seen, "reason", NULL));
     sighting->is_running = sighting->node[0] != '\0';
     sighting->is_here = sighting->is_running && node_name_is_own(sighting->node);
-    sighting->is_unrecorded = json_object_get_boolean(json_object_object_get(seen, "unrecorded"));
-    sighting->is_saved = json_object_get_boolean(json_object_object_get(seen, "saved"));
+    sighting->is_unrecorded = json_flag(seen, "unrecorded");
+    sighting->is_saved = json_flag(seen, "saved");
     sighting->record.end = (enum run_end)json_object_get_int(json_object_object_get(seen, "end"));
     sighting->record.by = (enum run_actor)json_object_get_int(json_object_object_get(seen, "by"));
     json_object_put(seen);

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/ha/ha_warnings.h"
 
-#include <json-c/json.h>
 #include <limits.h>
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/plural.h"
 #include "base/text.h"
@@ -33,10 +32,10 @@ warn(struct search *search, const char *kind, const struct xml *resource, const 
     va_start(arguments, format);
     text_add_arguments(&text, format, arguments);
     va_end(arguments);
-    cli_json_add_text(warning, "kind", kind);
-    cli_json_add_text(warning, "directory",
-                      resource != NULL ? cib_get(resource, CIB_PARAMETERS, "directory") : "");
-    cli_json_add_text(warning, "text", text.bytes);
+    json_add_text(warning, "kind", kind);
+    json_add_text(warning, "directory",
+                  resource != NULL ? cib_get(resource, CIB_PARAMETERS, "directory") : "");
+    json_add_text(warning, "text", text.bytes);
     json_object_array_add(search->found, warning);
 }
 

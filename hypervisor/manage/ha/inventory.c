@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/ha/inventory.h"
 
-#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <time.h>
 
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/background.h"
@@ -108,15 +108,10 @@ static struct json_object *ask_host(const void *context)
                : host_report_make(question->wish->measure_ms, question->wish->directory);
 }
 
-static uint64_t number_of(struct json_object *object, const char *name)
-{
-    return json_object_get_uint64(json_object_object_get(object, name));
-}
-
 static void take_load(struct inventory *inventory, int host, struct json_object *report)
 {
     struct json_object *vms = json_object_object_get(report, "vms");
-    uint64_t all_cpu = number_of(report, "cpu_milli"), vm_cpu = 0;
+    uint64_t all_cpu = json_number(report, "cpu_milli"), vm_cpu = 0;
     for (size_t i = 0; i < inventory->model.vm_count; i++) {
         struct model_vm *vm = &inventory->model.vms[i];
         if (vm->host != host)
@@ -125,9 +120,9 @@ static void take_load(struct inventory *inventory, int host, struct json_object 
         vm->is_fixed = vm->is_fixed || rates == NULL;
         if (rates == NULL)
             continue;
-        vm->load[MODEL_CPU] = number_of(rates, "cpu_milli");
-        vm->load[MODEL_MEMORY] = number_of(rates, "memory_bytes");
-        vm->load[MODEL_DISK] = number_of(rates, "disk_bytes_per_s");
+        vm->load[MODEL_CPU] = json_number(rates, "cpu_milli");
+        vm->load[MODEL_MEMORY] = json_number(rates, "memory_bytes");
+        vm->load[MODEL_DISK] = json_number(rates, "disk_bytes_per_s");
         vm_cpu += vm->load[MODEL_CPU];
     }
     inventory->model.hosts[host].other_cpu = all_cpu > vm_cpu ? all_cpu - vm_cpu : 0;
@@ -137,8 +132,7 @@ static void take_load(struct inventory *inventory, int host, struct json_object 
 static void take_running(struct inventory *inventory, int host, struct json_object *report)
 {
     struct json_object *running = json_object_object_get(report, "running");
-    size_t count =
-        json_object_is_type(running, json_type_array) ? json_object_array_length(running) : 0;
+    size_t count = json_length(running);
     for (size_t i = 0; i < count; i++) {
         const char *directory = json_object_get_string(json_object_array_get_idx(running, i));
         size_t vm = directory != NULL ? inventory_find_vm(inventory, directory) : 0;
@@ -152,7 +146,7 @@ static void take_running(struct inventory *inventory, int host, struct json_obje
 
 static void take_objection(struct inventory *inventory, int host, struct json_object *report)
 {
-    const char *objection = json_object_get_string(json_object_object_get(report, "objection"));
+    const char *objection = json_text_or(report, "objection", NULL);
     inventory->objections[host] = objection != NULL ? strdup(objection) : NULL;
 }
 
@@ -161,14 +155,14 @@ static void take_report(struct inventory *inventory, int index, struct json_obje
     struct model_host *host = &inventory->model.hosts[index];
     if (report == NULL)
         host->unusable = "does not run `lunvm listen`";
-    if (json_object_get_boolean(json_object_object_get(report, "shutting_down")))
+    if (json_flag(report, "shutting_down"))
         host->unusable = "is shutting down";
-    if (number_of(report, "memory_bytes") != 0) {
-        host->capacity[MODEL_MEMORY] = number_of(report, "memory_bytes");
-        host->capacity[MODEL_CPU] = number_of(report, "cpus") * MILLI;
+    if (json_number(report, "memory_bytes") != 0) {
+        host->capacity[MODEL_MEMORY] = json_number(report, "memory_bytes");
+        host->capacity[MODEL_CPU] = json_number(report, "cpus") * MILLI;
         inventory->reported |= model_host_bit(index);
     }
-    if (json_object_get_boolean(json_object_object_get(report, "plans")))
+    if (json_flag(report, "plans"))
         inventory->planning |= model_host_bit(index);
     take_running(inventory, index, report);
     take_load(inventory, index, report);

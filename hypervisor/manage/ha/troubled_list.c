@@ -2,10 +2,10 @@
 #include "hypervisor/manage/ha/troubled_list.h"
 
 #include <glob.h>
-#include <json-c/json.h>
 #include <unistd.h>
 
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/manage/cluster/background.h"
@@ -53,7 +53,7 @@ static struct json_object *list_names(const void *folder)
         return NULL;
     struct json_object *names = json_object_new_array();
     for (size_t i = 0; i < directories.count; i++)
-        json_object_array_add(names, json_object_new_string(directories.each[i]));
+        json_append_text(names, directories.each[i]);
     return names;
 }
 
@@ -70,7 +70,7 @@ static struct json_object *guess_names(const void *unused)
         text_add(&pattern, "%s/vms/*", volumes.each[i]);
         glob(pattern.bytes, GLOB_NOESCAPE, NULL, &found);
         for (size_t j = 0; j < found.gl_pathc; j++)
-            json_object_array_add(names, json_object_new_string(found.gl_pathv[j]));
+            json_append_text(names, found.gl_pathv[j]);
         globfree(&found);
     }
     return names;

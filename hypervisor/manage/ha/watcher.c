@@ -2,7 +2,6 @@
 // All work is done in child processes. One that hangs on a volume then delays no plan.
 #include "hypervisor/manage/ha/watcher.h"
 
-#include <json-c/json.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,10 +9,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/cli/json.h"
 #include "base/crc32c.h"
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/event_post.h"
 #include "hypervisor/link/nodes.h"
@@ -72,10 +71,10 @@ static void report(struct cib *cib, void *context)
 {
     struct json_object *result = context;
     bool coordinates = is_coordinator(cib);
-    cli_json_add_flag(result, "enabled", resources_are_enabled(cib));
-    cli_json_add_flag(result, "converts",
-                      coordinates && resources_are_enabled(cib) && !resources_are_planned(cib) &&
-                          are_all_upgraded(cib));
+    json_add_flag(result, "enabled", resources_are_enabled(cib));
+    json_add_flag(result, "converts",
+                  coordinates && resources_are_enabled(cib) && !resources_are_planned(cib) &&
+                      are_all_upgraded(cib));
     json_object_object_add(result, "warnings", coordinates ? ha_warnings_find(cib) : NULL);
 }
 
@@ -86,25 +85,21 @@ static struct json_object *renew(const void *unused)
     (void)unused;
     if (!ha_update(report, result, &ignored))
         return NULL;
-    if (json_object_get_boolean(json_object_object_get(result, "converts")))
+    if (json_flag(result, "converts"))
         command_run((const char *[]){COMMAND_SELF, "ha", "enable", NULL}, NULL, NULL, &ignored);
     return result;
-}
-
-static const char *text_of(struct json_object *object, const char *name)
-{
-    return json_object_get_string(json_object_object_get(object, name));
 }
 
 static void take_warnings(struct watcher *watcher, struct json_object *found)
 {
     struct json_object *current = json_object_new_object();
-    for (size_t i = 0; found != NULL && i < json_object_array_length(found); i++) {
+    for (size_t i = 0; i < json_length(found); i++) {
         struct json_object *warning = json_object_array_get_idx(found, i), *old, *since;
         TEXT(key, PATH_MAX + STAMP_BYTES);
-        text_add(&key, "%s %s", text_of(warning, "kind"), text_of(warning, "directory"));
+        text_add(&key, "%s %s", json_text_or(warning, "kind", NULL),
+                 json_text_or(warning, "directory", NULL));
         if (!json_object_object_get_ex(watcher->warnings, key.bytes, &old))
-            cli_json_add_number(warning, "since_ms", local_now_ms());
+            json_add_number(warning, "since_ms", local_now_ms());
         else if (json_object_object_get_ex(old, "since_ms", &since))
             json_object_object_add(warning, "since_ms", json_object_get(since));
         json_object_object_add(current, key.bytes, json_object_get(warning));
@@ -117,7 +112,7 @@ static void post_warnings(const struct watcher *watcher)
 {
     json_object_object_foreach(watcher->warnings, key, warning)
     {
-        const char *directory = text_of(warning, "directory");
+        const char *directory = json_text_or(warning, "directory", NULL);
         struct json_object *since;
         (void)key;
         if (!json_object_object_get_ex(warning, "since_ms", &since) ||
@@ -125,7 +120,7 @@ static void post_warnings(const struct watcher *watcher)
             continue;
         event_post(event_post_has_volume(directory) ? directory : NULL,
                    &(struct event_post){.kind = "ha.warning",
-                                        .message = text_of(warning, "text"),
+                                        .message = json_text_or(warning, "text", NULL),
                                         .vm = *directory != '\0' ? basename(directory) : NULL,
                                         .user = "",
                                         .origin = "",
@@ -146,7 +141,7 @@ static void plan_if_due(struct watcher *watcher, const struct xml *version)
     watcher->plan_due_ms =
         local_now_ms() + (warnings == NULL && watcher->is_enabled ? FOLLOWER_MS : 0);
     if (result != NULL) {
-        watcher->is_enabled = json_object_get_boolean(json_object_object_get(result, "enabled"));
+        watcher->is_enabled = json_flag(result, "enabled");
         text_copy(watcher->plan_stamp, STAMP_BYTES, stamp.bytes);
     }
     json_object_put(result);

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -13,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/host/node_name.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "hypervisor/link/control_call.h"
@@ -94,8 +94,8 @@ static bool depart(const struct leaver *leaver, const char *node, uint64_t deadl
 {
     TEXT(why, WHY_BYTES);
     struct json_object *arguments = json_object_new_object();
-    json_object_object_add(arguments, "name", json_object_new_string(node != NULL ? node : ""));
-    json_object_object_add(arguments, "if_busy", json_object_new_string("force"));
+    json_add_text(arguments, "name", node != NULL ? node : "");
+    json_add_text(arguments, "if_busy", "force");
     if (node == NULL)
         announce(leaver->folder);
     bool is_done = local_vm_call(leaver->folder, node != NULL ? "migrate" : "save", arguments,

@@ -3,15 +3,14 @@
 
 #include <fcntl.h>
 #include <glob.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/host/local_socket.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/vm/catalog/vm_names.h"
@@ -168,8 +167,8 @@ void local_vm_announce_stop(const char *folder, enum run_actor by, const char *r
 {
     struct json_object *arguments = json_object_new_object();
     TEXT(ignored, 1);
-    cli_json_add_text(arguments, "by", run_actor_names[by]);
-    cli_json_add_text(arguments, "reason", reason);
+    json_add_text(arguments, "by", run_actor_names[by]);
+    json_add_text(arguments, "reason", reason);
     local_vm_call(folder, "set-stop-cause", arguments, local_now_ms() + ANNOUNCE_MS, &ignored);
     json_object_put(arguments);
 }

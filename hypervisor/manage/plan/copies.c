@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/plan/child.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
@@ -35,7 +35,7 @@ static void add_node(struct json_object *copy, const char *directory)
         vm_find_runner(&vm, &runner);
         vm_unload(&vm);
     }
-    cli_json_add_text(copy, "node", runner.is_running ? runner.node : NULL);
+    json_add_text(copy, "node", runner.is_running ? runner.node : NULL);
 }
 
 static struct json_object *describe(const struct site *site, const struct plan_member *member,
@@ -47,10 +47,10 @@ static struct json_object *describe(const struct site *site, const struct plan_m
     if (copy == NULL)
         return NULL;
     // Its files are gone, but the other site may not have been promoted yet.
-    if (site_json_text(copy, "handover")[0] != '\0')
-        cli_json_add_text(copy, "role", "demoting");
-    cli_json_add_text(copy, "name", member->name);
-    cli_json_add_flag(copy, "vm", member->is_vm);
+    if (json_text(copy, "handover")[0] != '\0')
+        json_add_text(copy, "role", "demoting");
+    json_add_text(copy, "name", member->name);
+    json_add_flag(copy, "vm", member->is_vm);
     if (member->is_vm)
         add_node(copy, path);
     return copy;
@@ -60,13 +60,13 @@ struct json_object *copies_report(const struct site *site, struct text *why)
 {
     const struct plan *plan = site->plan;
     const struct plan_group *group = plan->groups;
-    CLEANUP_JSON_OBJECT struct json_object *report = json_object_new_array();
+    CLEANUP_JSON struct json_object *report = json_object_new_array();
     for (size_t i = 0; i < plan->member_count; i++) {
         struct json_object *copy = describe(site, &plan->members[i], why);
         if (copy == NULL)
             return NULL;
         group += i == group->end;
-        cli_json_add_text(copy, "group", group->name);
+        json_add_text(copy, "group", group->name);
         json_object_array_add(report, copy);
     }
     return json_object_get(report);
@@ -74,12 +74,12 @@ struct json_object *copies_report(const struct site *site, struct text *why)
 
 bool copy_has_role(struct json_object *copy, const char *role)
 {
-    return strcmp(site_json_text(copy, "role"), role) == 0;
+    return strcmp(json_text(copy, "role"), role) == 0;
 }
 
 bool copy_check_primary(const struct site *site, const struct plan_member *member, struct text *why)
 {
-    CLEANUP_JSON_OBJECT struct json_object *copy = replicate(site, member, "status", NULL, why);
+    CLEANUP_JSON struct json_object *copy = replicate(site, member, "status", NULL, why);
     if (copy != NULL && !copy_has_role(copy, "primary"))
         text_add(why, "this site has no primary copy of it");
     return copy_has_role(copy, "primary");
@@ -88,7 +88,7 @@ bool copy_check_primary(const struct site *site, const struct plan_member *membe
 bool copy_find_state(const struct site *site, const struct plan_member *member,
                      struct json_object *copy, char path[PATH_MAX], struct text *why)
 {
-    const char *state = site_json_text(copy, "state");
+    const char *state = json_text(copy, "state");
     char directory[PATH_MAX];
     struct text text;
     if (state[0] == '\0') {
@@ -136,11 +136,11 @@ static bool transfer(const struct site *site, const struct plan_member *member, 
                      struct text *why)
 {
     TEXT(size, SIZE_BYTES);
-    CLEANUP_JSON_OBJECT struct json_object *result =
+    CLEANUP_JSON struct json_object *result =
         replicate(site, member, "run", overwrites ? "--overwrite" : NULL, why);
     if (result == NULL)
         return false;
-    text_add_size(&size, json_object_get_uint64(json_object_object_get(result, "sent_bytes")));
+    text_add_size(&size, json_number(result, "sent_bytes"));
     site_say(site, "%s: sent %s", member->name, size.bytes);
     return true;
 }
@@ -149,12 +149,12 @@ static bool transfer(const struct site *site, const struct plan_member *member, 
 static bool ensure_job(const struct site *site, const struct plan_member *member,
                        struct json_object *copy, struct text *why)
 {
-    return site_json_text(copy, "target")[0] != '\0' || copy_add_job(site, member, why);
+    return json_text(copy, "target")[0] != '\0' || copy_add_job(site, member, why);
 }
 
 bool copies_send(const struct site *site, bool overwrites, struct text *why)
 {
-    CLEANUP_JSON_OBJECT struct json_object *report = copies_report(site, why);
+    CLEANUP_JSON struct json_object *report = copies_report(site, why);
     bool is_done = report != NULL;
     // A member that fails must not leave the others unprotected.
     for (size_t i = 0; report != NULL && i < site->plan->member_count; i++) {
@@ -197,13 +197,13 @@ bool copies_check_users(const struct site *site, struct text *why)
 
 bool copies_hand_over(const struct site *site, struct text *why)
 {
-    CLEANUP_JSON_OBJECT struct json_object *report = copies_report(site, why);
+    CLEANUP_JSON struct json_object *report = copies_report(site, why);
     for (size_t i = 0; report != NULL && i < site->plan->member_count; i++) {
         const struct plan_member *member = &site->plan->members[i];
         struct json_object *copy = json_object_array_get_idx(report, i);
         if (!copy_has_role(copy, "primary") && !copy_has_role(copy, "demoting"))
             continue;
-        CLEANUP_JSON_OBJECT struct json_object *result =
+        CLEANUP_JSON struct json_object *result =
             replicate(site, member, "handover", "--ignore-vms", why);
         if (result == NULL)
             return false;
@@ -215,7 +215,6 @@ bool copies_hand_over(const struct site *site, struct text *why)
 
 bool copy_promote(const struct site *site, const struct plan_member *member, struct text *why)
 {
-    CLEANUP_JSON_OBJECT struct json_object *result =
-        replicate(site, member, "promote", "--force", why);
+    CLEANUP_JSON struct json_object *result = replicate(site, member, "promote", "--force", why);
     return result != NULL;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/plan/copies.h"
 #include "hypervisor/manage/plan/networks.h"
@@ -52,7 +53,7 @@ static bool check_members(const struct site *site, const struct plan *earlier, s
         if (!check_directory(site, &site->plan->members[i], why))
             return false;
     }
-    CLEANUP_JSON_OBJECT struct json_object *report = copies_report(site, why);
+    CLEANUP_JSON struct json_object *report = copies_report(site, why);
     for (size_t i = 0; report != NULL && i < site->plan->member_count; i++) {
         const struct plan_member *member = &site->plan->members[i];
         struct json_object *copy = json_object_array_get_idx(report, i);

@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/cli/json.h"
 #include "base/host/changes.h"
+#include "base/json.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "hypervisor/manage/plan/copies.h"
@@ -50,7 +50,7 @@ static const char *find_common_state(struct json_object *here, struct json_objec
 static void count_file(struct tally *tally, const char *name, uint64_t bytes)
 {
     if (tally->file_count++ < NAMES_MAX)
-        json_object_array_add(tally->names, json_object_new_string(name));
+        json_append_text(tally->names, name);
     tally->bytes += bytes;
 }
 
@@ -123,10 +123,10 @@ static struct json_object *measure(const struct site *site, const struct plan_me
         walk(&tally, directory, snapshot.bytes, false);
         walk(&tally, snapshot.bytes, directory, true);
     }
-    cli_json_add_flag(changes, "missing", access(directory, F_OK) != 0 && errno == ENOENT);
-    cli_json_add_text(changes, "since", tally.has_failed ? NULL : state);
-    cli_json_add_number(changes, "file_count", tally.file_count);
-    cli_json_add_number(changes, "bytes", tally.bytes);
+    json_add_flag(changes, "missing", access(directory, F_OK) != 0 && errno == ENOENT);
+    json_add_text(changes, "since", tally.has_failed ? NULL : state);
+    json_add_number(changes, "file_count", tally.file_count);
+    json_add_number(changes, "bytes", tally.bytes);
     json_object_object_add(changes, "files", tally.names);
     return changes;
 }
@@ -148,13 +148,12 @@ void divergence_describe(struct json_object *copy, struct text *text)
 {
     struct json_object *changes = json_object_object_get(copy, "changes"),
                        *names = json_object_object_get(changes, "files");
-    uint64_t count = json_object_get_uint64(json_object_object_get(changes, "file_count"));
-    if (json_object_get_boolean(json_object_object_get(changes, "missing"))) {
+    uint64_t count = json_number(changes, "file_count");
+    if (json_flag(changes, "missing")) {
         text_add(text, "everything (its directory was renamed or deleted)");
         return;
     }
-    if (site_json_text(changes, "since")[0] == '\0' ||
-        !json_object_is_type(names, json_type_array)) {
+    if (json_text(changes, "since")[0] == '\0' || !json_object_is_type(names, json_type_array)) {
         text_add(text, "an unknown amount");
         return;
     }
@@ -162,7 +161,7 @@ void divergence_describe(struct json_object *copy, struct text *text)
         text_add(text, "nothing");
         return;
     }
-    text_add_size(text, json_object_get_uint64(json_object_object_get(changes, "bytes")));
+    text_add_size(text, json_number(changes, "bytes"));
     text_add(text, " in %" PRIu64 " file%s (", count, plural_s(count));
     for (size_t i = 0; i < json_object_array_length(names); i++)
         text_add(text, "%s%s", i > 0 ? ", " : "",

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/host/host_fitness.h"
 #include "hypervisor/manage/plan/capacity.h"
@@ -39,7 +40,7 @@ static size_t count_role(struct json_object *report, const char *role)
 static bool was_forced(struct json_object *report)
 {
     for (size_t i = 0; i < json_object_array_length(report); i++) {
-        if (strcmp(site_json_text(json_object_array_get_idx(report, i), "forced"), "true") == 0)
+        if (strcmp(json_text(json_object_array_get_idx(report, i), "forced"), "true") == 0)
             return true;
     }
     return false;
@@ -176,7 +177,7 @@ static bool check_no_stray(const struct site *site, const struct plan_member *me
                            struct json_object *copy, struct text *why)
 {
     char path[PATH_MAX];
-    const char *stray = site_json_text(copy, "stray");
+    const char *stray = json_text(copy, "stray");
     site_path(site, member, path);
     if (*stray != '\0')
         text_add(why, "the replica of %s must have no files; move %s/%s away", member->name, path,
@@ -186,7 +187,7 @@ static bool check_no_stray(const struct site *site, const struct plan_member *me
 
 bool failover_check_replicas(const struct site *site, struct text *why)
 {
-    CLEANUP_JSON_OBJECT struct json_object *report = copies_report(site, why);
+    CLEANUP_JSON struct json_object *report = copies_report(site, why);
     bool is_fit = report != NULL;
     for (size_t i = 0; is_fit && i < site->plan->member_count; i++) {
         struct json_object *copy = json_object_array_get_idx(report, i);
@@ -244,9 +245,8 @@ static bool settle_and_start(const struct site *site, struct text *why)
 
 bool failover_planned(const struct site *site, bool is_dry_run, struct text *why)
 {
-    CLEANUP_JSON_OBJECT struct json_object *own = copies_report(site, why);
-    CLEANUP_JSON_OBJECT struct json_object *other =
-        own != NULL ? remote_report(site, own, why) : NULL;
+    CLEANUP_JSON struct json_object *own = copies_report(site, why);
+    CLEANUP_JSON struct json_object *other = own != NULL ? remote_report(site, own, why) : NULL;
     if (own != NULL && other == NULL)
         text_add(why, ". If that site is lost, use --force");
     if (other == NULL || !check_undivided(site, own, other, why) ||
@@ -273,7 +273,7 @@ static void promote(const struct site *site, const struct plan_member *member,
         site_say(site, "warning: %s cannot be promoted: %s", member->name, problem.bytes);
     else
         site_say(site, "%s: promoted the state from %s s ago", member->name,
-                 site_json_text(copy, "age_seconds"));
+                 json_text(copy, "age_seconds"));
 }
 
 static bool check_all_primary(const struct site *site, struct json_object *report, struct text *why)
@@ -289,7 +289,7 @@ static bool check_all_primary(const struct site *site, struct json_object *repor
 
 bool failover_forced(const struct site *site, struct text *why)
 {
-    CLEANUP_JSON_OBJECT struct json_object *before = copies_report(site, why);
+    CLEANUP_JSON struct json_object *before = copies_report(site, why);
     TEXT(problem, PLAN_WHY_BYTES);
     if (before == NULL)
         return false;
@@ -302,7 +302,7 @@ bool failover_forced(const struct site *site, struct text *why)
         if (!copy_has_role(json_object_array_get_idx(before, i), "primary"))
             promote(site, &site->plan->members[i], json_object_array_get_idx(before, i));
     }
-    CLEANUP_JSON_OBJECT struct json_object *after = copies_report(site, why);
+    CLEANUP_JSON struct json_object *after = copies_report(site, why);
     if (after == NULL ||
         (count_role(after, "primary") == 0 && !check_all_primary(site, after, why)))
         return false;
@@ -314,7 +314,7 @@ bool failover_forced(const struct site *site, struct text *why)
 
 bool failover_start(const struct site *site, bool ignores_other_site, struct text *why)
 {
-    CLEANUP_JSON_OBJECT struct json_object *own = copies_report(site, why);
+    CLEANUP_JSON struct json_object *own = copies_report(site, why);
     TEXT(problem, PLAN_WHY_BYTES);
     if (own == NULL)
         return false;
@@ -327,7 +327,7 @@ bool failover_start(const struct site *site, bool ignores_other_site, struct tex
                      other_name(site), command_for(plan_other_side(site->side)), site->name);
         return false;
     }
-    CLEANUP_JSON_OBJECT struct json_object *other =
+    CLEANUP_JSON struct json_object *other =
         ignores_other_site ? NULL : remote_report(site, own, &problem);
     if (other == NULL && !ignores_other_site)
         site_say(site, "warning: cannot tell whether the VMs run elsewhere: %s", problem.bytes);
@@ -337,7 +337,7 @@ bool failover_start(const struct site *site, bool ignores_other_site, struct tex
 static bool check_other_idle(const struct site *site, struct json_object *other, struct text *why)
 {
     for (size_t i = 0; i < site->plan->member_count; i++) {
-        const char *node = site_json_text(json_object_array_get_idx(other, i), "node");
+        const char *node = json_text(json_object_array_get_idx(other, i), "node");
         if (node[0] != '\0') {
             text_add(why,
                      "%s is running on %s at the %s site; run `lunvm plan stop %s` there first",
@@ -350,7 +350,7 @@ static bool check_other_idle(const struct site *site, struct json_object *other,
 
 bool failover_sync(const struct site *site, bool overwrites, struct text *why)
 {
-    CLEANUP_JSON_OBJECT struct json_object *own = copies_report(site, why);
+    CLEANUP_JSON struct json_object *own = copies_report(site, why);
     if (own == NULL)
         return false;
     if (count_role(own, "primary") == 0) {
@@ -358,7 +358,7 @@ bool failover_sync(const struct site *site, bool overwrites, struct text *why)
                  other_name(site));
         return false;
     }
-    CLEANUP_JSON_OBJECT struct json_object *other = remote_report(site, own, why);
+    CLEANUP_JSON struct json_object *other = remote_report(site, own, why);
     if (other == NULL ||
         !(overwrites ? check_other_idle(site, other, why) : check_undivided(site, own, other, why)))
         return false;

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/vm/vm_access.h"
 
@@ -22,23 +22,23 @@ static struct json_object *read_record(const struct vm *vm)
 
 static enum plan_side side_of(struct json_object *record)
 {
-    bool is_recovery = strcmp(site_json_text(record, "site"), plan_side_names[PLAN_RECOVERY]) == 0;
+    bool is_recovery = strcmp(json_text(record, "site"), plan_side_names[PLAN_RECOVERY]) == 0;
     return is_recovery ? PLAN_RECOVERY : PLAN_PROTECTED;
 }
 
 static bool is_applied(struct json_object *record)
 {
-    return strcmp(site_json_text(record, "applied"), "false") != 0;
+    return strcmp(json_text(record, "applied"), "false") != 0;
 }
 
 static bool write_record(const struct site *site, const struct vm *vm,
                          const struct plan_network *const *pairs, bool is_done, struct text *why)
 {
-    CLEANUP_JSON_OBJECT struct json_object *record = json_object_new_object();
+    CLEANUP_JSON struct json_object *record = json_object_new_object();
     struct json_object *nics = json_object_new_object();
     char path[VM_PATH_BYTES];
-    cli_json_add_text(record, "site", plan_side_names[site->side]);
-    cli_json_add_flag(record, "applied", is_done);
+    json_add_text(record, "site", plan_side_names[site->side]);
+    json_add_flag(record, "applied", is_done);
     json_object_object_add(record, "nics", nics);
     for (unsigned i = 0; pairs != NULL && i < vm->machine.card_count; i++) {
         if (pairs[i] == NULL)
@@ -47,7 +47,7 @@ static bool write_record(const struct site *site, const struct vm *vm,
         TEXT(mac, MAC_TEXT_BYTES);
         card_add_mac(&mac, vm->machine.cards[i].mac);
         for (int side = 0; side < PLAN_SIDES; side++)
-            cli_json_add_text(nic, plan_side_names[side], pairs[i]->at[side]);
+            json_add_text(nic, plan_side_names[side], pairs[i]->at[side]);
         json_object_object_add(nics, mac.bytes, nic);
     }
     vm_path(vm, RECORD, path);
@@ -66,7 +66,7 @@ static const struct plan_network *find_pair(const struct plan *plan, struct json
     struct json_object *nic =
         json_object_object_get(json_object_object_get(record, "nics"), mac.bytes);
     const struct plan_network *pair =
-        plan_find_network(plan, PLAN_PROTECTED, site_json_text(nic, "protected"));
+        plan_find_network(plan, PLAN_PROTECTED, json_text(nic, "protected"));
     if (pair != NULL &&
         (strcmp(pair->at[side], network.bytes) == 0 ||
          (!is_applied(record) && strcmp(pair->at[plan_other_side(side)], network.bytes) == 0)))
@@ -80,7 +80,7 @@ static const struct plan_network *find_pair(const struct plan *plan, struct json
 
 void networks_find(const struct plan *plan, const struct vm *vm, const struct plan_network **pairs)
 {
-    CLEANUP_JSON_OBJECT struct json_object *record = read_record(vm);
+    CLEANUP_JSON struct json_object *record = read_record(vm);
     for (unsigned i = 0; i < vm->machine.card_count; i++)
         pairs[i] = find_pair(plan, record, &vm->machine.cards[i]);
 }
@@ -104,7 +104,7 @@ bool networks_check_mapped(const struct plan *plan, const struct vm *vm, const c
 
 bool networks_are_at(const struct vm *vm, enum plan_side side)
 {
-    CLEANUP_JSON_OBJECT struct json_object *record = read_record(vm);
+    CLEANUP_JSON struct json_object *record = read_record(vm);
     return side_of(record) == side && is_applied(record);
 }
 

@@ -2,12 +2,12 @@
 #include "hypervisor/manage/plan/plan.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/cli/value.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/vm/vm_nics.h"
@@ -296,18 +296,10 @@ static bool parse_json(struct plan *plan, const char *text, struct text *why)
     static const char byte_order_mark[] = "\xef\xbb\xbf";
     if (strncmp(text, byte_order_mark, strlen(byte_order_mark)) == 0)
         text += strlen(byte_order_mark);
-    struct json_tokener *parser = json_tokener_new();
-    CHECK(parser != NULL);
-    json_tokener_set_flags(parser, JSON_TOKENER_STRICT);
-    plan->json = json_tokener_parse_ex(parser, text, -1);
-    enum json_tokener_error error = json_tokener_get_error(parser);
-    size_t end = json_tokener_get_parse_end(parser);
-    json_tokener_free(parser);
-    unsigned line = 1;
-    for (size_t i = 0; i < end && text[i] != '\0'; i++)
-        line += text[i] == '\n';
-    return error == json_tokener_success ||
-           refuse(why, "line %u: %s", line, json_tokener_error_desc(error));
+    struct json_parsed parsed = json_parse(text, strlen(text) + 1, JSON_TOKENER_DEFAULT_DEPTH, 0);
+    plan->json = parsed.value;
+    return parsed.error == json_tokener_success ||
+           refuse(why, "line %u: %s", parsed.line, json_tokener_error_desc(parsed.error));
 }
 
 struct plan *plan_parse(const char *text, struct text *why)

@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/plan/child.h"
 #include "hypervisor/manage/plan/copies.h"
@@ -132,7 +133,7 @@ static bool make_clone(const struct site *site, const struct plan_member *member
     if (!child_run(CHILD_ARGUMENTS("lunfs", "clone", state, path), why))
         return false;
     site_say(site, "%s: cloned the state from %s s ago", member->name,
-             site_json_text(copy, "age_seconds"));
+             json_text(copy, "age_seconds"));
     return true;
 }
 
@@ -245,7 +246,7 @@ static bool run_check(const struct site *site, const char *check, struct text *w
 static bool rehearse(const struct site *site, const char *check, struct text *why)
 {
     const struct plan *plan = site->plan;
-    CLEANUP_JSON_OBJECT struct json_object *report = copies_report(site, why);
+    CLEANUP_JSON struct json_object *report = copies_report(site, why);
     bool is_well = report != NULL;
     for (size_t i = 0; is_well && i < plan->member_count; i++)
         is_well = make_clone(site, &plan->members[i], json_object_array_get_idx(report, i), why) &&

@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/manage/plan/child.h"
@@ -70,9 +70,9 @@ static struct json_object *read_answer(const struct site *site, const char *host
     size_t capacity = 0;
     struct json_object *answer = NULL;
     while (answer == NULL && getline(&line, &capacity, stream) > 0) {
-        CLEANUP_JSON_OBJECT struct json_object *message = json_tokener_parse(line);
+        CLEANUP_JSON struct json_object *message = json_tokener_parse(line);
         if (json_object_object_get(message, "note") != NULL)
-            site_say(site, "[%s] %s", host, site_json_text(message, "note"));
+            site_say(site, "[%s] %s", host, json_text(message, "note"));
         else if (json_object_is_type(message, json_type_object))
             answer = json_object_get(message);
     }
@@ -92,7 +92,7 @@ static struct json_object *ask_host(const struct site *site, const char *host,
     close(ends[1]);
     FILE *stream = fdopen(ends[0], "r");
     CHECK(stream != NULL);
-    CLEANUP_JSON_OBJECT struct json_object *answer = read_answer(site, host, stream);
+    CLEANUP_JSON struct json_object *answer = read_answer(site, host, stream);
     // The process that hangs on the volume keeps the session open.
     bool is_given_up = json_object_object_get(answer, "unavailable") != NULL && child.pid > 0;
     if (is_given_up)
@@ -102,8 +102,8 @@ static struct json_object *ask_host(const struct site *site, const char *host,
     if (json_object_object_get(answer, "result") != NULL ||
         json_object_object_get(answer, "error") != NULL)
         return json_object_get(answer);
-    text_add(why, "%s%s: %s%s", why->length > 0 ? "; " : "", host,
-             site_json_text(answer, "unavailable"), is_given_up ? "" : problem.bytes);
+    text_add(why, "%s%s: %s%s", why->length > 0 ? "; " : "", host, json_text(answer, "unavailable"),
+             is_given_up ? "" : problem.bytes);
     return NULL;
 }
 
@@ -112,14 +112,14 @@ static struct json_object *call(const struct site *site, enum remote_step step,
 {
     enum plan_side side = plan_other_side(site->side);
     const struct plan_address *address = &site->plan->sites[side];
-    CLEANUP_JSON_OBJECT struct json_object *request = json_object_new_object();
-    CLEANUP_JSON_OBJECT struct json_object *answer = NULL;
+    CLEANUP_JSON struct json_object *request = json_object_new_object();
+    CLEANUP_JSON struct json_object *answer = NULL;
     CLEANUP_CLOSE int file = memfd_create("request", MFD_CLOEXEC);
     TEXT(problems, PLAN_WHY_BYTES);
-    cli_json_add_number(request, "version", VERSION);
-    cli_json_add_text(request, "name", site->name);
-    cli_json_add_text(request, "site", plan_side_names[side]);
-    cli_json_add_text(request, "step", steps[step].name);
+    json_add_number(request, "version", VERSION);
+    json_add_text(request, "name", site->name);
+    json_add_text(request, "site", plan_side_names[side]);
+    json_add_text(request, "step", steps[step].name);
     json_object_object_add(request, "plan", json_object_get(site->plan->json));
     json_object_object_add(request, "report", json_object_get(report));
     CHECK(json_object_to_fd(file, request, JSON_C_TO_STRING_PLAIN) == 0);
@@ -129,13 +129,13 @@ static struct json_object *call(const struct site *site, enum remote_step step,
     if (answer == NULL)
         text_add(why, "the %s site does not answer (%s)", plan_side_names[side], problems.bytes);
     else if (result == NULL)
-        text_add(why, "at the %s site: %s", plan_side_names[side], site_json_text(answer, "error"));
+        text_add(why, "at the %s site: %s", plan_side_names[side], json_text(answer, "error"));
     return json_object_get(result);
 }
 
 bool remote_call(const struct site *site, enum remote_step step, struct text *why)
 {
-    CLEANUP_JSON_OBJECT struct json_object *result = call(site, step, NULL, why);
+    CLEANUP_JSON struct json_object *result = call(site, step, NULL, why);
     return result != NULL;
 }
 
@@ -151,7 +151,7 @@ static bool check_report(const struct site *site, struct json_object *report, st
 struct json_object *remote_report(const struct site *site, struct json_object *own,
                                   struct text *why)
 {
-    CLEANUP_JSON_OBJECT struct json_object *other = call(site, REMOTE_REPORT, own, why);
+    CLEANUP_JSON struct json_object *other = call(site, REMOTE_REPORT, own, why);
     if (other == NULL || !check_report(site, other, why))
         return NULL;
     divergence_measure(site, own, other);
@@ -163,7 +163,7 @@ struct json_object *remote_report(const struct site *site, struct json_object *o
 // Takes `value` over.
 static void reply(const char *kind, struct json_object *value)
 {
-    CLEANUP_JSON_OBJECT struct json_object *message = json_object_new_object();
+    CLEANUP_JSON struct json_object *message = json_object_new_object();
     json_object_object_add(message, kind, value);
     (void)puts(json_object_to_json_string_ext(message, JSON_C_TO_STRING_PLAIN));
     (void)fflush(stdout);
@@ -226,7 +226,7 @@ static struct json_object *serve_step(struct json_object *request, enum remote_s
 {
     CLEANUP_SITE struct site site;
     bool is_done;
-    site_init(&site, site_json_text(request, "name"), send_note);
+    site_init(&site, json_text(request, "name"), send_note);
     if (step != REMOTE_DEFINE)
         plan_free(plan);
     switch (step) {
@@ -280,19 +280,19 @@ static void watch_volume(const char *volume)
 
 void remote_serve(void)
 {
-    CLEANUP_JSON_OBJECT struct json_object *request = json_object_from_fd(STDIN_FILENO);
-    bool is_recovery = strcmp(site_json_text(request, "site"), plan_side_names[PLAN_RECOVERY]) == 0;
+    CLEANUP_JSON struct json_object *request = json_object_from_fd(STDIN_FILENO);
+    bool is_recovery = strcmp(json_text(request, "site"), plan_side_names[PLAN_RECOVERY]) == 0;
     enum plan_side side = is_recovery ? PLAN_RECOVERY : PLAN_PROTECTED;
     enum remote_step step = 0;
     struct plan *plan = NULL;
     TEXT(why, PLAN_WHY_BYTES);
-    while (step < REMOTE_STEPS && strcmp(steps[step].name, site_json_text(request, "step")) != 0)
+    while (step < REMOTE_STEPS && strcmp(steps[step].name, json_text(request, "step")) != 0)
         step++;
     if (step == REMOTE_STEPS ||
         json_object_get_int(json_object_object_get(request, "version")) != VERSION)
         text_add(&why, "the request is not understood; install the same release at both sites");
     else
-        plan = plan_parse(site_json_text(request, "plan"), &why);
+        plan = plan_parse(json_text(request, "plan"), &why);
     if (plan == NULL || !mount_health_check_path(plan->sites[side].volume, &why) ||
         !site_check_volume(plan, side, &why)) {
         plan_free(plan);

@@ -7,10 +7,10 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/vm/files/new_file.h"
 
@@ -66,7 +66,7 @@ void site_list(struct paths *names)
 
 static enum plan_side side_of(struct json_object *stored)
 {
-    bool is_recovery = strcmp(site_json_text(stored, "site"), plan_side_names[PLAN_RECOVERY]) == 0;
+    bool is_recovery = strcmp(json_text(stored, "site"), plan_side_names[PLAN_RECOVERY]) == 0;
     return is_recovery ? PLAN_RECOVERY : PLAN_PROTECTED;
 }
 
@@ -83,10 +83,9 @@ static bool is_of_other_volume(const struct site *site, const struct paths *volu
     TEXT(path, PATH_MAX);
     TEXT(ignored, 1);
     text_add(&path, "%s/" PLANS "/%s/" PLAN_FILE, volumes->each[index], site->name);
-    CLEANUP_JSON_OBJECT struct json_object *stored =
+    CLEANUP_JSON struct json_object *stored =
         volumes->count > 1 ? json_object_from_file(path.bytes) : NULL;
-    struct plan *plan =
-        stored != NULL ? plan_parse(site_json_text(stored, "plan"), &ignored) : NULL;
+    struct plan *plan = stored != NULL ? plan_parse(json_text(stored, "plan"), &ignored) : NULL;
     CLEANUP_PATHS struct paths named = {.count = 0};
     if (plan != NULL)
         mount_type_find_volume(plan->sites[side_of(stored)].volume, &named);
@@ -141,9 +140,9 @@ static bool read_plan(struct site *site, struct text *why)
     CLEANUP_CLOSE int file = open_file(site, PLAN_FILE, O_RDONLY, why);
     if (file < 0)
         return false;
-    CLEANUP_JSON_OBJECT struct json_object *stored = json_object_from_fd(file);
+    CLEANUP_JSON struct json_object *stored = json_object_from_fd(file);
     site->side = side_of(stored);
-    site->plan = plan_parse(site_json_text(stored, "plan"), &problem);
+    site->plan = plan_parse(json_text(stored, "plan"), &problem);
     if (site->plan == NULL)
         text_add(why, "%s/" PLAN_FILE " is damaged (%s); remove it and define the plan again",
                  site->folder, problem.bytes);
@@ -207,7 +206,7 @@ static bool make_folder(struct site *site, struct text *why)
 
 bool site_store(struct site *site, struct plan *plan, enum plan_side side, struct text *why)
 {
-    CLEANUP_JSON_OBJECT struct json_object *stored = json_object_new_object();
+    CLEANUP_JSON struct json_object *stored = json_object_new_object();
     TEXT(path, PATH_MAX);
     plan_free(site->plan);
     site->plan = plan;
@@ -215,7 +214,7 @@ bool site_store(struct site *site, struct plan *plan, enum plan_side side, struc
     if (!plan_check_name(site->name, why) || !site_check_volume(plan, side, why) ||
         (site->lock < 0 && (!make_folder(site, why) || !lock(site, why))))
         return false;
-    cli_json_add_text(stored, "site", plan_side_names[side]);
+    json_add_text(stored, "site", plan_side_names[side]);
     json_object_object_add(stored, "plan", json_object_get(plan->json));
     text_add(&path, "%s/" PLAN_FILE, site->folder);
     return site_write_json(path.bytes, stored, why);
@@ -258,10 +257,4 @@ bool site_write_json(const char *path, struct json_object *value, struct text *w
                       fail(path, why);
     new_file_close(&file);
     return is_written;
-}
-
-const char *site_json_text(struct json_object *object, const char *name)
-{
-    const char *text = json_object_get_string(json_object_object_get(object, name));
-    return text != NULL ? text : "";
 }

@@ -54,11 +54,3 @@ void site_say(const struct site *site, const char *format, ...)
 
 // Replaces the file atomically and durably.
 bool site_write_json(const char *path, struct json_object *value, struct text *why);
-// "" if the member is missing. `object` may be NULL.
-const char *site_json_text(struct json_object *object, const char *name);
-
-static inline void site_json_release(struct json_object **object)
-{
-    json_object_put(*object);
-}
-#define CLEANUP_JSON_OBJECT __attribute__((cleanup(site_json_release)))

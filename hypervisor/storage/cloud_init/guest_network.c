@@ -2,10 +2,10 @@
 #include "hypervisor/storage/cloud_init/guest_network.h"
 
 #include <arpa/inet.h>
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/cli/value.h"
+#include "base/json.h"
 #include "base/text.h"
 
 #define SEPARATORS ",; \t\r\n"
@@ -87,7 +87,7 @@ bool guest_network_parse(const char *option, const char *value, bool has_prefix,
 
 static size_t count_of(struct json_object *list)
 {
-    return json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
+    return json_length(list);
 }
 
 // The lists may come from a file that was edited; an invalid entry has no family.
@@ -162,7 +162,7 @@ bool guest_network_check(const struct guest_network *network, struct text *why)
 static struct json_object *new_typed(const char *type)
 {
     struct json_object *object = json_object_new_object();
-    json_object_object_add(object, "type", json_object_new_string(type));
+    json_add_text(object, "type", type);
     return object;
 }
 
@@ -194,11 +194,11 @@ struct json_object *guest_network_describe(const struct guest_network *network)
 {
     struct json_object *description = json_object_new_object(), *config = json_object_new_array();
     struct json_object *nic = new_typed("physical");
-    json_object_object_add(nic, "name", json_object_new_string("eth0"));
-    json_object_object_add(nic, "mac_address", json_object_new_string(network->mac));
+    json_add_text(nic, "name", "eth0");
+    json_add_text(nic, "mac_address", network->mac);
     json_object_object_add(nic, "subnets", describe_subnets(network));
     json_object_array_add(config, nic);
-    json_object_object_add(description, "version", json_object_new_int(1));
+    json_add_signed(description, "version", 1);
     json_object_object_add(description, "config", config);
     return description;
 }

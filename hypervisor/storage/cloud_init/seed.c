@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -13,6 +12,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/storage/cloud_init/guest_network.h"
@@ -92,7 +92,7 @@ void seed_remove_files(const struct vm *vm)
 static struct guest_network network_of(struct json_object *settings)
 {
     return (struct guest_network){
-        .mac = json_object_get_string(json_object_object_get(settings, SEED_MAC)),
+        .mac = json_text_or(settings, SEED_MAC, NULL),
         .addresses = json_object_object_get(settings, "ip"),
         .gateways = json_object_object_get(settings, "gateway"),
         .servers = json_object_object_get(settings, "dns"),
@@ -127,14 +127,13 @@ static struct json_object *describe_instance(struct json_object *settings)
 static struct json_object *describe_user(struct json_object *settings)
 {
     struct json_object *config = json_object_new_object();
-    const char *name = json_object_get_string(json_object_object_get(settings, "user"));
+    const char *name = json_text_or(settings, "user", NULL);
     if (name == NULL)
         return config;
-    struct json_object *user = json_object_new_object();
-    json_object_object_add(user, "name", json_object_new_string(name));
-    json_object_object_add(config, "user", user);
+    struct json_object *user = json_add_object(config, "user");
+    json_add_text(user, "name", name);
     if (strcmp(name, "root") == 0)
-        json_object_object_add(config, "disable_root", json_object_new_boolean(false));
+        json_add_flag(config, "disable_root", false);
     return config;
 }
 
@@ -223,7 +222,7 @@ static void choose_instance(struct json_object *settings)
     TEXT(id, NAME_MAX);
     CHECK(getrandom(&number, sizeof(number), 0) == sizeof(number));
     text_add(&id, "lunvm-%016" PRIx64, number);
-    json_object_object_add(settings, SEED_INSTANCE, json_object_new_string(id.bytes));
+    json_add_text(settings, SEED_INSTANCE, id.bytes);
 }
 
 bool seed_write(const char *directory, struct json_object *settings, const struct user_text *data,

@@ -2,7 +2,6 @@
 #include "hypervisor/storage/cloud_init/ssh_keys.h"
 
 #include <ctype.h>
-#include <json-c/json.h>
 #include <limits.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
@@ -11,6 +10,7 @@
 
 #include "base/endian.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/storage/cloud_init/user_text.h"
 
@@ -94,7 +94,7 @@ static void add_key(struct json_object *keys, char *line)
         if (strcmp(json_object_get_string(json_object_array_get_idx(keys, i)), clean.bytes) == 0)
             return;
     }
-    json_object_array_add(keys, json_object_new_string(clean.bytes));
+    json_append_text(keys, clean.bytes);
 }
 
 // --- files ---------------------------------------------------------------------------------------

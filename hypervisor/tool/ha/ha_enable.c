@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm ha, with enable and disable.
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/cli/value.h"
+#include "base/json.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/command.h"
@@ -41,7 +41,7 @@ static bool check_volume(const char *volume, struct text *why)
     static const char *const methods[] = {"reservation", "command", "lease"};
     struct json_object *nodes =
         program_ask((const char *[]){"lunfs", "nodes", volume, "--json", NULL});
-    const char *means = json_object_get_string(json_object_object_get(nodes, "fenced_by"));
+    const char *means = json_text_or(nodes, "fenced_by", NULL);
     bool can_fence = false;
     for (size_t i = 0; means != NULL && i < sizeof(methods) / sizeof(methods[0]); i++)
         can_fence = can_fence || strncmp(means, methods[i], strlen(methods[i])) == 0;

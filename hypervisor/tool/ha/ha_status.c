@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm ha status: builds one JSON object, and prints it or tables of it.
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/manage/cluster/background.h"
@@ -29,17 +29,6 @@ struct report {
     struct json_object *all;
 };
 
-static struct json_object *member(struct json_object *object, const char *name)
-{
-    return json_object_object_get(object, name);
-}
-
-static struct json_object *add_array(struct json_object *object, const char *name)
-{
-    json_object_object_add(object, name, json_object_new_array());
-    return member(object, name);
-}
-
 __attribute__((format(printf, 2, 3))) static void add_problem(struct report *report,
                                                               const char *format, ...)
 {
@@ -48,7 +37,7 @@ __attribute__((format(printf, 2, 3))) static void add_problem(struct report *rep
     va_start(arguments, format);
     text_add_arguments(&problem, format, arguments);
     va_end(arguments);
-    json_object_array_add(member(report->all, "problems"), json_object_new_string(problem.bytes));
+    json_append_text(json_object_object_get(report->all, "problems"), problem.bytes);
 }
 
 // --- collecting ----------------------------------------------------------------------------------
@@ -56,21 +45,20 @@ __attribute__((format(printf, 2, 3))) static void add_problem(struct report *rep
 static void add_hosts(struct report *report)
 {
     const struct model *model = &report->inventory->model;
-    struct json_object *rows = add_array(report->all, "hosts");
+    struct json_object *rows = json_add_array(report->all, "hosts");
     struct layout layout;
     layout_init(&layout, model);
     for (int i = 0; i < model->host_count; i++) {
         const struct model_host *host = &model->hosts[i];
-        struct json_object *row = json_object_new_object();
+        struct json_object *row = json_append_object(rows);
         const char *state = host->unusable != NULL  ? host->unusable
                             : host->lacks_pacemaker ? "does not run Pacemaker"
                                                     : "is online";
-        cli_json_add_text(row, "name", host->name);
-        cli_json_add_text(row, "state", strncmp(state, "is ", 3) == 0 ? state + 3 : state);
-        cli_json_add_flag(row, "takes_vms", host->unusable == NULL && !host->lacks_pacemaker);
-        cli_json_add_number(row, "memory_bytes", host->capacity[MODEL_MEMORY]);
-        cli_json_add_number(row, "demand_bytes", layout.hosts[i].demand_bytes);
-        json_object_array_add(rows, row);
+        json_add_text(row, "name", host->name);
+        json_add_text(row, "state", strncmp(state, "is ", 3) == 0 ? state + 3 : state);
+        json_add_flag(row, "takes_vms", host->unusable == NULL && !host->lacks_pacemaker);
+        json_add_number(row, "memory_bytes", host->capacity[MODEL_MEMORY]);
+        json_add_number(row, "demand_bytes", layout.hosts[i].demand_bytes);
     }
     layout_deinit(&layout);
 }
@@ -78,20 +66,18 @@ static void add_hosts(struct report *report)
 static void add_rules(struct json_object *row, const struct model *model, size_t vm)
 {
     for (size_t kind = 0; kind < sizeof(rule_names) / sizeof(rule_names[0]); kind++) {
-        struct json_object *names = add_array(row, rule_names[kind]);
+        struct json_object *names = json_add_array(row, rule_names[kind]);
         for (size_t i = 0; i < model->rule_count; i++) {
             const struct model_rule *rule = &model->rules[i];
             if (rule->kind == kind &&
                 (rule->vm == vm || (rule->other == vm && kind != MODEL_AFTER)))
-                json_object_array_add(
-                    names, json_object_new_string(
-                               model->vms[rule->vm == vm ? rule->other : rule->vm].name));
+                json_append_text(names, model->vms[rule->vm == vm ? rule->other : rule->vm].name);
         }
     }
-    struct json_object *hosts = add_array(row, "hosts");
+    struct json_object *hosts = json_add_array(row, "hosts");
     for (int i = 0; model->vms[vm].banned_hosts != 0 && i < model->host_count; i++) {
         if ((model->vms[vm].banned_hosts & model_host_bit(i)) == 0)
-            json_object_array_add(hosts, json_object_new_string(model->hosts[i].name));
+            json_append_text(hosts, model->hosts[i].name);
     }
 }
 
@@ -103,17 +89,16 @@ static void add_settings(struct report *report, struct json_object *row, size_t 
     while (ha_priority_names[index] != NULL && ha_priority_values[index] != priority)
         index++;
     text_add(&number, "%d", priority);
-    cli_json_add_text(row, "resource", xml_get(resource, "id"));
-    cli_json_add_text(row, "priority",
-                      ha_priority_names[index] != NULL ? ha_priority_names[index] : number.bytes);
-    cli_json_add_flag(row, "at_boot", resources_get_ticket(&report->source.cib, resource) == NULL);
-    cli_json_add_text(row, "next_host", resources_get_plan(&report->source.cib, resource).next);
+    json_add_text(row, "resource", xml_get(resource, "id"));
+    json_add_text(row, "priority",
+                  ha_priority_names[index] != NULL ? ha_priority_names[index] : number.bytes);
+    json_add_flag(row, "at_boot", resources_get_ticket(&report->source.cib, resource) == NULL);
+    json_add_text(row, "next_host", resources_get_plan(&report->source.cib, resource).next);
     add_rules(row, &report->inventory->model, vm);
     for (int name = 0; name < POLICIES; name++) {
         const char *value =
             resources_get_policy(resource, policy_action(name), policy_parameter(name));
-        cli_json_add_text(row, policy_parameter(name),
-                          value != NULL ? value : policy_default(name));
+        json_add_text(row, policy_parameter(name), value != NULL ? value : policy_default(name));
     }
 }
 
@@ -143,15 +128,15 @@ static void add_vm(struct report *report, size_t index)
         run_record_read(&vm, &record);
         vm_unload(&vm);
     }
-    cli_json_add_text(row, "name", entry->name);
-    cli_json_add_text(row, "directory", directory);
-    cli_json_add_text(row, "node", runner.is_running ? runner.node : NULL);
-    cli_json_add_text(row, "status", status);
-    cli_json_add_text(row, "reason", reason.length > 0 ? reason.bytes : NULL);
-    cli_json_add_text(row, "stopped_by",
-                      record.by != RUN_BY_UNKNOWN ? run_actor_names[record.by] : NULL);
-    cli_json_add_flag(row, "protected", resource != NULL);
-    cli_json_add_flag(row, "never", is_excluded);
+    json_add_text(row, "name", entry->name);
+    json_add_text(row, "directory", directory);
+    json_add_text(row, "node", runner.is_running ? runner.node : NULL);
+    json_add_text(row, "status", status);
+    json_add_text(row, "reason", reason.length > 0 ? reason.bytes : NULL);
+    json_add_text(row, "stopped_by",
+                  record.by != RUN_BY_UNKNOWN ? run_actor_names[record.by] : NULL);
+    json_add_flag(row, "protected", resource != NULL);
+    json_add_flag(row, "never", is_excluded);
     if (resource != NULL)
         add_settings(report, row, index);
     if (runner.is_running && !is_excluded &&
@@ -163,7 +148,7 @@ static void add_vm(struct report *report, size_t index)
     else if (runner.is_running && resource != NULL && !is_watched(report, resource))
         add_problem(report, "%s runs on %s, where Pacemaker does not watch it; migrate it",
                     entry->name, runner.node);
-    json_object_array_add(member(report->all, "vms"), row);
+    json_object_array_add(json_object_object_get(report->all, "vms"), row);
 }
 
 static void add_tolerance(struct report *report)
@@ -175,8 +160,8 @@ static void add_tolerance(struct report *report)
         usable += model->hosts[i].unusable == NULL;
     while (possible + 1 < usable && admission_check(model, possible + 1, &why))
         possible++;
-    cli_json_add_number(report->all, "tolerate", (uint64_t)wanted);
-    cli_json_add_number(report->all, "tolerates_now", (uint64_t)possible);
+    json_add_number(report->all, "tolerate", (uint64_t)wanted);
+    json_add_number(report->all, "tolerates_now", (uint64_t)possible);
 }
 
 // Pacemaker escapes an agent's reason twice.
@@ -215,8 +200,8 @@ static void add_pacemaker(struct report *report)
     const struct cib *cib = &report->source.cib;
     const struct xml *coordinator =
         xml_child(xml_child(report->source.monitor, "summary"), "current_dc");
-    cli_json_add_text(report->all, "coordinator", xml_get(coordinator, "name"));
-    cli_json_add_flag(report->all, "quorate", xml_has(coordinator, "with_quorum", "true"));
+    json_add_text(report->all, "coordinator", xml_get(coordinator, "name"));
+    json_add_flag(report->all, "quorate", xml_has(coordinator, "with_quorum", "true"));
     if (!xml_has(coordinator, "with_quorum", "true"))
         add_problem(report, "this host has no quorum, so no VM is restarted here");
     if (cib_is_false(cib_get_option(cib, "stonith-enabled")))
@@ -230,7 +215,7 @@ static void add_pacemaker(struct report *report)
     struct json_object *warnings = ha_warnings_find(cib);
     for (size_t i = 0; i < json_object_array_length(warnings); i++)
         add_problem(report, "%s",
-                    json_object_get_string(member(json_object_array_get_idx(warnings, i), "text")));
+                    json_text_or(json_object_array_get_idx(warnings, i), "text", NULL));
     json_object_put(warnings);
 }
 
@@ -256,9 +241,9 @@ static void collect(struct report *report)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     uint64_t limit_ms = PATIENT_MS;
-    add_array(report->all, "hosts");
-    add_array(report->all, "vms");
-    add_array(report->all, "problems");
+    json_add_array(report->all, "hosts");
+    json_add_array(report->all, "vms");
+    json_add_array(report->all, "problems");
     add_pacemaker(report);
     shared_volumes(&volumes);
     for (size_t i = 0; i < volumes.count; i++) {
@@ -283,7 +268,7 @@ static void collect(struct report *report)
 
 static const char *text_of(struct json_object *row, const char *name)
 {
-    const char *text = json_object_get_string(member(row, name));
+    const char *text = json_text_or(row, name, NULL);
     return text != NULL && *text != '\0' ? text : "-";
 }
 
@@ -291,13 +276,13 @@ static void describe_settings(struct json_object *row, struct text *text)
 {
     static const char *const lists[] = {"after", "with", "apart", "hosts"};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
-        struct json_object *names = member(row, lists[i]);
+        struct json_object *names = json_object_object_get(row, lists[i]);
         for (size_t j = 0; j < json_object_array_length(names); j++)
             text_add(text, "%s%s%s%s", j == 0 ? " " : "", j == 0 ? lists[i] : "",
                      j == 0 ? "=" : ",",
                      json_object_get_string(json_object_array_get_idx(names, j)));
     }
-    if (!json_object_get_boolean(member(row, "at_boot")))
+    if (!json_flag(row, "at_boot"))
         text_add(text, " at-boot=no");
     for (int name = 0; name < POLICIES; name++) {
         const char *value = text_of(row, policy_parameter(name));
@@ -313,11 +298,10 @@ static void print_vms(struct json_object *rows)
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
         TEXT(settings, HA_WHY_BYTES);
-        if (json_object_get_boolean(member(row, "protected")))
+        if (json_flag(row, "protected"))
             describe_settings(row, &settings);
         else
-            text_add(&settings,
-                     json_object_get_boolean(member(row, "never")) ? " never" : " not protected");
+            text_add(&settings, json_flag(row, "never") ? " never" : " not protected");
         cli_table_add(&table, "%s", text_of(row, "name"));
         cli_table_add(&table, "%s", text_of(row, "node"));
         cli_table_add(&table, "%s", text_of(row, "next_host"));
@@ -336,22 +320,22 @@ static void print_hosts(struct json_object *rows)
         struct json_object *row = json_object_array_get_idx(rows, i);
         cli_table_add(&table, "%s", text_of(row, "name"));
         cli_table_add(&table, "%s", text_of(row, "state"));
-        cli_table_add_size(&table, json_object_get_uint64(member(row, "memory_bytes")));
-        cli_table_add_size(&table, json_object_get_uint64(member(row, "demand_bytes")));
+        cli_table_add_size(&table, json_number(row, "memory_bytes"));
+        cli_table_add_size(&table, json_number(row, "demand_bytes"));
     }
     cli_table_finish(&table, stdout);
 }
 
 static void print(struct json_object *all)
 {
-    struct json_object *problems = member(all, "problems");
+    struct json_object *problems = json_object_object_get(all, "problems");
     escape_printf("Pacemaker's coordinator: %s\n", text_of(all, "coordinator"));
-    if (member(all, "tolerate") != NULL) {
+    if (json_object_object_get(all, "tolerate") != NULL) {
         escape_printf("Host failures that memory and rules allow: %s (admission control: %s)\n\n",
                       text_of(all, "tolerates_now"), text_of(all, "tolerate"));
-        print_hosts(member(all, "hosts"));
+        print_hosts(json_object_object_get(all, "hosts"));
         (void)putchar('\n');
-        print_vms(member(all, "vms"));
+        print_vms(json_object_object_get(all, "vms"));
     }
     if (json_object_array_length(problems) > 0)
         (void)putchar('\n');

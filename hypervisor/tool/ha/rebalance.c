@@ -4,7 +4,6 @@
 #include "hypervisor/manage/placement/rebalance.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -12,6 +11,7 @@
 #include "base/cli/table.h"
 #include "base/cli/value.h"
 #include "base/host/stop_request.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/host_request.h"
@@ -125,23 +125,22 @@ static void print_json(const struct plan *plan, const struct layout *layout)
                        *moves = json_object_new_array();
     for (int i = 0; i < model->host_count; i++) {
         struct json_object *row = json_object_new_object();
-        cli_json_add_text(row, "name", model->hosts[i].name);
-        cli_json_add_flag(row, "takes_vms", model->hosts[i].unusable == NULL);
+        json_add_text(row, "name", model->hosts[i].name);
+        json_add_flag(row, "takes_vms", model->hosts[i].unusable == NULL);
         for (int resource = 0; resource < MODEL_RESOURCES; resource++)
-            cli_json_add_number(row, members[resource], percent_of(layout, i, resource));
+            json_add_number(row, members[resource], percent_of(layout, i, resource));
         json_object_array_add(hosts, row);
     }
     for (const struct rebalance_move *move = plan->moves; move < plan->moves + plan->count;
          move++) {
-        struct json_object *row = json_object_new_object();
+        struct json_object *row = json_append_object(moves);
         TEXT(reason, REASON_BYTES);
         describe(model, move, &reason);
-        cli_json_add_text(row, "vm", model->vms[move->vm].name);
-        cli_json_add_text(row, "directory", plan->inventory->directories.each[move->vm]);
-        cli_json_add_text(row, "from", model->hosts[move->from].name);
-        cli_json_add_text(row, "to", model->hosts[move->to].name);
-        cli_json_add_text(row, "reason", reason.bytes);
-        json_object_array_add(moves, row);
+        json_add_text(row, "vm", model->vms[move->vm].name);
+        json_add_text(row, "directory", plan->inventory->directories.each[move->vm]);
+        json_add_text(row, "from", model->hosts[move->from].name);
+        json_add_text(row, "to", model->hosts[move->to].name);
+        json_add_text(row, "reason", reason.bytes);
     }
     json_object_object_add(all, "hosts", hosts);
     json_object_object_add(all, "moves", moves);

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows the plan of an import.
-#include <json-c/json.h>
 #include <stdio.h>
 
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/tool/import/import_plan.h"
 #include "hypervisor/tool/tool.h"
@@ -37,31 +36,25 @@ static const char *or_null(const char *text)
 
 // --- JSON ----------------------------------------------------------------------------------------
 
-static struct json_object *add_array(struct json_object *object, const char *name)
-{
-    struct json_object *array = json_object_new_array();
-    json_object_object_add(object, name, array);
-    return array;
-}
-
 static void describe_devices(const struct import_plan *plan, struct json_object *object)
 {
     const struct source_vm *vm = &plan->source->vm;
-    struct json_object *disks = add_array(object, "disks"), *nics = add_array(object, "nics");
+    struct json_object *disks = json_add_array(object, "disks"),
+                       *nics = json_add_array(object, "nics");
     for (unsigned i = 0; i < vm->disk_count; i++) {
         struct json_object *disk = json_object_new_object();
-        cli_json_add_text(disk, "label", vm->disks[i].label);
-        cli_json_add_text(disk, "source", or_null(disk_source(plan->source, i)));
-        cli_json_add_text(disk, "bus", bus_name(plan, i));
-        cli_json_add_number(disk, "bytes", plan->disks[i].file.bytes);
-        cli_json_add_number(disk, "images", plan->disks[i].file.image_count);
+        json_add_text(disk, "label", vm->disks[i].label);
+        json_add_text(disk, "source", or_null(disk_source(plan->source, i)));
+        json_add_text(disk, "bus", bus_name(plan, i));
+        json_add_number(disk, "bytes", plan->disks[i].file.bytes);
+        json_add_number(disk, "images", plan->disks[i].file.image_count);
         json_object_array_add(disks, disk);
     }
     for (const struct import_nic *nic = plan->nics; nic < plan->nics + plan->nic_count; nic++) {
         struct json_object *entry = vm_nic_describe(&nic->card);
-        cli_json_add_text(entry, "model", nic->card.model == CARD_E1000 ? "e1000" : "virtio");
-        cli_json_add_text(entry, "label", nic->source != NULL ? nic->source->label : NULL);
-        cli_json_add_text(entry, "network", nic->source != NULL ? nic->source->network : NULL);
+        json_add_text(entry, "model", nic->card.model == CARD_E1000 ? "e1000" : "virtio");
+        json_add_text(entry, "label", nic->source != NULL ? nic->source->label : NULL);
+        json_add_text(entry, "network", nic->source != NULL ? nic->source->network : NULL);
         json_object_array_add(nics, entry);
     }
 }
@@ -75,22 +68,22 @@ static struct json_object *describe(const struct import_plan *plan)
     struct json_object *object = json_object_new_object();
     TEXT(uuid, 40);
     vm_uuid_format(hardware, &uuid);
-    cli_json_add_text(object, "name", plan->name);
-    cli_json_add_text(object, "guest", or_null(vm->guest));
-    cli_json_add_text(object, "description", or_null(vm->notes));
-    cli_json_add_number(object, "memory_bytes", machine->memory_bytes);
-    cli_json_add_number(object, "vcpus", machine->vcpu_count);
-    cli_json_add_number(object, "sockets", topology.sockets);
-    cli_json_add_number(object, "cores", topology.cores);
-    cli_json_add_number(object, "threads", topology.threads);
-    cli_json_add_text(object, "firmware", firmware_name(hardware));
-    cli_json_add_flag(object, "tpm", hardware->has_tpm);
-    cli_json_add_text(object, "clock", hardware->clock == HARDWARE_CLOCK_LOCAL ? "local" : "utc");
-    cli_json_add_text(object, "uuid", or_null(uuid.bytes));
+    json_add_text(object, "name", plan->name);
+    json_add_text(object, "guest", or_null(vm->guest));
+    json_add_text(object, "description", or_null(vm->notes));
+    json_add_number(object, "memory_bytes", machine->memory_bytes);
+    json_add_number(object, "vcpus", machine->vcpu_count);
+    json_add_number(object, "sockets", topology.sockets);
+    json_add_number(object, "cores", topology.cores);
+    json_add_number(object, "threads", topology.threads);
+    json_add_text(object, "firmware", firmware_name(hardware));
+    json_add_flag(object, "tpm", hardware->has_tpm);
+    json_add_text(object, "clock", hardware->clock == HARDWARE_CLOCK_LOCAL ? "local" : "utc");
+    json_add_text(object, "uuid", or_null(uuid.bytes));
     describe_devices(plan, object);
-    struct json_object *omissions = add_array(object, "not_carried_over");
+    struct json_object *omissions = json_add_array(object, "not_carried_over");
     for (unsigned i = 0; i < vm->omission_count; i++)
-        json_object_array_add(omissions, json_object_new_string(vm->omissions[i]));
+        json_append_text(omissions, vm->omissions[i]);
     return object;
 }
 

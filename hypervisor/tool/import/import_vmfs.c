@@ -2,13 +2,12 @@
 // Opens the datastore, makes sure that no host uses it, and prints the checksums at the end.
 #include "hypervisor/tool/import/import_vmfs.h"
 
-#include <json-c/json.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "base/cli/json.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/storage/vmfs/copy.h"
 #include "hypervisor/storage/vmfs/device.h"
@@ -77,9 +76,9 @@ bool datastore_copy(struct datastore *datastore, const char *path, int descripto
     if (datastore->algorithm == NULL)
         return true;
     struct json_object *entry = json_object_new_object();
-    cli_json_add_text(entry, "path", path);
-    cli_json_add_text(entry, "algorithm", datastore->algorithm);
-    cli_json_add_text(entry, "checksum", checksum);
+    json_add_text(entry, "path", path);
+    json_add_text(entry, "algorithm", datastore->algorithm);
+    json_add_text(entry, "checksum", checksum);
     json_object_array_add(datastore->checksums, entry);
     return true;
 }
@@ -94,8 +93,8 @@ static void show_checksums(const struct datastore *datastore)
                   datastore->vmfs.uuid);
     for (size_t i = 0; i < count; i++) {
         struct json_object *entry = json_object_array_get_idx(datastore->checksums, i);
-        escape_printf("%s  %s\n", json_object_get_string(json_object_object_get(entry, "checksum")),
-                      json_object_get_string(json_object_object_get(entry, "path")));
+        escape_printf("%s  %s\n", json_text_or(entry, "checksum", NULL),
+                      json_text_or(entry, "path", NULL));
     }
 }
 
@@ -137,10 +136,10 @@ static void describe(const struct vmfs *vmfs)
 {
     struct json_object *object = json_object_new_object();
     TEXT(size, 32);
-    cli_json_add_text(object, "label", vmfs->label);
-    cli_json_add_text(object, "uuid", vmfs->uuid);
-    cli_json_add_number(object, "version", vmfs->version);
-    cli_json_add_number(object, "bytes", vmfs->bytes);
+    json_add_text(object, "label", vmfs->label);
+    json_add_text(object, "uuid", vmfs->uuid);
+    json_add_number(object, "version", vmfs->version);
+    json_add_number(object, "bytes", vmfs->bytes);
     text_add_size(&size, vmfs->bytes);
     if (!tool_outcome_add("datastore", object))
         escape_printf("Datastore %s: VMFS %u, %s, UUID %s\n", vmfs->label, vmfs->version,

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The VMs and the files of a datastore. A VM is a .vmx file, or the .vmtx file of a template.
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/cli/table.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/storage/import/readers/vmx_file.h"
 #include "hypervisor/storage/vmfs/disk.h"
@@ -133,12 +132,12 @@ static bool add_vm(void *context, const char *path, const struct vmfs_entry *ent
         text_copy(totals.problem, sizeof(totals.problem), vmfs->error);
     }
     struct json_object *row = json_object_new_object();
-    cli_json_add_text(row, "name", name);
-    cli_json_add_text(row, "path", path);
-    cli_json_add_number(row, "disks", totals.count);
-    cli_json_add_number(row, "bytes", totals.bytes);
-    cli_json_add_number(row, "stored_bytes", totals.data_bytes);
-    cli_json_add_text(row, "problem", totals.problem[0] != '\0' ? totals.problem : NULL);
+    json_add_text(row, "name", name);
+    json_add_text(row, "path", path);
+    json_add_number(row, "disks", totals.count);
+    json_add_number(row, "bytes", totals.bytes);
+    json_add_number(row, "stored_bytes", totals.data_bytes);
+    json_add_text(row, "problem", totals.problem[0] != '\0' ? totals.problem : NULL);
     json_object_array_add(listing->rows, row);
     if (totals.problem[0] != '\0')
         tool_say("Warning: %s cannot be imported as it is: %s", path, totals.problem);
@@ -173,9 +172,9 @@ static bool add_file(void *context, const char *path, const struct vmfs_entry *e
         return report_and_continue(listing);
     }
     struct json_object *row = json_object_new_object();
-    cli_json_add_text(row, "path", path);
-    cli_json_add_text(row, "type", types[file->type]);
-    cli_json_add_number(row, "bytes", file->bytes);
+    json_add_text(row, "path", path);
+    json_add_text(row, "type", types[file->type]);
+    json_add_number(row, "bytes", file->bytes);
     json_object_array_add(listing->rows, row);
     return true;
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm hosts. It has three sources, and each may fail alone: corosync for the members, each host's
 // listener for its size, and the volumes for VMs and maintenance mode. What is unknown is null.
-#include <json-c/json.h>
 #include <stdio.h>
 
 #include "base/cli/json.h"
 #include "base/cli/table.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
@@ -38,11 +38,11 @@ static struct json_object *describe_vm(const char *directory)
     if (!runner.is_running)
         return NULL;
     struct json_object *row = json_object_new_object();
-    cli_json_add_text(row, "node", runner.node);
+    json_add_text(row, "node", runner.node);
     if (!vm_load(&vm, directory, &ignored))
         return row;
-    cli_json_add_number(row, "memory_bytes", vm.machine.memory_bytes);
-    cli_json_add_number(row, "vcpus", vm.machine.vcpu_count);
+    json_add_number(row, "memory_bytes", vm.machine.memory_bytes);
+    json_add_number(row, "vcpus", vm.machine.vcpu_count);
     vm_unload(&vm);
     return row;
 }
@@ -62,14 +62,13 @@ static void count_vms(const struct nodes *nodes, const struct paths *directories
     struct json_object *rows = parallel_map(describe_vms, directories, directories->count);
     for (size_t i = 0; i < directories->count; i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
-        const char *host = json_object_get_string(json_object_object_get(row, "node"));
+        const char *host = json_text_or(row, "node", NULL);
         unsigned node = host != NULL ? nodes_find_host(nodes, host) : NODES_MAX;
         if (node == NODES_MAX)
             continue;
         usages[node].vms++;
-        usages[node].memory_bytes +=
-            json_object_get_uint64(json_object_object_get(row, "memory_bytes"));
-        usages[node].vcpus += json_object_get_uint64(json_object_object_get(row, "vcpus"));
+        usages[node].memory_bytes += json_number(row, "memory_bytes");
+        usages[node].vcpus += json_number(row, "vcpus");
     }
     json_object_put(rows);
 }
@@ -88,10 +87,10 @@ static struct json_object *read_volumes(const void *unused)
     struct json_object *hosts = json_object_new_object();
     for (unsigned i = 0; i < nodes.count; i++) {
         struct json_object *host = json_object_new_object();
-        cli_json_add_flag(host, "maintenance", maintenance_is_set(nodes.each[i].name));
-        cli_json_add_number(host, "vms", usages[i].vms);
-        cli_json_add_number(host, "vm_memory_bytes", usages[i].memory_bytes);
-        cli_json_add_number(host, "vm_vcpus", usages[i].vcpus);
+        json_add_flag(host, "maintenance", maintenance_is_set(nodes.each[i].name));
+        json_add_number(host, "vms", usages[i].vms);
+        json_add_number(host, "vm_memory_bytes", usages[i].memory_bytes);
+        json_add_number(host, "vm_vcpus", usages[i].vcpus);
         json_object_object_add(hosts, nodes.each[i].name, host);
     }
     return hosts;
@@ -115,7 +114,7 @@ static void copy_members(struct json_object *row, struct json_object *from,
 // Releases `report`, which is NULL if the listener has not answered.
 static void add_report(struct json_object *row, struct json_object *report, bool is_local)
 {
-    cli_json_add_flag(row, "listening", report != NULL);
+    json_add_flag(row, "listening", report != NULL);
     if (report == NULL && is_local)
         report = host_report_make(0, NULL);
     copy_members(row, report, (const char *const[]){"cpus", "memory_bytes", "shutting_down", NULL});
@@ -138,29 +137,23 @@ static struct json_object *describe_hosts(const struct nodes *nodes, struct text
         text_add(problem, "%s", json_object_get_string(volumes));
     struct json_object *rows = json_object_new_array();
     for (unsigned i = 0; i < nodes->count; i++) {
-        struct json_object *row = json_object_new_object();
+        struct json_object *row = json_append_object(rows);
         bool is_online = (members.online >> i & 1) != 0;
-        cli_json_add_text(row, "name", nodes->each[i].name);
-        cli_json_add_text(row, "address", nodes->each[i].address);
-        cli_json_add_flag(row, "local", i == nodes->own);
-        cli_json_add_flag(row, "online", is_online);
+        json_add_text(row, "name", nodes->each[i].name);
+        json_add_text(row, "address", nodes->each[i].address);
+        json_add_flag(row, "local", i == nodes->own);
+        json_add_flag(row, "online", is_online);
         add_report(row, is_online ? background_end(&jobs[i], deadline_ms) : NULL, i == nodes->own);
         copy_members(
             row, json_object_object_get(volumes, nodes->each[i].name),
             (const char *const[]){"maintenance", "vms", "vm_memory_bytes", "vm_vcpus", NULL});
-        cli_json_add_text(row, "problem", problem->length > 0 ? problem->bytes : NULL);
-        json_object_array_add(rows, row);
+        json_add_text(row, "problem", problem->length > 0 ? problem->bytes : NULL);
     }
     json_object_put(volumes);
     return rows;
 }
 
 // --- the table -----------------------------------------------------------------------------------
-
-static bool flag_of(struct json_object *row, const char *name)
-{
-    return json_object_get_boolean(json_object_object_get(row, name));
-}
 
 static void add_cell(struct cli_table *table, struct json_object *row, const char *name,
                      bool is_size)
@@ -178,12 +171,12 @@ static void print_table(struct json_object *rows)
     cli_table_init(&table, "HOST\tSTATE\t>CPUS\t>POOL\t>VMS\t>VM MEMORY");
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
-        bool is_online = flag_of(row, "online");
+        bool is_online = json_flag(row, "online");
         add_cell(&table, row, "name", false);
         cli_table_add(&table, "%s%s%s%s", is_online ? "online" : "offline",
-                      flag_of(row, "maintenance") ? ", maintenance" : "",
-                      flag_of(row, "shutting_down") ? ", shutting down" : "",
-                      is_online && !flag_of(row, "listening") ? ", not listening" : "");
+                      json_flag(row, "maintenance") ? ", maintenance" : "",
+                      json_flag(row, "shutting_down") ? ", shutting down" : "",
+                      is_online && !json_flag(row, "listening") ? ", not listening" : "");
         add_cell(&table, row, "cpus", false);
         add_cell(&table, row, "memory_bytes", true);
         add_cell(&table, row, "vms", false);

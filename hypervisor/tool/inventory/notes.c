@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm notes: shows or replaces the notes of a VM.
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/cli/json.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/storage/cloud_init/user_text.h"
 #include "hypervisor/tool/tool.h"
@@ -39,7 +39,7 @@ static void print_text(const char *text)
 static void print_json(const char *text)
 {
     struct json_object *result = json_object_new_object();
-    cli_json_add_text(result, "notes", text);
+    json_add_text(result, "notes", text);
     cli_json_print(result);
     json_object_put(result);
 }

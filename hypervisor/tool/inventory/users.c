@@ -1,25 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm users: the VMs that use a file, for administrators and for `lunfs snapshot`.
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "base/cli/json.h"
 #include "base/cli/table.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 
 static bool add_row(void *rows, const struct vm_use *use)
 {
-    struct json_object *row = json_object_new_object();
-    cli_json_add_text(row, "vm", strrchr(use->vm, '/') + 1);
-    cli_json_add_text(row, "directory", use->vm);
-    cli_json_add_text(row, "use", vm_use_kind_name(use->kind));
-    cli_json_add_text(row, "file", use->file);
-    cli_json_add_text(row, "below", use->below);
-    json_object_array_add(rows, row);
+    struct json_object *row = json_append_object(rows);
+    json_add_text(row, "vm", strrchr(use->vm, '/') + 1);
+    json_add_text(row, "directory", use->vm);
+    json_add_text(row, "use", vm_use_kind_name(use->kind));
+    json_add_text(row, "file", use->file);
+    json_add_text(row, "below", use->below);
     return true;
 }
 
@@ -31,8 +30,7 @@ static void print_rows(struct json_object *rows)
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
         for (size_t k = 0; k < sizeof(columns) / sizeof(columns[0]); k++)
-            cli_table_add(&table, "%s",
-                          json_object_get_string(json_object_object_get(row, columns[k])));
+            cli_table_add(&table, "%s", json_text_or(row, columns[k], NULL));
     }
     cli_table_finish(&table, stdout);
 }

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <glob.h>
-#include <json-c/json.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,7 +11,7 @@
 #include <sys/un.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/manage/host/local_vms.h"
@@ -86,7 +85,7 @@ static void add_directory(struct json_object *row, const char *socket_path)
         directory[length] = '\0';
     else
         snprintf(directory, sizeof(directory), "%.*s", folder_length, socket_path);
-    cli_json_add_text(row, "directory", directory);
+    json_add_text(row, "directory", directory);
 }
 
 static void allow_many_sockets(void)
@@ -113,14 +112,13 @@ struct json_object *local_usage_collect(unsigned timeout_ms)
     for (size_t i = 0; i < sockets.gl_pathc; i++) {
         if (peers[i] == -ECONNREFUSED || peers[i] == -ENOENT)
             continue; // it has ended
-        struct json_object *row = json_object_new_object();
+        struct json_object *row = json_append_object(rows);
         if (peers[i] >= 0) {
             receive(peers[i], deadline_ms, answers);
             merge_answers(row, answers);
             close(peers[i]);
         }
         add_directory(row, sockets.gl_pathv[i]);
-        json_object_array_add(rows, row);
     }
     globfree(&sockets);
     return rows;

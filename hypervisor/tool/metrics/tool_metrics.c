@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm metrics. The VMs of this host are asked directly. The states of all VMs are on the volumes,
 // which may be slow or stalled, so they come from an inventory that is renewed in the background.
-#include <json-c/json.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/cli/json.h"
 #include "base/cli/metrics.h"
 #include "base/host/cached_result.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/ha/ha_warnings.h"
 #include "hypervisor/manage/ha/vm_status.h"
@@ -69,17 +68,6 @@ static const struct metric table[VM_METRICS] = {
                     "after a failure."},
 };
 
-static uint64_t number_of(struct json_object *object, const char *name)
-{
-    return json_object_get_uint64(json_object_object_get(object, name));
-}
-
-static const char *text_of(struct json_object *object, const char *name)
-{
-    const char *text = json_object_get_string(json_object_object_get(object, name));
-    return text != NULL ? text : "";
-}
-
 // --- the cluster's VMs ---------------------------------------------------------------------------
 
 // No supervisor is asked, so a VM that is paused or migrating counts as running.
@@ -107,7 +95,7 @@ static struct json_object *take_inventory(const void *unused)
         return NULL;
     struct json_object *states = json_object_new_object();
     for (size_t i = 0; i < directories.count; i++)
-        cli_json_add_text(states, directories.each[i], find_state(&source, directories.each[i]));
+        json_add_text(states, directories.each[i], find_state(&source, directories.each[i]));
     return states;
 }
 
@@ -163,11 +151,11 @@ static void add_warnings(struct metrics *metrics)
     uint64_t age_s;
     cached_result_renew_if_due(&cache, INVENTORY_WAIT_MS);
     struct json_object *warnings = cached_result_read(&cache, &age_s);
-    for (size_t i = 0; warnings != NULL && i < json_object_array_length(warnings); i++) {
+    for (size_t i = 0; i < json_length(warnings); i++) {
         struct json_object *warning = json_object_array_get_idx(warnings, i);
-        const char *directory = text_of(warning, "directory");
+        const char *directory = json_text(warning, "directory");
         metrics_add(metrics, HA_WARNING,
-                    METRIC_LABELS("kind", text_of(warning, "kind"), "vm", basename(directory),
+                    METRIC_LABELS("kind", json_text(warning, "kind"), "vm", basename(directory),
                                   "directory", directory),
                     1);
     }
@@ -192,18 +180,18 @@ static const char *state_label(const char *status)
 
 static void add_local_vm(struct metrics *metrics, struct json_object *row)
 {
-    const char *directory = text_of(row, "directory"), *name = basename(directory);
+    const char *directory = json_text(row, "directory"), *name = basename(directory);
     const char *const *labels = METRIC_LABELS("vm", name, "directory", directory);
     metrics_add(metrics, LOCAL_STATE,
                 METRIC_LABELS("vm", name, "directory", directory, "state",
-                              state_label(text_of(row, "status"))),
+                              state_label(json_text(row, "status"))),
                 1);
     if (json_object_object_get(row, "cpu_ns") == NULL)
         return;
-    metrics_add_us(metrics, CPU_TIME, labels, number_of(row, "cpu_ns") / NS_PER_US);
-    metrics_add(metrics, VCPUS, labels, number_of(row, "vcpus"));
-    metrics_add(metrics, MEMORY_SIZE, labels, number_of(row, "memory_size_bytes"));
-    metrics_add(metrics, MEMORY_RESIDENT, labels, number_of(row, "memory_bytes"));
+    metrics_add_us(metrics, CPU_TIME, labels, json_number(row, "cpu_ns") / NS_PER_US);
+    metrics_add(metrics, VCPUS, labels, json_number(row, "vcpus"));
+    metrics_add(metrics, MEMORY_SIZE, labels, json_number(row, "memory_size_bytes"));
+    metrics_add(metrics, MEMORY_RESIDENT, labels, json_number(row, "memory_bytes"));
 }
 
 static void add_histogram(struct metrics *metrics, enum vm_metric metric, const uint64_t *bounds_us,

@@ -7,6 +7,7 @@
 #include "base/cli/table.h"
 #include "base/escape.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/plan/copies.h"
 #include "hypervisor/manage/plan/divergence.h"
@@ -29,11 +30,11 @@ static struct json_object *describe_plan(const struct site *site)
     size_t vms = 0;
     for (size_t i = 0; i < site->plan->member_count; i++)
         vms += site->plan->members[i].is_vm;
-    cli_json_add_text(row, "name", site->name);
-    cli_json_add_text(row, "site", plan_side_names[site->side]);
-    cli_json_add_number(row, "vm_count", vms);
-    cli_json_add_number(row, "directory_count", site->plan->member_count - vms);
-    cli_json_add_text(row, "test", rehearsal_find(site, test) ? test : NULL);
+    json_add_text(row, "name", site->name);
+    json_add_text(row, "site", plan_side_names[site->side]);
+    json_add_number(row, "vm_count", vms);
+    json_add_number(row, "directory_count", site->plan->member_count - vms);
+    json_add_text(row, "test", rehearsal_find(site, test) ? test : NULL);
     return row;
 }
 
@@ -44,8 +45,7 @@ static void print_plans(struct json_object *rows)
     cli_table_init(&table, "NAME\tTHIS SITE\t>VMS\t>DIRECTORIES");
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         for (size_t k = 0; k < sizeof(columns) / sizeof(columns[0]); k++)
-            cli_table_add(&table, "%s",
-                          site_json_text(json_object_array_get_idx(rows, i), columns[k]));
+            cli_table_add(&table, "%s", json_text(json_object_array_get_idx(rows, i), columns[k]));
     }
     cli_table_finish(&table, stdout);
 }
@@ -53,7 +53,7 @@ static void print_plans(struct json_object *rows)
 int plan_print_list(const struct cli_call *call)
 {
     CLEANUP_PATHS struct paths names = {.count = 0};
-    CLEANUP_JSON_OBJECT struct json_object *rows = json_object_new_array();
+    CLEANUP_JSON struct json_object *rows = json_object_new_array();
     int status = TOOL_EXIT_OK;
     site_list(&names);
     for (size_t i = 0; i < names.count; i++) {
@@ -87,15 +87,15 @@ int plan_print_file(const struct cli_call *call)
 
 static void add_copy_cell(struct cli_table *table, struct json_object *copy)
 {
-    const char *node = site_json_text(copy, "node");
+    const char *node = json_text(copy, "node");
     if (copy == NULL)
         cli_table_add(table, "unknown");
     else if (node[0] != '\0')
-        cli_table_add(table, "%s, running on %s", site_json_text(copy, "role"), node);
-    else if (copy_has_role(copy, "replica") && site_json_text(copy, "state")[0] != '\0')
-        cli_table_add(table, "replica, %s s old", site_json_text(copy, "age_seconds"));
+        cli_table_add(table, "%s, running on %s", json_text(copy, "role"), node);
+    else if (copy_has_role(copy, "replica") && json_text(copy, "state")[0] != '\0')
+        cli_table_add(table, "replica, %s s old", json_text(copy, "age_seconds"));
     else
-        cli_table_add(table, "%s", site_json_text(copy, "role"));
+        cli_table_add(table, "%s", json_text(copy, "role"));
 }
 
 static struct json_object *element(struct json_object *report, size_t index)
@@ -110,15 +110,14 @@ static void print_members(const struct site *site, struct json_object *const rep
                                ? "GROUP\tNAME\tPROTECTED SITE (HERE)\tRECOVERY SITE"
                                : "GROUP\tNAME\tPROTECTED SITE\tRECOVERY SITE (HERE)");
     for (size_t i = 0; i < site->plan->member_count; i++) {
-        cli_table_add(&table, "%s", site_json_text(element(reports[site->side], i), "group"));
+        cli_table_add(&table, "%s", json_text(element(reports[site->side], i), "group"));
         cli_table_add(&table, "%s", site->plan->members[i].name);
         for (int side = 0; side < PLAN_SIDES; side++)
             add_copy_cell(&table, element(reports[side], i));
     }
     cli_table_finish(&table, stdout);
     for (size_t i = 0; i < site->plan->member_count * PLAN_SIDES; i++) {
-        const char *error =
-            site_json_text(element(reports[i % PLAN_SIDES], i / PLAN_SIDES), "error");
+        const char *error = json_text(element(reports[i % PLAN_SIDES], i / PLAN_SIDES), "error");
         if (error[0] != '\0')
             site_say(site, "%s: the last transfer from the %s site failed: %s",
                      site->plan->members[i / PLAN_SIDES].name, plan_side_names[i % PLAN_SIDES],
@@ -129,12 +128,12 @@ static void print_members(const struct site *site, struct json_object *const rep
 static void print_status_json(const struct site *site,
                               struct json_object *const reports[PLAN_SIDES], const char *problem)
 {
-    CLEANUP_JSON_OBJECT struct json_object *status = describe_plan(site);
+    CLEANUP_JSON struct json_object *status = describe_plan(site);
     bool has_diverged = false;
     for (size_t i = 0; i < site->plan->member_count; i++)
         has_diverged |= divergence_exists(element(reports[0], i), element(reports[1], i));
-    cli_json_add_flag(status, "diverged", has_diverged);
-    cli_json_add_text(status, "problem", problem[0] != '\0' ? problem : NULL);
+    json_add_flag(status, "diverged", has_diverged);
+    json_add_text(status, "problem", problem[0] != '\0' ? problem : NULL);
     for (int side = 0; side < PLAN_SIDES; side++)
         json_object_object_add(status, plan_side_names[side], json_object_get(reports[side]));
     cli_json_print(status);
@@ -147,11 +146,11 @@ int plan_print_status(const struct cli_call *call)
     char test[PATH_MAX];
     TEXT(why, PLAN_WHY_BYTES);
     site_init(&site, call->operands[0], print_line);
-    CLEANUP_JSON_OBJECT struct json_object *own =
+    CLEANUP_JSON struct json_object *own =
         site_load(&site, &why) ? copies_report(&site, &why) : NULL;
     if (own == NULL)
         return tool_fail("%s", why.bytes);
-    CLEANUP_JSON_OBJECT struct json_object *other =
+    CLEANUP_JSON struct json_object *other =
         cli_has(call, "local") ? NULL : remote_report(&site, own, &why);
     reports[site.side] = own;
     reports[plan_other_side(site.side)] = other;

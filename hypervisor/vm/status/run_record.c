@@ -2,14 +2,13 @@
 #include "hypervisor/vm/status/run_record.h"
 
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <time.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/vm/vm_glance.h"
 
@@ -55,7 +54,7 @@ static struct json_object *load(const struct vm *vm, const char *name)
     if (!read_value(vm, name, value))
         return NULL;
     struct json_object *object = json_tokener_parse(value);
-    if (json_object_get_uint64(json_object_object_get(object, "inode")) == vm->inode)
+    if (json_number(object, "inode") == vm->inode)
         return object;
     json_object_put(object);
     return NULL;
@@ -67,7 +66,7 @@ static void store(const struct vm *vm, const char *name, struct json_object *obj
     CLEANUP_CLOSE int file = vm_open(vm, VM_LOCK, O_RDWR | (object != NULL ? O_CREAT : 0),
                                      object != NULL ? LOCK_MODE : 0);
     if (file >= 0 && object != NULL) {
-        cli_json_add_number(object, "inode", vm->inode);
+        json_add_number(object, "inode", vm->inode);
         const char *value = json_object_to_json_string_ext(object, JSON_C_TO_STRING_PLAIN);
         if (fsetxattr(file, name, value, strlen(value), 0) == 0)
             fsync(file);
@@ -77,12 +76,6 @@ static void store(const struct vm *vm, const char *name, struct json_object *obj
     json_object_put(object);
 }
 
-static const char *text_of(struct json_object *object, const char *name)
-{
-    const char *text = json_object_get_string(json_object_object_get(object, name));
-    return text != NULL ? text : "";
-}
-
 // --- the last run --------------------------------------------------------------------------------
 
 void run_record_read(const struct vm *vm, struct run_record *record)
@@ -90,14 +83,14 @@ void run_record_read(const struct vm *vm, struct run_record *record)
     struct json_object *object = load(vm, RUN);
     *record = (struct run_record){.end = RUN_STOPPED};
     for (size_t i = 0; i < sizeof(end_names) / sizeof(end_names[0]); i++) {
-        if (strcmp(text_of(object, "end"), end_names[i]) == 0)
+        if (strcmp(json_text(object, "end"), end_names[i]) == 0)
             record->end = (enum run_end)i;
     }
-    record->by = run_actor_parse(text_of(object, "by"));
-    record->since_s = json_object_get_int64(json_object_object_get(object, "since"));
-    text_copy(record->node, sizeof(record->node), text_of(object, "node"));
-    text_copy(record->group, sizeof(record->group), text_of(object, "group"));
-    text_copy(record->reason, sizeof(record->reason), text_of(object, "reason"));
+    record->by = run_actor_parse(json_text(object, "by"));
+    record->since_s = json_signed(object, "since");
+    text_copy(record->node, sizeof(record->node), json_text(object, "node"));
+    text_copy(record->group, sizeof(record->group), json_text(object, "group"));
+    text_copy(record->reason, sizeof(record->reason), json_text(object, "reason"));
     json_object_put(object);
 }
 
@@ -105,12 +98,12 @@ static void write_run(const struct vm *vm, const struct vm_runner *runner, enum 
                       enum run_actor by, const char *reason)
 {
     struct json_object *object = json_object_new_object();
-    cli_json_add_text(object, "end", end_names[end]);
-    cli_json_add_text(object, "by", run_actor_names[by]);
-    cli_json_add_number(object, "since", (uint64_t)time(NULL));
-    cli_json_add_text(object, "node", runner->node);
-    cli_json_add_text(object, "group", runner->group);
-    cli_json_add_text(object, "reason", reason);
+    json_add_text(object, "end", end_names[end]);
+    json_add_text(object, "by", run_actor_names[by]);
+    json_add_number(object, "since", (uint64_t)time(NULL));
+    json_add_text(object, "node", runner->node);
+    json_add_text(object, "group", runner->group);
+    json_add_text(object, "reason", reason);
     store(vm, RUN, object);
 }
 
@@ -139,9 +132,9 @@ unsigned run_record_count_crash(const struct vm *vm, int64_t period_s)
 {
     struct json_object *before = load(vm, CRASHES), *after = json_object_new_object();
     struct json_object *old = json_object_object_get(before, "times");
-    struct json_object *times = json_object_new_array();
+    struct json_object *times = json_add_array(after, "times");
     int64_t now_s = time(NULL);
-    size_t count = json_object_is_type(old, json_type_array) ? json_object_array_length(old) : 0;
+    size_t count = json_length(old);
     for (size_t i = count >= RUN_CRASHES_MAX ? count - RUN_CRASHES_MAX + 1 : 0; i < count; i++) {
         int64_t time_s = json_object_get_int64(json_object_array_get_idx(old, i));
         if (time_s > now_s - period_s)
@@ -149,7 +142,6 @@ unsigned run_record_count_crash(const struct vm *vm, int64_t period_s)
     }
     json_object_array_add(times, json_object_new_int64(now_s));
     unsigned recent = (unsigned)json_object_array_length(times);
-    json_object_object_add(after, "times", times);
     json_object_put(before);
     store(vm, CRASHES, after);
     return recent;

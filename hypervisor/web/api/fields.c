@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/web/api/fields.h"
 
-#include <json-c/json.h>
 #include <string.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/web/api/limits.h"
 #include "hypervisor/web/api/members.h"
@@ -45,7 +45,7 @@ static bool add_item(struct json_object *items, const struct field *field, struc
     }
     if (field->kind == FIELD_NUMBER && !is_number(text))
         return refuse(field, "must be a whole number that is not negative", why);
-    json_object_array_add(items, json_object_new_string(text));
+    json_append_text(items, text);
     return true;
 }
 
@@ -58,7 +58,7 @@ static bool add_flag(struct json_object *values, const struct field *field,
         return true;
     if (strcmp(text, "true") != 0 && strcmp(text, "1") != 0 && text[0] != '\0')
         return refuse(field, "must be true or false", why);
-    json_object_object_add(values, field->name, json_object_new_array());
+    json_add_array(values, field->name);
     return true;
 }
 
@@ -118,8 +118,7 @@ static bool add_body(struct json_object *values, const struct route *route, cons
     }
     if (length == 0)
         return true;
-    CLEANUP_MEMBERS struct json_object *given =
-        members_parse(body, length, WEB_BODY_DEPTH, &problem);
+    CLEANUP_JSON struct json_object *given = members_parse(body, length, WEB_BODY_DEPTH, &problem);
     if (json_object_is_type(given, json_type_object))
         return add_all(values, route, given, true, why);
     text_add(why, "the body is not a valid JSON object%s%s", given == NULL ? ": " : "",

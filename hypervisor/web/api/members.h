@@ -12,12 +12,7 @@ struct text;
 // a phrase in `why` unless that is NULL.
 struct json_object *members_parse(const char *bytes, size_t length, int depth, struct text *why);
 
-// NULL if absent, or if the string contains a zero byte.
-const char *member_text(struct json_object *object, const char *name);
 // 0 if absent.
 int64_t member_number(struct json_object *object, const char *name);
 // One line of valid UTF-8, which the caller frees.
 char *members_to_text(struct json_object *value);
-
-void members_release(struct json_object **value);
-#define CLEANUP_MEMBERS __attribute__((cleanup(members_release)))

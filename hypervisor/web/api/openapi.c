@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/web/api/openapi.h"
 
-#include <json-c/json.h>
 #include <stdarg.h>
 #include <string.h>
 
 #include "base/check.h"
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/web/api/limits.h"
 #include "hypervisor/web/api/route.h"
@@ -33,7 +32,7 @@ __attribute__((format(printf, 1, 2))) static struct json_object *literal(const c
 static struct json_object *part_of(struct json_object *object, const char *name)
 {
     if (!json_object_object_get_ex(object, name, NULL))
-        json_object_object_add(object, name, json_object_new_object());
+        json_add_object(object, name);
     return json_object_object_get(object, name);
 }
 
@@ -52,9 +51,9 @@ static struct json_object *schema_of(const struct field *field)
         field->repeats ? literal("{'type': 'array', 'maxItems': %d, 'items': {'type': %s}}",
                                  WEB_LIST_ITEMS, type)
                        : literal("{'type': %s}", type);
-    cli_json_add_text(schema, "description", field->help);
+    json_add_text(schema, "description", field->help);
     if (field->option != NULL)
-        cli_json_add_text(schema, "x-option", field->option);
+        json_add_text(schema, "x-option", field->option);
     return schema;
 }
 
@@ -69,7 +68,7 @@ static struct json_object *parameters_of(const struct route *route)
     for (size_t i = 0; !route_has_body(route) && route_field_at(route, i) != NULL; i++) {
         const struct field *field = route_field_at(route, i);
         struct json_object *parameter = literal("{'name': '%s', 'in': 'query'}", field->name);
-        cli_json_add_flag(parameter, "required", field->is_required);
+        json_add_flag(parameter, "required", field->is_required);
         json_object_object_add(parameter, "schema", schema_of(field));
         json_object_array_add(all, parameter);
     }
@@ -86,9 +85,9 @@ static struct json_object *body_of(const struct route *route)
         const struct field *field = route_field_at(route, i);
         json_object_object_add(part_of(schema, "properties"), field->name, schema_of(field));
         if (field->is_required)
-            json_object_array_add(required, json_object_new_string(field->name));
+            json_append_text(required, field->name);
     }
-    cli_json_add_flag(body, "required", json_object_array_length(required) > 0);
+    json_add_flag(body, "required", json_object_array_length(required) > 0);
     json_object_object_add(part_of(part_of(body, "content"), "application/json"), "schema", schema);
     return body;
 }
@@ -136,13 +135,13 @@ static struct json_object *replies_of(const struct route *route)
 static struct json_object *operation_of(const struct route *route)
 {
     struct json_object *operation = json_object_new_object();
-    cli_json_add_text(operation, "operationId", route->id);
-    cli_json_add_text(operation, "summary", route->summary);
-    cli_json_add_text(operation, "x-role", role_name(route->role));
+    json_add_text(operation, "operationId", route->id);
+    json_add_text(operation, "summary", route->summary);
+    json_add_text(operation, "x-role", role_name(route->role));
     if (route->command != NULL)
-        cli_json_add_text(operation, "x-command", route->command);
+        json_add_text(operation, "x-command", route->command);
     if (route->role == ROLE_NONE)
-        json_object_object_add(operation, "security", json_object_new_array());
+        json_add_array(operation, "security");
     json_object_object_add(operation, "parameters", parameters_of(route));
     if (route->handler == HANDLER_UPLOAD)
         json_object_object_add(

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/web/broker/arguments.h"
 
-#include <json-c/json.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "base/check.h"
 #include "base/cli/value.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/api/limits.h"
@@ -90,7 +90,7 @@ static bool confine(struct request *request, const struct field *field, const ch
 static bool add_values(struct builder *builder, const struct field *field, const char *prefix)
 {
     struct json_object *items = json_object_object_get(builder->request->values, field->name);
-    for (size_t i = 0; items != NULL && i < json_object_array_length(items); i++) {
+    for (size_t i = 0; i < json_length(items); i++) {
         const char *value = json_object_get_string(json_object_array_get_idx(items, i));
         char confined[WEB_TEXT_BYTES + 1];
         TEXT(word, WEB_TEXT_BYTES + 2 * ROUTE_NAME_BYTES);

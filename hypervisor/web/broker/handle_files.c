@@ -3,12 +3,11 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/vm.h"
@@ -25,25 +24,24 @@
 static struct json_object *describe(const char *name, const struct stat *status)
 {
     struct json_object *entry = json_object_new_object();
-    cli_json_add_text(entry, "name", name);
-    cli_json_add_text(entry, "type",
-                      S_ISREG(status->st_mode)   ? "file"
-                      : S_ISDIR(status->st_mode) ? "directory"
-                      : S_ISLNK(status->st_mode) ? "link"
-                                                 : "other");
-    cli_json_add_number(entry, "size_bytes", (uint64_t)status->st_size);
-    cli_json_add_number(entry, "allocated_bytes", (uint64_t)status->st_blocks * 512);
-    json_object_object_add(
-        entry, "modified_ms",
-        json_object_new_int64(status->st_mtim.tv_sec % (INT64_MAX / 1001) * 1000 +
-                              status->st_mtim.tv_nsec / 1000000));
+    json_add_text(entry, "name", name);
+    json_add_text(entry, "type",
+                  S_ISREG(status->st_mode)   ? "file"
+                  : S_ISDIR(status->st_mode) ? "directory"
+                  : S_ISLNK(status->st_mode) ? "link"
+                                             : "other");
+    json_add_number(entry, "size_bytes", (uint64_t)status->st_size);
+    json_add_number(entry, "allocated_bytes", (uint64_t)status->st_blocks * 512);
+    json_add_signed(entry, "modified_ms",
+                    status->st_mtim.tv_sec % (INT64_MAX / 1001) * 1000 +
+                        status->st_mtim.tv_nsec / 1000000);
     return entry;
 }
 
 static int by_name(const void *one, const void *other)
 {
-    return strverscmp(member_text(*(struct json_object *const *)one, "name"),
-                      member_text(*(struct json_object *const *)other, "name"));
+    return strverscmp(json_string(*(struct json_object *const *)one, "name"),
+                      json_string(*(struct json_object *const *)other, "name"));
 }
 
 // False if there are more than the limit.
@@ -78,9 +76,9 @@ void handle_files(struct request *request)
     bool is_whole = add_entries(entries, directory);
     closedir(directory);
     json_object_array_sort(entries, by_name);
-    cli_json_add_text(listing, "path", path);
+    json_add_text(listing, "path", path);
     json_object_object_add(listing, "entries", entries);
-    cli_json_add_flag(listing, "truncated", !is_whole);
+    json_add_flag(listing, "truncated", !is_whole);
     request_reply_json(request, 200, listing, NULL);
 }
 
@@ -95,7 +93,7 @@ void handle_directory_create(struct request *request)
         return;
     }
     struct json_object *made = json_object_new_object();
-    cli_json_add_text(made, "path", path);
+    json_add_text(made, "path", path);
     request_record(request, EVENT_INFO, "file.create", path, "Created the directory %s", path);
     request_reply_json(request, 201, made, NULL);
 }
@@ -144,14 +142,14 @@ static bool check_not_held(struct request *request, const char *path)
     if (child_run(&child, request, &words, WEB_QUERY_S * 1000, &why) && child.status != 0)
         child_add_failure(&child, &why);
     CLEANUP_FREE char *output = why.length == 0 ? child_output(&child, &length) : NULL;
-    CLEANUP_MEMBERS struct json_object *holders =
+    CLEANUP_JSON struct json_object *holders =
         output != NULL ? members_parse(output, length, WEB_BODY_DEPTH, &why) : NULL;
     if (!json_object_is_type(holders, json_type_array))
         return request_refuse(request, 503, "cannot tell whether %s is in use: %s", path,
                               why.bytes);
     if (json_object_array_length(holders) == 0)
         return true;
-    const char *node = member_text(json_object_array_get_idx(holders, 0), "node");
+    const char *node = json_string(json_object_array_get_idx(holders, 0), "node");
     return request_refuse(request, 409, "%s is in use on %s", path, node != NULL ? node : "a node");
 }
 

@@ -3,11 +3,10 @@
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/web/api/fields.h"
@@ -72,10 +71,10 @@ static struct json_object *describe(const struct caller *caller)
     char node[HOST_NAME_MAX + 1];
     struct json_object *session = json_object_new_object();
     state_node_name(node);
-    cli_json_add_text(session, "user", caller->user);
-    cli_json_add_text(session, "role", role_name(caller->role));
-    cli_json_add_text(session, "node", node);
-    cli_json_add_text(session, "csrf_token", caller->csrf[0] != '\0' ? caller->csrf : NULL);
+    json_add_text(session, "user", caller->user);
+    json_add_text(session, "role", role_name(caller->role));
+    json_add_text(session, "node", node);
+    json_add_text(session, "csrf_token", caller->csrf[0] != '\0' ? caller->csrf : NULL);
     return session;
 }
 
@@ -84,8 +83,8 @@ static void refuse_for(struct request *request, unsigned wait_s)
     struct json_object *head = json_object_new_object(), *error = json_object_new_object();
     TEXT(sentence, 100);
     text_add(&sentence, "too many failed logins; try again in %u s", wait_s);
-    cli_json_add_text(error, "error", sentence.bytes);
-    cli_json_add_number(head, "retry_s", wait_s);
+    json_add_text(error, "error", sentence.bytes);
+    json_add_number(head, "retry_s", wait_s);
     request_reply_json(request, 429, error, head);
 }
 
@@ -97,7 +96,7 @@ static void begin_session(struct request *request)
         return;
     }
     struct json_object *head = json_object_new_object();
-    cli_json_add_text(head, "session", secret);
+    json_add_text(head, "session", secret);
     request_record(request, EVENT_INFO, "web.login", NULL, "Logged in as %s",
                    role_name(request->caller.role));
     request_reply_json(request, 200, describe(&request->caller), head);
@@ -152,7 +151,7 @@ void handle_logout(struct request *request)
     }
     struct json_object *head = json_object_new_object();
     session_delete(request->caller.session);
-    cli_json_add_text(head, "session", "");
+    json_add_text(head, "session", "");
     request_record(request, EVENT_INFO, "web.logout", NULL, "Logged out");
     request_reply_json(request, 204, NULL, head);
 }

@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The node's status, and the stream of server-sent events. Neither touches a volume.
 #include <errno.h>
-#include <json-c/json.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/inotify.h>
 #include <sys/socket.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/host/mount_type.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/web/api/channel.h"
@@ -35,16 +34,15 @@ static struct json_object *make_status(void)
     state_node_name(node);
     mount_type_list_volumes(&mounts);
     for (size_t i = 0; i < mounts.count; i++) {
-        struct json_object *volume = json_object_new_object();
+        struct json_object *volume = json_append_object(volumes);
         struct mount_health health;
         mount_health_read(mounts.each[i], &health);
-        cli_json_add_text(volume, "mount", mounts.each[i]);
-        cli_json_add_text(volume, "state", mount_state_name(health.state));
-        cli_json_add_text(volume, "reason", health.reason[0] != '\0' ? health.reason : NULL);
-        json_object_array_add(volumes, volume);
+        json_add_text(volume, "mount", mounts.each[i]);
+        json_add_text(volume, "state", mount_state_name(health.state));
+        json_add_text(volume, "reason", health.reason[0] != '\0' ? health.reason : NULL);
     }
-    cli_json_add_text(status, "node", node);
-    cli_json_add_number(status, "time_ms", (uint64_t)state_time_ms());
+    json_add_text(status, "node", node);
+    json_add_number(status, "time_ms", (uint64_t)state_time_ms());
     json_object_object_add(status, "volumes", volumes);
     return status;
 }

@@ -2,11 +2,10 @@
 // Starting, showing and cancelling tasks.
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/api/limits.h"
@@ -43,20 +42,20 @@ static struct json_object *describe(const struct request *request, const char *i
     TEXT(title, 600);
     state_node_name(node);
     arguments_add_title(request, &title);
-    cli_json_add_text(task, "id", id);
-    cli_json_add_text(task, "title", title.bytes);
-    cli_json_add_text(task, "operation", request->match.route->id);
-    cli_json_add_text(task, "role", role_name(request->match.route->role));
-    cli_json_add_text(task, "vm", vm_of(request));
-    cli_json_add_text(task, "user", request->caller.user);
-    cli_json_add_text(task, "node", node);
-    cli_json_add_text(task, "state", "running");
-    cli_json_add_number(task, "started_ms", (uint64_t)state_time_ms());
-    cli_json_add_text(task, "ended_ms", NULL);
-    cli_json_add_text(task, "progress", NULL);
-    cli_json_add_flag(task, "cancellable", request->match.route->is_cancellable);
-    cli_json_add_text(task, "result", NULL);
-    cli_json_add_text(task, "error", NULL);
+    json_add_text(task, "id", id);
+    json_add_text(task, "title", title.bytes);
+    json_add_text(task, "operation", request->match.route->id);
+    json_add_text(task, "role", role_name(request->match.route->role));
+    json_add_text(task, "vm", vm_of(request));
+    json_add_text(task, "user", request->caller.user);
+    json_add_text(task, "node", node);
+    json_add_text(task, "state", "running");
+    json_add_number(task, "started_ms", (uint64_t)state_time_ms());
+    json_add_text(task, "ended_ms", NULL);
+    json_add_text(task, "progress", NULL);
+    json_add_flag(task, "cancellable", request->match.route->is_cancellable);
+    json_add_text(task, "result", NULL);
+    json_add_text(task, "error", NULL);
     return task;
 }
 
@@ -66,7 +65,7 @@ static bool start(struct request *request, const char *id, struct arguments *arg
     task_path(id, ".input", input);
     if (!arguments_build(request, input, arguments))
         return false;
-    CLEANUP_MEMBERS struct json_object *task = describe(request, id);
+    CLEANUP_JSON struct json_object *task = describe(request, id);
     int lock = task_admit(id, task);
     if (lock < 0 && errno == EAGAIN)
         return request_refuse(request, 429, "%d tasks are running on this node; try again later",
@@ -97,9 +96,9 @@ void handle_task(struct request *request)
     task_wait(id, wait_s);
     struct json_object *task = task_read(id), *head = json_object_new_object();
     text_add(&location, API_PREFIX "/tasks/%s", id);
-    cli_json_add_text(head, "location", location.bytes);
+    json_add_text(head, "location", location.bytes);
     int status = wait_s == 0 || task_is_running(task) ? 202
-                 : member_text(task, "error") == NULL ? 200
+                 : json_string(task, "error") == NULL ? 200
                                                       : 409;
     request_reply_json(request, status, task, head);
 }
@@ -142,11 +141,11 @@ void handle_task_show(struct request *request)
 
 static bool may_cancel(struct request *request, struct json_object *task)
 {
-    if (role_parse(member_text(task, "role")) > request->caller.role)
+    if (role_parse(json_string(task, "role")) > request->caller.role)
         return request_refuse(request, 403, "only an administrator can cancel this task");
     if (!task_is_running(task))
         return request_refuse(request, 409, "the task has ended");
-    return json_object_get_boolean(json_object_object_get(task, "cancellable")) ||
+    return json_flag(task, "cancellable") ||
            request_refuse(request, 409, "this task cannot be cancelled, or is being cancelled");
 }
 
@@ -154,7 +153,7 @@ void handle_task_cancel(struct request *request)
 {
     const char *id = route_parameter(&request->match, "id");
     char path[TASK_PATH_BYTES];
-    CLEANUP_MEMBERS struct json_object *task = find(request, id);
+    CLEANUP_JSON struct json_object *task = find(request, id);
     if (task == NULL || !may_cancel(request, task))
         return;
     task_path(id, ".cancel", path);
@@ -162,9 +161,9 @@ void handle_task_cancel(struct request *request)
         request_refuse_errno(request, path, errno);
         return;
     }
-    if (member_text(task, "vm") != NULL)
-        text_copy(request->vm, sizeof(request->vm), member_text(task, "vm"));
+    if (json_string(task, "vm") != NULL)
+        text_copy(request->vm, sizeof(request->vm), json_string(task, "vm"));
     request_record(request, EVENT_INFO, "web.cancel", NULL, "Cancelled the task \"%s\" of %s",
-                   member_text(task, "title"), member_text(task, "user"));
+                   json_string(task, "title"), json_string(task, "user"));
     request_reply_json(request, 202, json_object_get(task), NULL);
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Listing, creating and revoking API tokens.
-#include <json-c/json.h>
 #include <stdlib.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/api/members.h"
@@ -54,14 +54,14 @@ void handle_token_create(struct request *request)
         return;
     }
     request_record(request, EVENT_INFO, "web.token", NULL, "Created the %s token %s (%s)",
-                   role_name(role), member_text(token, "id"), name);
+                   role_name(role), json_string(token, "id"), name);
     request_reply_json(request, 201, token, NULL);
 }
 
 void handle_token_revoke(struct request *request)
 {
     const char *id = route_parameter(&request->match, "id");
-    CLEANUP_MEMBERS struct json_object *token = NULL;
+    CLEANUP_JSON struct json_object *token = NULL;
     TEXT(why, PATH_MAX);
     int status = token_revoke(id, &request->caller, &token, &why);
     if (status != 0) {
@@ -69,6 +69,6 @@ void handle_token_revoke(struct request *request)
         return;
     }
     request_record(request, EVENT_INFO, "web.token", NULL, "Revoked the token %s (%s) of %s", id,
-                   member_text(token, "name"), member_text(token, "user"));
+                   json_string(token, "name"), json_string(token, "user"));
     request_reply_json(request, 204, NULL, NULL);
 }

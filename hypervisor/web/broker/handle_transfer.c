@@ -3,14 +3,13 @@
 // and durable. If its worker is killed, the next upload of that name takes the remains over.
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/statvfs.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/web/api/channel.h"
@@ -62,7 +61,7 @@ static int open_partial(int folder, const char *partial)
 static bool receive(struct request *request, int file)
 {
     CLEANUP_FREE char *chunk = memory_new(CHUNK_BYTES);
-    CLEANUP_MEMBERS struct json_object *ready = json_object_new_object();
+    CLEANUP_JSON struct json_object *ready = json_object_new_object();
     if (!channel_send(request->channel, ready))
         return false;
     for (int64_t offset = 0; offset < request->upload_bytes; offset += CHUNK_BYTES) {
@@ -121,7 +120,7 @@ void handle_upload(struct request *request)
     if (!upload(request, path))
         return;
     struct json_object *made = json_object_new_object();
-    cli_json_add_text(made, "path", path);
+    json_add_text(made, "path", path);
     text_add_size(&size, (uint64_t)request->upload_bytes);
     query_cache_invalidate();
     request_record(request, EVENT_INFO, "file.upload", path, "Uploaded %s (%s)", path, size.bytes);
@@ -141,7 +140,7 @@ void handle_download(struct request *request)
     }
     CLEANUP_FREE char *chunk = memory_new(CHUNK_BYTES);
     struct json_object *head = json_object_new_object();
-    cli_json_add_text(head, "filename", basename(path));
+    json_add_text(head, "filename", basename(path));
     request_record(request, EVENT_INFO, "file.download", path, "Downloaded %s", path);
     bool is_open =
         request_reply_head(request, 200, "application/octet-stream", status.st_size, head);

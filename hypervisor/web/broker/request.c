@@ -2,13 +2,12 @@
 #include "hypervisor/web/broker/request.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/escape.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/web/api/channel.h"
 #include "hypervisor/web/api/members.h"
@@ -16,10 +15,10 @@
 bool request_reply_head(struct request *request, int status, const char *type, int64_t length,
                         struct json_object *head)
 {
-    CLEANUP_MEMBERS struct json_object *message = head != NULL ? head : json_object_new_object();
-    cli_json_add_number(message, "status", (uint64_t)status);
-    cli_json_add_text(message, "type", type);
-    json_object_object_add(message, "length", json_object_new_int64(length));
+    CLEANUP_JSON struct json_object *message = head != NULL ? head : json_object_new_object();
+    json_add_number(message, "status", (uint64_t)status);
+    json_add_text(message, "type", type);
+    json_add_signed(message, "length", length);
     return channel_send(request->channel, message);
 }
 
@@ -53,7 +52,7 @@ bool request_refuse(struct request *request, int status, const char *format, ...
     va_start(arguments, format);
     text_add_arguments(&sentence, format, arguments);
     va_end(arguments);
-    cli_json_add_text(error, "error", sentence.bytes);
+    json_add_text(error, "error", sentence.bytes);
     request_reply_json(request, status, error, NULL);
     return false;
 }

@@ -2,12 +2,11 @@
 #include "hypervisor/web/broker/sessions.h"
 
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/web/api/limits.h"
 #include "hypervisor/web/api/members.h"
@@ -25,8 +24,8 @@ static void make_room(int folder, const char *user)
     unsigned count = 0;
     state_list(folder, ".", DIGEST_LENGTH, &names);
     for (size_t i = 0; i < names.count; i++) {
-        CLEANUP_MEMBERS struct json_object *session = state_read_json(folder, names.each[i]);
-        const char *owner = member_text(session, "user");
+        CLEANUP_JSON struct json_object *session = state_read_json(folder, names.each[i]);
+        const char *owner = json_string(session, "user");
         int64_t until_ms = member_number(session, "until_ms");
         if (owner == NULL || until_ms <= state_clock_ms()) {
             unlinkat(folder, names.each[i], 0);
@@ -51,10 +50,10 @@ bool session_create(struct caller *caller, char secret[SECRET_LENGTH + 1])
     state_random(secret, SECRET_LENGTH);
     state_random(caller->csrf, sizeof(caller->csrf) - 1);
     state_digest(secret, name);
-    CLEANUP_MEMBERS struct json_object *session = json_object_new_object();
-    cli_json_add_text(session, "user", caller->user);
-    cli_json_add_text(session, "csrf", caller->csrf);
-    cli_json_add_number(session, "until_ms", (uint64_t)state_clock_ms() + WEB_SESSION_S * 1000ULL);
+    CLEANUP_JSON struct json_object *session = json_object_new_object();
+    json_add_text(session, "user", caller->user);
+    json_add_text(session, "csrf", caller->csrf);
+    json_add_number(session, "until_ms", (uint64_t)state_clock_ms() + WEB_SESSION_S * 1000ULL);
     return state_write_json(folder, name, session);
 }
 
@@ -63,8 +62,8 @@ bool session_find(struct caller *caller)
     char name[DIGEST_LENGTH + 1];
     state_digest(caller->session, name);
     CLEANUP_CLOSE int folder = open_folder();
-    CLEANUP_MEMBERS struct json_object *session = state_read_json(folder, name);
-    const char *user = member_text(session, "user"), *csrf = member_text(session, "csrf");
+    CLEANUP_JSON struct json_object *session = state_read_json(folder, name);
+    const char *user = json_string(session, "user"), *csrf = json_string(session, "csrf");
     if (user == NULL || csrf == NULL || member_number(session, "until_ms") <= state_clock_ms())
         return false;
     text_copy(caller->user, sizeof(caller->user), user);

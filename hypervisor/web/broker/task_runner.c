@@ -2,13 +2,12 @@
 // The process that runs a task's command, and records its progress and its end.
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <signal.h>
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/web/api/members.h"
 #include "hypervisor/web/broker/child.h"
@@ -54,7 +53,7 @@ static bool watch(struct child *child, int progress, const char *id, struct json
         if (!is_cancelled && access(cancel, F_OK) == 0) {
             is_cancelled = true;
             kill(-child->pid, SIGINT);
-            cli_json_add_flag(task, "cancellable", false);
+            json_add_flag(task, "cancellable", false);
             task_store(id, task);
         }
     }
@@ -98,13 +97,13 @@ static void run_to_end(const struct request *request, const char *id, struct jso
     task_path(id, ".input", input);
     unlink(input);
     query_cache_invalidate();
-    cli_json_add_text(task, "state", state);
-    cli_json_add_text(task, "error", why.length > 0 ? why.bytes : NULL);
-    cli_json_add_flag(task, "cancellable", false);
-    cli_json_add_number(task, "ended_ms", (uint64_t)state_time_ms());
+    json_add_text(task, "state", state);
+    json_add_text(task, "error", why.length > 0 ? why.bytes : NULL);
+    json_add_flag(task, "cancellable", false);
+    json_add_number(task, "ended_ms", (uint64_t)state_time_ms());
     task_store(id, task);
     escape_fprintf(stderr, "%s (%s): %s: %s%s%s\n", request->caller.user, request->caller.origin,
-                   member_text(task, "title"), state, why.length > 0 ? ": " : "", why.bytes);
+                   json_string(task, "title"), state, why.length > 0 ? ": " : "", why.bytes);
 }
 
 bool task_launch(const struct request *request, const char *id, struct json_object *task,

@@ -4,14 +4,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <json-c/json.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/file.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/web/api/limits.h"
 #include "hypervisor/web/api/members.h"
@@ -90,7 +89,7 @@ bool task_store(const char *id, struct json_object *task)
 
 bool task_is_running(struct json_object *task)
 {
-    const char *state = member_text(task, "state");
+    const char *state = json_string(task, "state");
     return state != NULL && strcmp(state, "running") == 0;
 }
 
@@ -103,10 +102,10 @@ struct json_object *task_read(const char *id)
     bool had_runner = has_runner(id); // first: a runner stores the end before it lets go
     struct json_object *task = state_read_json(AT_FDCWD, path);
     if (task_is_running(task) && !had_runner) {
-        cli_json_add_text(task, "state", "failed");
-        cli_json_add_flag(task, "cancellable", false);
-        cli_json_add_text(task, "error",
-                          "the task's process was killed; the events show how its command ended");
+        json_add_text(task, "state", "failed");
+        json_add_flag(task, "cancellable", false);
+        json_add_text(task, "error",
+                      "the task's process was killed; the events show how its command ended");
     }
     return task;
 }

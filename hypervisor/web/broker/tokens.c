@@ -3,13 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/web/api/limits.h"
@@ -39,11 +38,11 @@ static int open_folder(const char *volume, bool creates)
 static struct json_object *read_token(int folder, const char *id)
 {
     struct json_object *token = state_read_json(folder, id);
-    const char *stored_id = member_text(token, "id");
+    const char *stored_id = json_string(token, "id");
     if (token == NULL)
         return NULL;
-    if (stored_id != NULL && strcmp(stored_id, id) == 0 && member_text(token, "user") != NULL &&
-        member_text(token, "name") != NULL && member_text(token, "role") != NULL)
+    if (stored_id != NULL && strcmp(stored_id, id) == 0 && json_string(token, "user") != NULL &&
+        json_string(token, "name") != NULL && json_string(token, "role") != NULL)
         return token;
     json_object_put(token);
     errno = EBADMSG;
@@ -52,7 +51,7 @@ static struct json_object *read_token(int folder, const char *id)
 
 static bool belongs_to(struct json_object *token, const char *user)
 {
-    return token != NULL && (user == NULL || strcmp(member_text(token, "user"), user) == 0);
+    return token != NULL && (user == NULL || strcmp(json_string(token, "user"), user) == 0);
 }
 
 int token_list(const char *user, struct json_object **tokens, struct text *why)
@@ -67,7 +66,7 @@ int token_list(const char *user, struct json_object **tokens, struct text *why)
         if (folder >= 0)
             state_list(folder, ".", ID_LENGTH, &ids);
         for (size_t j = 0; j < ids.count; j++) {
-            CLEANUP_MEMBERS struct json_object *token = read_token(folder, ids.each[j]);
+            CLEANUP_JSON struct json_object *token = read_token(folder, ids.each[j]);
             if (!belongs_to(token, user))
                 continue;
             json_object_object_del(token, "digest");
@@ -79,7 +78,7 @@ int token_list(const char *user, struct json_object **tokens, struct text *why)
 
 static int check_new(const char *name, const char *user, uint64_t days, struct text *why)
 {
-    CLEANUP_MEMBERS struct json_object *present = NULL;
+    CLEANUP_JSON struct json_object *present = NULL;
     if (name[0] == '\0' || strlen(name) > TOKEN_NAME_BYTES) {
         text_add(why, "the name of a token has 1 to %d bytes", TOKEN_NAME_BYTES);
         return 400;
@@ -112,16 +111,16 @@ int token_create(const char *name, const char *user, enum role role, uint64_t da
     state_digest(secret.bytes, digest);
 
     int64_t now_ms = state_time_ms();
-    CLEANUP_MEMBERS struct json_object *made = json_object_new_object();
-    cli_json_add_text(made, "id", id);
-    cli_json_add_text(made, "name", name);
-    cli_json_add_text(made, "user", user);
-    cli_json_add_text(made, "role", role_name(role));
-    cli_json_add_number(made, "created_ms", (uint64_t)now_ms);
+    CLEANUP_JSON struct json_object *made = json_object_new_object();
+    json_add_text(made, "id", id);
+    json_add_text(made, "name", name);
+    json_add_text(made, "user", user);
+    json_add_text(made, "role", role_name(role));
+    json_add_number(made, "created_ms", (uint64_t)now_ms);
     json_object_object_add(made, "expires_ms",
                            days > 0 ? json_object_new_int64(now_ms + (int64_t)days * DAY_MS)
                                     : NULL);
-    cli_json_add_text(made, "digest", digest);
+    json_add_text(made, "digest", digest);
     CLEANUP_CLOSE int folder = open_folder(volumes.each[0], true);
     if (folder < 0 || !state_write_json(folder, id, made) || fsync(folder) != 0) {
         status = errno == ENOSPC ? 507 : 503;
@@ -130,7 +129,7 @@ int token_create(const char *name, const char *user, enum role role, uint64_t da
         return status;
     }
     json_object_object_del(made, "digest");
-    cli_json_add_text(made, "secret", secret.bytes);
+    json_add_text(made, "secret", secret.bytes);
     *token = json_object_get(made);
     return 0;
 }
@@ -148,7 +147,7 @@ static bool may_revoke(const struct caller *caller, const char *id, struct json_
     if (caller == NULL || caller->token == NULL ||
         strncmp(caller->token + strlen(PREFIX), id, ID_LENGTH) == 0)
         return true;
-    return caller->role > ROLE_VIEWER && role_parse(member_text(token, "role")) <= caller->role;
+    return caller->role > ROLE_VIEWER && role_parse(json_string(token, "role")) <= caller->role;
 }
 
 int token_revoke(const char *id, const struct caller *caller, struct json_object **token,
@@ -159,7 +158,7 @@ int token_revoke(const char *id, const struct caller *caller, struct json_object
     bool has_all = places_usable_volumes(&volumes, why);
     for (size_t i = 0; i < volumes.count && state_is_digits(id, ID_LENGTH); i++) {
         CLEANUP_CLOSE int folder = open_folder(volumes.each[i], false);
-        CLEANUP_MEMBERS struct json_object *found = folder >= 0 ? read_token(folder, id) : NULL;
+        CLEANUP_JSON struct json_object *found = folder >= 0 ? read_token(folder, id) : NULL;
         if (!belongs_to(found, user))
             continue;
         if (!may_revoke(caller, id, found)) {
@@ -209,21 +208,21 @@ bool token_find(struct caller *caller)
     if (!state_is_digits(id, ID_LENGTH))
         return false;
     CLEANUP_CLOSE int copies = open(STATE_TOKENS, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    CLEANUP_MEMBERS struct json_object *copy = read_token(copies, id);
+    CLEANUP_JSON struct json_object *copy = read_token(copies, id);
     // In a child, because a LUN can hang for seconds before the daemon reports it.
-    CLEANUP_MEMBERS struct json_object *stored = background_run(look_up, id, LOOKUP_MS);
+    CLEANUP_JSON struct json_object *stored = background_run(look_up, id, LOOKUP_MS);
     struct json_object *token = stored != NULL ? stored : copy;
-    if (stored != NULL && member_text(stored, "id") == NULL)
+    if (stored != NULL && json_string(stored, "id") == NULL)
         forget_copy(id);
     state_digest(caller->token, digest);
     int64_t expires_ms = member_number(token, "expires_ms");
     caller->is_degraded = stored == NULL;
-    if (!state_secrets_equal(member_text(token, "digest"), digest) ||
+    if (!state_secrets_equal(json_string(token, "digest"), digest) ||
         (expires_ms != 0 && expires_ms <= state_time_ms()))
         return false;
     if (copy == NULL)
         state_write_json(copies, id, token);
-    text_copy(caller->user, sizeof(caller->user), member_text(token, "user"));
-    caller->role = caller->is_degraded ? ROLE_VIEWER : role_parse(member_text(token, "role"));
+    text_copy(caller->user, sizeof(caller->user), json_string(token, "user"));
+    caller->role = caller->is_degraded ? ROLE_VIEWER : role_parse(json_string(token, "role"));
     return true;
 }

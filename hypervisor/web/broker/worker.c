@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/web/broker/worker.h"
 
-#include <json-c/json.h>
 #include <string.h>
 #include <sys/socket.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/web/api/channel.h"
@@ -45,8 +44,8 @@ static void (*const handlers[HANDLER_COUNT])(struct request *) = {
 
 static bool find_route(struct request *request, struct json_object *head)
 {
-    const char *method = member_text(head, "method"), *path = member_text(head, "path");
-    request->caller.address = member_text(head, "address");
+    const char *method = json_string(head, "method"), *path = json_string(head, "path");
+    request->caller.address = json_string(head, "address");
     if (method == NULL || path == NULL || request->caller.address == NULL)
         return request_refuse(request, 400, "invalid request");
     int status = route_find(method, path, &request->match);
@@ -62,8 +61,8 @@ static bool identify(struct request *request, struct json_object *head)
     text_add(&origin, "web %s", caller->address);
     if (route->role == ROLE_NONE)
         return true;
-    caller->token = member_text(head, "token");
-    caller->session = caller->token == NULL ? member_text(head, "session") : NULL;
+    caller->token = json_string(head, "token");
+    caller->session = caller->token == NULL ? json_string(head, "session") : NULL;
     bool is_known = caller_identify(caller);
     if (caller->is_degraded && caller->role < route->role)
         return request_refuse(request, 503,
@@ -75,7 +74,7 @@ static bool identify(struct request *request, struct json_object *head)
     if (caller->token != NULL)
         text_add(&origin, " token %.*s", ID_LENGTH, strchr(caller->token, '_') + 1);
     if (caller->session != NULL && strcmp(route->method, "GET") != 0 &&
-        !state_secrets_equal(member_text(head, "csrf"), caller->csrf))
+        !state_secrets_equal(json_string(head, "csrf"), caller->csrf))
         return request_refuse(request, 403, "the header X-CSRF-Token is missing or wrong");
     return true;
 }
@@ -83,8 +82,8 @@ static bool identify(struct request *request, struct json_object *head)
 // The front's second message, or NULL if it has refused the request itself.
 static struct json_object *exchange_role(struct request *request)
 {
-    CLEANUP_MEMBERS struct json_object *identity = json_object_new_object();
-    cli_json_add_text(identity, "role", role_name(request->caller.role));
+    CLEANUP_JSON struct json_object *identity = json_object_new_object();
+    json_add_text(identity, "role", role_name(request->caller.role));
     return channel_send(request->channel, identity) ? channel_receive(request->channel) : NULL;
 }
 
@@ -111,8 +110,8 @@ void worker_serve(int channel, const char *programs)
     request->channel = channel;
     request->programs = programs;
     channel_set_timeout(channel, WEB_REPLY_S);
-    CLEANUP_MEMBERS struct json_object *head = channel_receive(channel);
-    CLEANUP_MEMBERS struct json_object *rest =
+    CLEANUP_JSON struct json_object *head = channel_receive(channel);
+    CLEANUP_JSON struct json_object *rest =
         head != NULL && find_route(request, head) && identify(request, head)
             ? exchange_role(request)
             : NULL;

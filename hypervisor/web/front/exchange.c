@@ -2,12 +2,11 @@
 #include "hypervisor/web/front/exchange.h"
 
 #include <errno.h>
-#include <json-c/json.h>
 #include <netdb.h>
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/web/api/channel.h"
@@ -131,7 +130,7 @@ static enum MHD_Result add_parameter(void *context, enum MHD_ValueKind kind, con
     query->is_valid = percent_decode(value, strlen(value), decoded, sizeof(decoded)) &&
                       !json_object_object_get_ex(query->parameters, name, NULL);
     if (query->is_valid && name[0] != '\0')
-        cli_json_add_text(query->parameters, name, decoded);
+        json_add_text(query->parameters, name, decoded);
     return query->is_valid ? MHD_YES : MHD_NO;
 }
 
@@ -146,7 +145,7 @@ static void add_address(const struct exchange *exchange, struct json_object *hea
         peer, peer->sa_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6),
         address, sizeof(address), NULL, 0, NI_NUMERICHOST);
     bool is_mapped = strncmp(address, mapped, strlen(mapped)) == 0 && strchr(address, '.') != NULL;
-    cli_json_add_text(head, "address", address + (is_mapped ? strlen(mapped) : 0));
+    json_add_text(head, "address", address + (is_mapped ? strlen(mapped) : 0));
 }
 
 static bool add_credential(struct exchange *exchange, struct json_object *head)
@@ -156,10 +155,10 @@ static bool add_credential(struct exchange *exchange, struct json_object *head)
                                                       exchange->front->cookie_name);
     // Another scheme may be meant for a proxy.
     if (authorization != NULL && strncasecmp(authorization, "Bearer ", 7) == 0) {
-        cli_json_add_text(head, "token", authorization + 7 + strspn(authorization + 7, " "));
+        json_add_text(head, "token", authorization + 7 + strspn(authorization + 7, " "));
     } else if (session != NULL) {
-        cli_json_add_text(head, "session", session);
-        cli_json_add_text(head, "csrf", header_of(exchange, "X-CSRF-Token"));
+        json_add_text(head, "session", session);
+        json_add_text(head, "csrf", header_of(exchange, "X-CSRF-Token"));
     } else if (exchange->match.route->role != ROLE_NONE) {
         return refuse(exchange, 401, "log in, or send the header Authorization: Bearer TOKEN");
     }
@@ -182,11 +181,11 @@ static struct json_object *listen_to_worker(struct exchange *exchange)
 
 static bool authorize(struct exchange *exchange, const char *method, const char *path)
 {
-    CLEANUP_MEMBERS struct json_object *head = json_object_new_object();
+    CLEANUP_JSON struct json_object *head = json_object_new_object();
     struct query query = {json_object_new_object(), true};
     json_object_object_add(head, "query", query.parameters);
-    cli_json_add_text(head, "method", method);
-    cli_json_add_text(head, "path", path);
+    json_add_text(head, "method", method);
+    json_add_text(head, "path", path);
     add_address(exchange, head);
     if (!add_credential(exchange, head))
         return false;
@@ -196,11 +195,11 @@ static bool authorize(struct exchange *exchange, const char *method, const char 
     exchange->channel = channel_open(exchange->front->control);
     channel_set_timeout(exchange->channel, WEB_REPLY_S);
     channel_send(exchange->channel, head);
-    CLEANUP_MEMBERS struct json_object *identity = listen_to_worker(exchange);
+    CLEANUP_JSON struct json_object *identity = listen_to_worker(exchange);
     enum role needed = exchange->match.route->role;
     if (identity == NULL)
         return false;
-    return role_parse(member_text(identity, "role")) >= needed ||
+    return role_parse(json_string(identity, "role")) >= needed ||
            refuse(exchange, 403, "this needs the role %s", role_name(needed));
 }
 
@@ -213,8 +212,8 @@ static void begin(struct exchange *exchange, const char *method, const char *pat
         refuse(exchange, 400, "this route needs a WebSocket handshake");
     if (!is_upload(exchange))
         return;
-    CLEANUP_MEMBERS struct json_object *rest = json_object_new_object();
-    cli_json_add_number(rest, "upload_bytes", (uint64_t)exchange->announced_bytes);
+    CLEANUP_JSON struct json_object *rest = json_object_new_object();
+    json_add_number(rest, "upload_bytes", (uint64_t)exchange->announced_bytes);
     channel_send(exchange->channel, rest);
     json_object_put(listen_to_worker(exchange));
 }
@@ -240,7 +239,7 @@ static bool take(struct exchange *exchange, const char *data, size_t length)
 static enum MHD_Result finish(struct exchange *exchange)
 {
     if (!is_decided(exchange) && !is_upload(exchange)) {
-        CLEANUP_MEMBERS struct json_object *rest = json_object_new_object();
+        CLEANUP_JSON struct json_object *rest = json_object_new_object();
         json_object_object_add(
             rest, "body",
             json_object_new_string_len(exchange->body != NULL ? exchange->body : "",

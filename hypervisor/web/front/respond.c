@@ -3,14 +3,13 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <json-c/json.h>
 #include <limits.h>
 #include <string.h>
 #include <sys/random.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
-#include "base/cli/json.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/web/api/members.h"
@@ -61,8 +60,8 @@ static struct MHD_Response *response_of(char *bytes, size_t length, const char *
 enum MHD_Result respond_error(struct MHD_Connection *connection, unsigned status,
                               const char *sentence, const char *allowed)
 {
-    CLEANUP_MEMBERS struct json_object *error = json_object_new_object();
-    cli_json_add_text(error, "error", sentence);
+    CLEANUP_JSON struct json_object *error = json_object_new_object();
+    json_add_text(error, "error", sentence);
     CLEANUP_FREE char *text = members_to_text(error);
     size_t length = strlen(text);
     text[length++] = '\n';
@@ -142,15 +141,15 @@ static void add_file_name(struct MHD_Response *response, const char *name)
 static void add_headers(const struct front *front, struct MHD_Response *response,
                         struct json_object *head)
 {
-    const char *session = member_text(head, "session");
+    const char *session = json_string(head, "session");
     TEXT(cookie, 300);
     TEXT(retry, 24);
-    if (member_text(head, "type") != NULL)
-        MHD_add_response_header(response, "Content-Type", member_text(head, "type"));
-    if (member_text(head, "location") != NULL)
-        MHD_add_response_header(response, "Location", member_text(head, "location"));
-    if (member_text(head, "filename") != NULL)
-        add_file_name(response, member_text(head, "filename"));
+    if (json_string(head, "type") != NULL)
+        MHD_add_response_header(response, "Content-Type", json_string(head, "type"));
+    if (json_string(head, "location") != NULL)
+        MHD_add_response_header(response, "Location", json_string(head, "location"));
+    if (json_string(head, "filename") != NULL)
+        add_file_name(response, json_string(head, "filename"));
     if (session != NULL) {
         text_add(&cookie, "%s=%s; Path=/; Secure; HttpOnly; SameSite=Strict%s", front->cookie_name,
                  session, session[0] == '\0' ? "; Max-Age=0" : "");

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // The command-line library, on the tables of a made-up program.
-#include <json-c/json.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -13,6 +12,7 @@
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/cli/version.h"
+#include "base/json.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
@@ -366,10 +366,10 @@ static void test_json_is_escaped(void **state)
     struct outcome outcome;
     struct json_object *object = json_object_new_object();
     (void)state;
-    cli_json_add_text(object, "path", "/a\xff");
-    cli_json_add_text(object, "none", NULL);
-    cli_json_add_number(object, "bytes", UINT64_MAX);
-    cli_json_add_flag(object, "on", true);
+    json_add_text(object, "path", "/a\xff");
+    json_add_text(object, "none", NULL);
+    json_add_number(object, "bytes", UINT64_MAX);
+    json_add_flag(object, "on", true);
     capture_begin(&outcome);
     cli_json_print_line(object);
     capture_end(&outcome);

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include <cmocka.h>
-#include <json-c/json.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/api/members.h"
@@ -107,7 +107,7 @@ static void check_creation(const char *body, const char *expected)
     struct route_match match;
     TEXT(why, 400);
     assert_int_equal(route_find("POST", "/api/v1/vms", &match), 0);
-    CLEANUP_MEMBERS struct json_object *values =
+    CLEANUP_JSON struct json_object *values =
         fields_read(match.route, NULL, body, strlen(body), &why);
     assert_string_equal(
         values != NULL ? json_object_to_json_string_ext(values, JSON_C_TO_STRING_PLAIN) : why.bytes,

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/escape.h"
+#include "base/host/clock.h"
 #include "base/host/local_socket.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -176,8 +177,7 @@ bool control_socket_settle(struct control_socket *control, int awaited, const ch
 void control_socket_announce(struct control_socket *control, const char *event,
                              struct json_object *data)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
+    struct timespec now = clock_now(CLOCK_REALTIME);
     struct json_object *message = qmp_event(event, data, now);
     for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++) {
         if (control->clients[i].descriptor >= 0 && control->clients[i].is_ready)

@@ -4,9 +4,9 @@
 #include <libgen.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_devices.h"
@@ -14,7 +14,6 @@
 #include "hypervisor/keeper/keeper_shares.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/storage/disk_switch.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/vm_parts.h"
 
 static int give_number(const struct keeper *keeper, enum order order, uint64_t number,
@@ -66,8 +65,8 @@ static int query_usage(struct keeper *keeper, struct json_object **result, const
         return -ESRCH;
     }
     query_status(keeper, result, why);
-    json_add_number(*result, "clock_ns", host_clock_ns(CLOCK_MONOTONIC));
-    json_add_number(*result, "cpu_ns", host_clock_ns(clock));
+    json_add_number(*result, "clock_ns", clock_now_ns(CLOCK_MONOTONIC));
+    json_add_number(*result, "cpu_ns", clock_now_ns(clock));
     json_add_signed(*result, "memory_bytes", resident_bytes(keeper->life.process));
     json_object_object_add(*result, "disks", disk_exports_count(&keeper->exports));
     return 0;
@@ -82,7 +81,7 @@ static int query_resources(struct keeper *keeper, struct json_object **result, c
     if (keeper->life.process <= 0 || clock_getcpuclockid(keeper->life.process, &clock) != 0)
         return -ESRCH;
     *result = json_object_new_object();
-    json_add_number(*result, "cpu_ns", host_clock_ns(clock));
+    json_add_number(*result, "cpu_ns", clock_now_ns(clock));
     json_add_number(*result, "vcpus", machine->vcpu_count);
     json_add_signed(*result, "memory_bytes", resident_bytes(keeper->life.process));
     json_add_number(*result, "memory_size_bytes", machine->memory_bytes);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
@@ -18,7 +19,6 @@
 #include "hypervisor/link/moving/hand_over.h"
 #include "hypervisor/link/moving/step.h"
 #include "hypervisor/vm/events/vm_event.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/metrics/host_counters.h"
 
@@ -70,7 +70,7 @@ static void count_migration(const struct keeper_move *move)
                                                                : MIGRATION_FAILED;
     if (move->departure->wish.kind == DEPARTURE_MIGRATES)
         host_counters_add_migration(outcome,
-                                    (host_clock_ns(CLOCK_MONOTONIC) - move->began_ns) / 1000,
+                                    (clock_now_ns(CLOCK_MONOTONIC) - move->began_ns) / 1000,
                                     move->departure->downtime_us);
 }
 
@@ -182,7 +182,7 @@ static void begin(struct keeper *keeper)
 {
     struct keeper_move *move = &keeper->move;
     move->cancelled = NULL;
-    move->began_ns = host_clock_ns(CLOCK_MONOTONIC);
+    move->began_ns = clock_now_ns(CLOCK_MONOTONIC);
     move->timer = event_new(keeper->base, -1, EV_PERSIST, on_tick, keeper);
     CHECK(move->timer != NULL &&
           event_add(move->timer, &(struct timeval){.tv_usec = TICK_US}) == 0);

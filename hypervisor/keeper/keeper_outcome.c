@@ -4,11 +4,11 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/events/vm_event.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 
 #define NS_PER_S        UINT64_C(1000000000)
 // A guest that has ignored the power button for so long shuts down of its own accord.
@@ -17,7 +17,7 @@
 
 static bool is_recent(const struct keeper_stop *stop, uint64_t limit_ns)
 {
-    return stop->by != RUN_BY_UNKNOWN && host_clock_ns(CLOCK_MONOTONIC) - stop->at_ns < limit_ns;
+    return stop->by != RUN_BY_UNKNOWN && clock_now_ns(CLOCK_MONOTONIC) - stop->at_ns < limit_ns;
 }
 
 int keeper_set_stop_cause(struct keeper *keeper, struct json_object *arguments, const char **why)
@@ -28,7 +28,7 @@ int keeper_set_stop_cause(struct keeper *keeper, struct json_object *arguments, 
     *why = "expected the arguments by (ha or host) and reason";
     if ((by != RUN_BY_HA && by != RUN_BY_HOST) || reason == NULL)
         return -EINVAL;
-    *stop = (struct keeper_stop){.by = by, .at_ns = host_clock_ns(CLOCK_MONOTONIC)};
+    *stop = (struct keeper_stop){.by = by, .at_ns = clock_now_ns(CLOCK_MONOTONIC)};
     text_copy(stop->reason, sizeof(stop->reason), reason);
     return 0;
 }
@@ -40,7 +40,7 @@ void keeper_outcome_request_stop(struct keeper *keeper)
         (struct keeper_stop){.by = RUN_BY_USER, .reason = "a command asked for it"};
     if (is_recent(&outcome->announced, ANNOUNCEMENT_NS))
         outcome->requested = outcome->announced;
-    outcome->requested.at_ns = host_clock_ns(CLOCK_MONOTONIC);
+    outcome->requested.at_ns = clock_now_ns(CLOCK_MONOTONIC);
     outcome->announced.by = RUN_BY_UNKNOWN;
 }
 

@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/descriptors.h"
 #include "base/host/progress.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 
 enum { DESCRIPTION_BYTES_MAX = 1 << 20 };
 
@@ -111,7 +111,7 @@ static bool verify_file(struct verifying *v)
     while (backup_input_change(v->input, &file, &change)) {
         if (is_description && change.data != NULL)
             memcpy(v->description + change.offset, change.data, change.length);
-        progress_update(&v->progress, host_clock_ns(CLOCK_MONOTONIC), v->input->done_bytes,
+        progress_update(&v->progress, clock_now_ns(CLOCK_MONOTONIC), v->input->done_bytes,
                         v->input->total_bytes);
     }
     return from->why->length == 0;

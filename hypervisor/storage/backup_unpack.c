@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/path_beneath.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
@@ -17,7 +18,6 @@
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/storage/backup_check.h"
 #include "hypervisor/storage/backup_stage.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/signal_cleanup.h"
 
@@ -71,7 +71,7 @@ static void prepare_for_signals(struct unpacking *u, bool is_incremental)
 
 static void report(struct unpacking *u)
 {
-    progress_update(&u->progress, host_clock_ns(CLOCK_MONOTONIC), u->input->done_bytes,
+    progress_update(&u->progress, clock_now_ns(CLOCK_MONOTONIC), u->input->done_bytes,
                     u->input->total_bytes);
     if (!stop_request_has_come(u->stop))
         return;

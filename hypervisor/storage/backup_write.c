@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/changes.h"
+#include "base/host/clock.h"
 #include "base/host/path_beneath.h"
 #include "base/host/progress.h"
 #include "base/text.h"
@@ -18,7 +19,6 @@
 #include "hypervisor/storage/backup_check.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/disk_serials.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 
 enum { DATA_BYTES_MAX = 1 << 20 };
 
@@ -87,7 +87,7 @@ static bool put_changes(struct writing *w, int file, const struct changes *chang
         length = length < DATA_BYTES_MAX ? length : DATA_BYTES_MAX;
         is_put = (pread(file, numbers + 1, length, (off_t)offset) == (ssize_t)length || fail(w)) &&
                  section_put(w->to, "data", numbers, sizeof(*numbers) + length);
-        progress_update(&w->progress, host_clock_ns(CLOCK_MONOTONIC), offset, size);
+        progress_update(&w->progress, clock_now_ns(CLOCK_MONOTONIC), offset, size);
     }
     return is_put;
 }

@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "base/host/progress.h"
 #include "fs/protocol/clone_request.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 #include "vhd/edit/copy.h"
 #include "vhd/edit/source.h"
 #include "vhd/host/file_posix.h"
@@ -67,7 +67,7 @@ struct copying {
 
 static bool report(struct vhd_progress *listener, uint64_t done_bytes, uint64_t total_bytes)
 {
-    progress_update(&((struct copying *)listener)->progress, host_clock_ns(CLOCK_MONOTONIC),
+    progress_update(&((struct copying *)listener)->progress, clock_now_ns(CLOCK_MONOTONIC),
                     done_bytes, total_bytes);
     return true;
 }

@@ -19,9 +19,9 @@
 
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/host/clock.h"
 #include "base/host/progress.h"
 #include "base/json.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/program.h"
 
 enum {
@@ -131,7 +131,7 @@ static void watch_conversion(const struct run *run, pid_t child)
     progress_begin(&progress, "converting the disk", "B");
     while (waitid(P_PID, (id_t)child, &end, WEXITED | WNOHANG | WNOWAIT) == 0 && end.si_pid == 0 &&
            fstat(run->target, &target) == 0) {
-        progress_update(&progress, host_clock_ns(CLOCK_MONOTONIC),
+        progress_update(&progress, clock_now_ns(CLOCK_MONOTONIC),
                         (uint64_t)(read_share(run->output) * (double)target.st_size),
                         (uint64_t)target.st_size);
         usleep(LOOK_EVERY_US);

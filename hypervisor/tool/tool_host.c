@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/cli/value.h"
+#include "base/host/clock.h"
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/host_steps.h"
@@ -162,8 +163,8 @@ static int run_host_start(const struct cli_call *call)
     host_shutdown_forget();
     CLEANUP_PATHS struct paths failed = {.count = 0};
     unsigned waiting;
-    for (uint64_t deadline_ms = local_now_ms() + timeout_ms;; sleep(1)) {
-        bool is_last = local_now_ms() >= deadline_ms;
+    for (uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + timeout_ms;; sleep(1)) {
+        bool is_last = clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms;
         waiting = restore_due(&options, is_last, &failed);
         if (waiting == 0 || is_last)
             break;

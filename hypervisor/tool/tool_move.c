@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/cli/json.h"
+#include "base/host/clock.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
 #include "base/json.h"
@@ -12,7 +13,6 @@
 #include "fs/protocol/command_event.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool_protected.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
 
@@ -39,7 +39,7 @@ static void draw(struct watch *watch)
     if (figure(watch, "rounds") > 0)
         text_add(&title, ", dirty rate %" PRIu64 " MiB/s",
                  figure(watch, "dirty_bytes_per_s") >> 20);
-    progress_update(&watch->progress, host_clock_ns(CLOCK_MONOTONIC), copied >> 20,
+    progress_update(&watch->progress, clock_now_ns(CLOCK_MONOTONIC), copied >> 20,
                     (copied + figure(watch, "left_bytes")) >> 20);
 }
 

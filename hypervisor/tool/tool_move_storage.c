@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/host/progress.h"
@@ -20,7 +21,6 @@
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_parts.h"
 
@@ -40,7 +40,7 @@ struct moving {
 static bool report(struct vhd_progress *progress, uint64_t done_bytes, uint64_t total_bytes)
 {
     struct moving *moving = (struct moving *)progress;
-    progress_update(&moving->bar, host_clock_ns(CLOCK_MONOTONIC), done_bytes, total_bytes);
+    progress_update(&moving->bar, clock_now_ns(CLOCK_MONOTONIC), done_bytes, total_bytes);
     return !stop_request_has_come(&moving->stop);
 }
 

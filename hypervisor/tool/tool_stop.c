@@ -8,6 +8,7 @@
 
 #include "base/cli/value.h"
 #include "base/escape.h"
+#include "base/host/clock.h"
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
@@ -68,11 +69,11 @@ static void show(struct waiting *waiting, uint64_t waited_ms)
 // The button is pressed again only in the same run: the VM may have been started anew meanwhile.
 static bool wait_until_off(struct waiting *waiting, const struct vm_runner *first)
 {
-    uint64_t begun_ms = local_now_ms(), pressed_ms = 0;
+    uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC), pressed_ms = 0;
     for (;; usleep(LOOK_EVERY_US)) {
         struct vm_runner runner;
         TEXT(ignored, 1);
-        uint64_t waited_ms = local_now_ms() - begun_ms;
+        uint64_t waited_ms = clock_now_ms(CLOCK_MONOTONIC) - begun_ms;
         vm_find_runner(waiting->vm, &runner);
         if (!runner.is_running || waited_ms >= waiting->timeout_ms)
             return !runner.is_running;

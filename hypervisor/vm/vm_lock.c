@@ -15,10 +15,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "base/host/node_name.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_glance.h"
 
@@ -181,7 +181,7 @@ static bool keep_locked(struct vm *vm, int file, struct text *why)
 // Locks of flock(2) are apart from the others, and both go with the descriptor.
 static bool lock_for_change(struct vm *vm, bool queues, struct text *why)
 {
-    uint64_t deadline_ns = host_clock_ns(CLOCK_MONOTONIC) + CHANGE_WAIT_NS;
+    uint64_t deadline_ns = clock_now_ns(CLOCK_MONOTONIC) + CHANGE_WAIT_NS;
     for (;;) {
         int file = open_lock(vm, O_RDWR | O_CREAT);
         if (file < 0)
@@ -191,7 +191,7 @@ static bool lock_for_change(struct vm *vm, bool queues, struct text *why)
         int error = try_change_lock(file);
         if (error == 0)
             return keep_locked(vm, file, why);
-        if (error != EBUSY || host_clock_ns(CLOCK_MONOTONIC) >= deadline_ns)
+        if (error != EBUSY || clock_now_ns(CLOCK_MONOTONIC) >= deadline_ns)
             return refuse(vm, error == EBUSY ? EAGAIN : error, why);
         usleep(SETTLE_REST_US);
     }

@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <rfb/rfb.h>
 #include <rfb/rfbregion.h>
-#include <time.h>
 
+#include "base/host/clock.h"
 #include "hypervisor/link/screen/screen_files.h"
 #include "hypervisor/link/vnc/canvas.h"
 #include "hypervisor/link/vnc/vnc_input.h"
@@ -30,13 +30,6 @@ struct session {
     unsigned begun; // captures, when we last asked for one
     uint64_t asked_ms, drawn_ms;
 };
-
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 // --- from the viewer -----------------------------------------------------------------------------
 
@@ -139,7 +132,7 @@ static void show(const struct session *session, rfbClientPtr client)
 // Work follows the viewer's requests, so a slow or minimized one causes little of it.
 static void refresh(struct session *session, rfbClientPtr client)
 {
-    uint64_t now = now_ms();
+    uint64_t now = clock_now_ms(CLOCK_MONOTONIC);
     if (client->state != RFB_NORMAL || sraRgnEmpty(client->requestedRegion) ||
         now - session->drawn_ms < FRAME_MS)
         return;
@@ -179,9 +172,9 @@ static bool make_screen(struct session *session, const char **passwords)
 
 static void serve(struct session *session, rfbClientPtr client)
 {
-    uint64_t login_end_ms = now_ms() + LOGIN_TIMEOUT_MS;
+    uint64_t login_end_ms = clock_now_ms(CLOCK_MONOTONIC) + LOGIN_TIMEOUT_MS;
     while (client->sock != RFB_INVALID_SOCKET && !session->has_failed &&
-           (client->state == RFB_NORMAL || now_ms() < login_end_ms)) {
+           (client->state == RFB_NORMAL || clock_now_ms(CLOCK_MONOTONIC) < login_end_ms)) {
         rfbCheckFds(session->screen, FRAME_MS * 1000L);
         refresh(session, client);
         rfbUpdateClient(client);

@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "hypervisor/manage/host/local_vms.h"
 
 _Noreturn static void run_child(int socket, struct json_object *(*work)(const void *context),
@@ -45,7 +46,7 @@ bool background_wait(const struct background *job, uint64_t deadline_ms)
 {
     struct pollfd answer = {.fd = job->socket, .events = POLLIN};
     while (job->socket >= 0) {
-        uint64_t now_ms = local_now_ms();
+        uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
         if (poll(&answer, 1, now_ms < deadline_ms ? (int)(deadline_ms - now_ms) : 0) > 0)
             return true;
         if (now_ms >= deadline_ms)
@@ -72,5 +73,5 @@ struct json_object *background_run(struct json_object *(*work)(const void *conte
 {
     struct background job;
     background_begin(&job, work, context);
-    return background_end(&job, local_now_ms() + limit_ms);
+    return background_end(&job, clock_now_ms(CLOCK_MONOTONIC) + limit_ms);
 }

@@ -17,7 +17,7 @@ struct background {
 // `work` runs in the child, and returns its result or NULL.
 void background_begin(struct background *job, struct json_object *(*work)(const void *context),
                       const void *context);
-// Whether it has ended by the deadline, a time of local_now_ms.
+// Whether it has ended by the deadline, in milliseconds of CLOCK_MONOTONIC.
 bool background_wait(const struct background *job, uint64_t deadline_ms);
 // The result, which is the caller's; NULL if there is none by the deadline. Ends the job.
 struct json_object *background_end(struct background *job, uint64_t deadline_ms);

@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <string.h>
 
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
@@ -170,7 +171,7 @@ void host_request_serve(struct section_stream *peer)
 {
     struct background job;
     background_begin(&job, work, peer->bytes);
-    while (!background_wait(&job, local_now_ms() + WORKING_EVERY_MS) &&
+    while (!background_wait(&job, clock_now_ms(CLOCK_MONOTONIC) + WORKING_EVERY_MS) &&
            section_say(peer, "working"))
         continue;
     struct json_object *result = background_end(&job, 0);

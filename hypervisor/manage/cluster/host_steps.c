@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
@@ -59,8 +60,8 @@ static bool unmount_volume(const char *volume, struct text *why)
     if (state_of(volume) != MOUNT_ABSENT &&
         !command_run((const char *[]){"umount", "--", volume, NULL}, NULL, NULL, why))
         return false;
-    for (uint64_t deadline_ms = local_now_ms() + LEAVE_MS; local_now_ms() < deadline_ms;
-         usleep(LOOK_EVERY_US)) {
+    for (uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + LEAVE_MS;
+         clock_now_ms(CLOCK_MONOTONIC) < deadline_ms; usleep(LOOK_EVERY_US)) {
         if (state_of(volume) == MOUNT_ABSENT)
             return true;
     }
@@ -150,7 +151,8 @@ bool host_step_run_everywhere(const char *step, const char *argument, struct tex
     for (unsigned i = 0; i < nodes.count; i++) {
         if ((members.online >> i & 1) == 0)
             continue;
-        struct json_object *result = background_end(&jobs[i], local_now_ms() + STEP_MS);
+        struct json_object *result =
+            background_end(&jobs[i], clock_now_ms(CLOCK_MONOTONIC) + STEP_MS);
         const char *error = json_text_or(result, "error", NULL);
         if (result == NULL || error != NULL) {
             text_add(why, "%s%s: %s", separator, nodes.each[i].name,

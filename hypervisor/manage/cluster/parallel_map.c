@@ -6,6 +6,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/host/local_vms.h"
 
@@ -29,7 +30,7 @@ static struct json_object *run_part(const void *argument)
 
 static void collect(struct part *part, struct json_object *all)
 {
-    while (!background_wait(&part->job, local_now_ms() + WAIT_STEP_MS))
+    while (!background_wait(&part->job, clock_now_ms(CLOCK_MONOTONIC) + WAIT_STEP_MS))
         continue;
     struct json_object *results = background_end(&part->job, 0);
     if (results == NULL)

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/node_name.h"
 #include "base/host/paths.h"
 #include "base/json.h"
@@ -16,7 +17,6 @@
 #include "hypervisor/manage/cluster/members.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/host/local_vms.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
 
@@ -59,10 +59,11 @@ static void add_disks(struct json_object *answers)
 // For query-usage each VM would list all exports of the host, so add_disks does that once.
 static struct json_object *ask_vm(const char *folder, bool is_for_usage)
 {
-    struct json_object *answer = local_vm_ask(
-        folder, is_for_usage ? "query-resources" : "query-status", local_now_ms() + VM_MS);
+    struct json_object *answer =
+        local_vm_ask(folder, is_for_usage ? "query-resources" : "query-status",
+                     clock_now_ms(CLOCK_MONOTONIC) + VM_MS);
     if (answer != NULL && is_for_usage) {
-        json_add_number(answer, "clock_ns", host_clock_ns(CLOCK_MONOTONIC));
+        json_add_number(answer, "clock_ns", clock_now_ns(CLOCK_MONOTONIC));
         json_add_array(answer, "disks");
     }
     return answer;
@@ -75,11 +76,12 @@ struct json_object *vm_survey_answer(const char *command)
         return NULL;
     CLEANUP_PATHS struct paths folders = {.count = 0};
     struct json_object *answers = json_object_new_object(), *part = json_object_new_object();
-    uint64_t deadline_ms = local_now_ms() + HOST_MS;
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + HOST_MS;
     size_t bytes = 0;
     local_vms_list(&folders);
-    for (size_t i = 0;
-         i < folders.count && bytes < ANSWER_BYTES_MAX && local_now_ms() < deadline_ms; i++) {
+    for (size_t i = 0; i < folders.count && bytes < ANSWER_BYTES_MAX &&
+                       clock_now_ms(CLOCK_MONOTONIC) < deadline_ms;
+         i++) {
         const char *folder = folders.each[i];
         struct json_object *answer = ask_vm(folder, is_for_usage);
         if (answer == NULL)
@@ -130,7 +132,7 @@ struct json_object *vm_survey_take(const char *command)
     if (!nodes_read(&nodes, &ignored))
         return survey;
     members_read(&members);
-    uint64_t deadline_ms = local_now_ms() + SURVEY_MS;
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + SURVEY_MS;
     for (unsigned i = 0; i < nodes.count; i++) {
         struct question question = {i != nodes.own ? nodes.each[i].name : NULL, command};
         if ((members.online & UINT64_C(1) << i) != 0)

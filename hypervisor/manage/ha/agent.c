@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/escape.h"
+#include "base/host/clock.h"
 #include "base/text.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/members.h"
@@ -46,12 +47,13 @@ static bool await_volume(struct agent *agent, struct text *why)
 {
     struct mount_health health;
     struct members members = {.is_quorate = true};
-    uint64_t deadline_ms = local_now_ms() + JOIN_MS;
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + JOIN_MS;
     for (;; usleep(RETRY_US)) {
         agent_read_health(agent, &health);
         if (health.state != MOUNT_RUNNING)
             members_read(&members);
-        if (health.state != MOUNT_JOINING || !members.is_quorate || local_now_ms() >= deadline_ms)
+        if (health.state != MOUNT_JOINING || !members.is_quorate ||
+            clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms)
             break;
     }
     if (health.state == MOUNT_RUNNING || (health.state == MOUNT_WAITING && members.is_quorate))
@@ -101,14 +103,14 @@ static bool bring_here(struct agent *agent, struct text *why)
 {
     static struct nodes nodes;
     struct sighting seen;
-    uint64_t deadline_ms = local_now_ms() + TAKE_OVER_MS;
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + TAKE_OVER_MS;
     for (bool has_booted = false;; usleep(RETRY_US)) {
         agent_look(agent, VOLUME_MS, &seen);
         if (agent_find_instance(agent) && seen.is_here)
             return true;
         // The LUN can be slow after a fence, which resets it.
         bool is_final = has_booted && !seen.is_running && !strstr(why->bytes, "did not answer");
-        if (is_final || (why->length > 0 && local_now_ms() >= deadline_ms))
+        if (is_final || (why->length > 0 && clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms))
             return false;
         text_init(why, why->bytes, why->capacity);
         if (agent->folder[0] != '\0' && seen.is_known && !seen.is_running)
@@ -207,7 +209,8 @@ static int start(struct agent *agent)
         ha_update_home(agent->directory, admission.host, &why);
     begin_run(agent);
     if (!was_here && agent->folder[0] != '\0')
-        local_vm_wait_gone(agent->folder, local_now_ms() + agent->policies[POLICY_READY_DELAY]);
+        local_vm_wait_gone(agent->folder,
+                           clock_now_ms(CLOCK_MONOTONIC) + agent->policies[POLICY_READY_DELAY]);
     return OCF_SUCCESS;
 }
 

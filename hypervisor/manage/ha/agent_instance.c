@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/local_socket.h"
 #include "base/host/mount_type.h"
 #include "base/host/node_name.h"
@@ -93,7 +94,7 @@ void agent_kill(struct agent *agent)
     if (socket >= 0 && getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &length) == 0 &&
         peer.pid > 1)
         kill(-peer.pid, SIGKILL);
-    if (!local_vm_wait_gone(agent->folder, local_now_ms() + GONE_MS)) {
+    if (!local_vm_wait_gone(agent->folder, clock_now_ms(CLOCK_MONOTONIC) + GONE_MS)) {
         unlink(link.bytes);
         (void)!symlink("killed", link.bytes);
     }
@@ -103,7 +104,7 @@ void agent_kill(struct agent *agent)
 bool agent_has_status(const struct agent *agent, const char *wanted)
 {
     TEXT(status, STATUS_BYTES);
-    local_vm_find_status(agent->folder, local_now_ms() + AGENT_ANSWER_MS, &status);
+    local_vm_find_status(agent->folder, clock_now_ms(CLOCK_MONOTONIC) + AGENT_ANSWER_MS, &status);
     return strcmp(status.bytes, wanted) == 0;
 }
 
@@ -115,7 +116,8 @@ void agent_pass_policies(const struct agent *agent)
     TEXT(ignored, 1);
     json_add_text(actions, "watchdog", resets ? "reset" : "poweroff");
     json_add_text(actions, "panic", ignores ? "none" : "shutdown");
-    local_vm_call(agent->folder, "set-action", actions, local_now_ms() + AGENT_ANSWER_MS, &ignored);
+    local_vm_call(agent->folder, "set-action", actions,
+                  clock_now_ms(CLOCK_MONOTONIC) + AGENT_ANSWER_MS, &ignored);
     json_object_put(actions);
 }
 
@@ -288,10 +290,10 @@ uint64_t agent_note_age_ms(const struct agent *agent, enum agent_note note)
     TEXT(now, NUMBER_BYTES);
     name_note(agent, note, &path);
     if (readlink(path.bytes, made, sizeof(made) - 1) > 0)
-        return local_now_ms() - strtoull(made, NULL, DECIMAL);
+        return clock_now_ms(CLOCK_MONOTONIC) - strtoull(made, NULL, DECIMAL);
     mkdir(VM_RUN, S_IRWXU);
     mkdir(NOTES_FOLDER, S_IRWXU);
-    text_add(&now, "%" PRIu64, local_now_ms());
+    text_add(&now, "%" PRIu64, clock_now_ms(CLOCK_MONOTONIC));
     (void)!symlink(now.bytes, path.bytes);
     return 0;
 }

@@ -4,6 +4,7 @@
 #include <json-c/json.h>
 #include <string.h>
 
+#include "base/host/clock.h"
 #include "base/text.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
@@ -129,8 +130,8 @@ static int monitor_isolated(struct agent *agent, const struct mount_health *heal
     if (policy == POLICY_ISOLATION_SHUTDOWN) {
         agent_note_age_ms(agent, NOTE_ENDED);
         local_vm_announce_stop(agent->folder, RUN_BY_HA, "its host was isolated");
-        local_vm_call(agent->folder, "system_powerdown", NULL, local_now_ms() + AGENT_ANSWER_MS,
-                      &ignored);
+        local_vm_call(agent->folder, "system_powerdown", NULL,
+                      clock_now_ms(CLOCK_MONOTONIC) + AGENT_ANSWER_MS, &ignored);
     }
     return OCF_SUCCESS;
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/host/clock.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/manage/ha/agent_private.h"
@@ -61,7 +62,7 @@ static uint64_t shutdown_deadline_ms(const struct agent *agent)
     uint64_t action_ms = strtoull(agent_parameter("CRM_meta_timeout"), NULL, DECIMAL);
     if (action_ms != 0 && action_ms < limit_ms + STOP_SPARE_MS)
         limit_ms = action_ms > STOP_SPARE_MS ? action_ms - STOP_SPARE_MS : 0;
-    return local_now_ms() + limit_ms;
+    return clock_now_ms(CLOCK_MONOTONIC) + limit_ms;
 }
 
 static void announce(const struct agent *agent, enum intent intent)
@@ -74,7 +75,7 @@ static void announce(const struct agent *agent, enum intent intent)
 static bool press_button(struct agent *agent, enum intent intent)
 {
     struct mount_health health;
-    uint64_t deadline_ms = local_now_ms() + AGENT_ANSWER_MS;
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + AGENT_ANSWER_MS;
     TEXT(ignored, 1);
     agent_read_health(agent, &health);
     if (health.state != MOUNT_RUNNING && health.state != MOUNT_WAITING)
@@ -96,14 +97,16 @@ static void shut_down(struct agent *agent, enum intent intent)
     TEXT(ignored, 1);
     vm_event(agent->directory, EVENT_INFO, "ha.stop", "is being stopped on this host by HA%s",
              intent == ASKED ? ", as Pacemaker was told to" : "");
-    while (local_now_ms() < deadline_ms && (can_shut_down = press_button(agent, intent))) {
-        uint64_t again_ms = local_now_ms() + CONTROL_PRESS_AGAIN_MS;
+    while (clock_now_ms(CLOCK_MONOTONIC) < deadline_ms &&
+           (can_shut_down = press_button(agent, intent))) {
+        uint64_t again_ms = clock_now_ms(CLOCK_MONOTONIC) + CONTROL_PRESS_AGAIN_MS;
         if (local_vm_wait_gone(agent->folder, again_ms < deadline_ms ? again_ms : deadline_ms))
             return;
     }
     announce(agent, intent);
-    if (can_shut_down ? !local_vm_power_off(agent->folder, &ignored)
-                      : !local_vm_wait_gone(agent->folder, local_now_ms() + SETTLE_MS))
+    if (can_shut_down
+            ? !local_vm_power_off(agent->folder, &ignored)
+            : !local_vm_wait_gone(agent->folder, clock_now_ms(CLOCK_MONOTONIC) + SETTLE_MS))
         agent_kill(agent);
 }
 

@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/members.h"
 #include "hypervisor/manage/ha/ha_plan.h"
@@ -12,7 +13,7 @@ enum { PATIENCE_MS = 60000, BACK_OFF_US = 20000, BACK_OFF_STEPS = 16, WHY_BYTES 
 
 bool ha_update(ha_change *change, void *context, struct text *why)
 {
-    uint64_t deadline_ms = local_now_ms() + PATIENCE_MS;
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + PATIENCE_MS;
     for (unsigned attempt = 1;; attempt++) {
         CLEANUP_CIB struct cib cib = {.root = NULL};
         struct members members;
@@ -28,7 +29,7 @@ bool ha_update(ha_change *change, void *context, struct text *why)
             return false;
         }
         enum cib_outcome outcome = cib_commit_exactly(&cib, &problem);
-        if (outcome != CIB_OUTDATED || local_now_ms() >= deadline_ms) {
+        if (outcome != CIB_OUTDATED || clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms) {
             text_add(why, "%s", problem.bytes);
             return outcome == CIB_DONE;
         }

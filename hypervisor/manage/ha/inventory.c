@@ -6,6 +6,7 @@
 #include <strings.h>
 #include <time.h>
 
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -181,7 +182,7 @@ static void read_hosts(struct inventory *inventory, const struct cib *cib,
         if ((members.online & model_host_bit((int)i)) != 0)
             background_begin(&jobs[i], ask_host, &question);
     }
-    uint64_t deadline_ms = local_now_ms() + wish->measure_ms + REPORT_MS;
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + wish->measure_ms + REPORT_MS;
     for (int i = 0; i < (int)nodes->count; i++) {
         struct model_host *host = &inventory->model.hosts[i];
         bool is_online = (members.online & model_host_bit(i)) != 0;

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/ha/ha_update.h"
@@ -307,8 +308,8 @@ static bool has_caught_up(const struct xml *monitor, const char *id, const char 
 
 bool protection_await(const struct xml *resource, const char *host, struct text *why)
 {
-    for (uint64_t deadline_ms = local_now_ms() + CATCH_UP_MS; local_now_ms() < deadline_ms;
-         usleep(LOOK_EVERY_US)) {
+    for (uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + CATCH_UP_MS;
+         clock_now_ms(CLOCK_MONOTONIC) < deadline_ms; usleep(LOOK_EVERY_US)) {
         struct xml *monitor = cib_read_monitor(why);
         if (monitor == NULL)
             return false;

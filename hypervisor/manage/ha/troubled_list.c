@@ -4,6 +4,7 @@
 #include <glob.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
@@ -37,7 +38,8 @@ struct json_object *troubled_list_try(struct json_object *(*list)(const void *fo
 {
     struct background job;
     background_begin(&job, list, folder);
-    while (!background_wait(&job, local_now_ms() + LOOK_EVERY_MS) && !is_troubled(reason))
+    while (!background_wait(&job, clock_now_ms(CLOCK_MONOTONIC) + LOOK_EVERY_MS) &&
+           !is_troubled(reason))
         continue;
     struct json_object *rows = background_end(&job, 0);
     if (rows == NULL && reason->length == 0)
@@ -94,7 +96,7 @@ struct json_object *troubled_list(const char *folder, const char *reason,
         for (size_t i = 0; i < batch; i++)
             background_begin(&jobs[i], describe,
                              json_object_get_string(json_object_array_get_idx(names, first + i)));
-        uint64_t deadline_ms = local_now_ms() + ANSWER_MS;
+        uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + ANSWER_MS;
         for (size_t i = 0; i < batch; i++) {
             const char *name = json_object_get_string(json_object_array_get_idx(names, first + i));
             struct json_object *row = background_end(&jobs[i], deadline_ms);

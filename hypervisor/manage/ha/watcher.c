@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/crc32c.h"
+#include "base/host/clock.h"
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
 #include "base/json.h"
@@ -99,7 +100,7 @@ static void take_warnings(struct watcher *watcher, struct json_object *found)
         text_add(&key, "%s %s", json_text_or(warning, "kind", NULL),
                  json_text_or(warning, "directory", NULL));
         if (!json_object_object_get_ex(watcher->warnings, key.bytes, &old))
-            json_add_number(warning, "since_ms", local_now_ms());
+            json_add_number(warning, "since_ms", clock_now_ms(CLOCK_MONOTONIC));
         else if (json_object_object_get_ex(old, "since_ms", &since))
             json_object_object_add(warning, "since_ms", json_object_get(since));
         json_object_object_add(current, key.bytes, json_object_get(warning));
@@ -116,7 +117,7 @@ static void post_warnings(const struct watcher *watcher)
         struct json_object *since;
         (void)key;
         if (!json_object_object_get_ex(warning, "since_ms", &since) ||
-            local_now_ms() - json_object_get_uint64(since) < WARN_AFTER_MS)
+            clock_now_ms(CLOCK_MONOTONIC) - json_object_get_uint64(since) < WARN_AFTER_MS)
             continue;
         event_post(event_post_has_volume(directory) ? directory : NULL,
                    &(struct event_post){.kind = "ha.warning",
@@ -133,13 +134,14 @@ static void plan_if_due(struct watcher *watcher, const struct xml *version)
 {
     TEXT(stamp, STAMP_BYTES);
     text_add(&stamp, "%s %s", xml_get(version, "epoch"), xml_get(version, "num_updates"));
-    if (strcmp(stamp.bytes, watcher->plan_stamp) == 0 || local_now_ms() < watcher->plan_due_ms)
+    if (strcmp(stamp.bytes, watcher->plan_stamp) == 0 ||
+        clock_now_ms(CLOCK_MONOTONIC) < watcher->plan_due_ms)
         return;
     struct json_object *result = background_run(renew, NULL, HANG_MS);
     struct json_object *warnings = json_object_object_get(result, "warnings");
     take_warnings(watcher, warnings);
     watcher->plan_due_ms =
-        local_now_ms() + (warnings == NULL && watcher->is_enabled ? FOLLOWER_MS : 0);
+        clock_now_ms(CLOCK_MONOTONIC) + (warnings == NULL && watcher->is_enabled ? FOLLOWER_MS : 0);
     if (result != NULL) {
         watcher->is_enabled = json_flag(result, "enabled");
         text_copy(watcher->plan_stamp, STAMP_BYTES, stamp.bytes);
@@ -179,7 +181,7 @@ static void end_facts(struct watcher *watcher)
 
 static void record_if_due(struct watcher *watcher, const struct xml *version)
 {
-    uint64_t now_ms = local_now_ms();
+    uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
     TEXT(stamp, STAMP_BYTES);
     text_add(&stamp, "%s %x %x %llu %d", xml_get(version, "epoch"), sum_paths(local_vms_list),
              sum_paths(mount_type_list_volumes), (unsigned long long)memory_pool_bytes(),
@@ -202,14 +204,14 @@ void watcher_run(void)
     struct watcher watcher = {.warnings = json_object_new_object()};
     vm_event_act_as_ha();
     for (uint64_t rest_ms = 0;; usleep((useconds_t)(rest_ms * US_PER_MS))) {
-        if (watcher.is_recording &&
-            (background_wait(&watcher.facts, 0) || local_now_ms() - watcher.begun_ms >= HANG_MS))
+        if (watcher.is_recording && (background_wait(&watcher.facts, 0) ||
+                                     clock_now_ms(CLOCK_MONOTONIC) - watcher.begun_ms >= HANG_MS))
             end_facts(&watcher);
         while (!watcher.is_recording && waitpid(-1, NULL, WNOHANG) > 0)
             continue;
-        uint64_t begun_ms = local_now_ms();
+        uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
         struct xml *version = cib_read_version();
-        rest_ms = MIN(REST_FACTOR * (local_now_ms() - begun_ms), FACTS_MS);
+        rest_ms = MIN(REST_FACTOR * (clock_now_ms(CLOCK_MONOTONIC) - begun_ms), FACTS_MS);
         rest_ms = MAX(rest_ms, version != NULL ? LOOK_EVERY_MS : IDLE_MS);
         if (version == NULL)
             continue;

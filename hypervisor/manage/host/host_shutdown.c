@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/node_name.h"
 #include "base/host/paths.h"
 #include "base/json.h"
@@ -70,8 +71,8 @@ static void settle(const struct leaver *leaver)
         if (status.length > 0 && strcmp(status.bytes, "prelaunch") != 0 &&
             !local_vm_call(leaver->folder, "migrate_cancel", NULL, deadline_ms, &ignored))
             return;
-    } while (local_now_ms() < deadline_ms &&
-             !local_vm_wait_gone(leaver->folder, local_now_ms() + LOOK_EVERY_MS));
+    } while (clock_now_ms(CLOCK_MONOTONIC) < deadline_ms &&
+             !local_vm_wait_gone(leaver->folder, clock_now_ms(CLOCK_MONOTONIC) + LOOK_EVERY_MS));
 }
 
 // --- the steps: each returns true when the VM has left this host ---------------------------------
@@ -106,7 +107,8 @@ static bool depart(const struct leaver *leaver, const char *node, uint64_t deadl
         return local_vm_wait_gone(leaver->folder, deadline_of(leaver, ALL_PERCENT));
     }
     vm_log("%s: cannot %s%s: %s", leaver->name, node != NULL ? "migrate to " : "save",
-           node != NULL ? node : "", local_now_ms() < deadline_ms ? why.bytes : "out of time");
+           node != NULL ? node : "",
+           clock_now_ms(CLOCK_MONOTONIC) < deadline_ms ? why.bytes : "out of time");
     settle(leaver);
     return false;
 }
@@ -121,7 +123,8 @@ static bool migrate(const struct leaver *leaver)
         vm_log("%s: cannot migrate: %s", leaver->name, why.bytes);
         return false;
     }
-    for (unsigned i = 0; i + 1 < nodes.count && local_now_ms() < deadline_ms && !is_gone(leaver);
+    for (unsigned i = 0;
+         i + 1 < nodes.count && clock_now_ms(CLOCK_MONOTONIC) < deadline_ms && !is_gone(leaver);
          i++) {
         unsigned distance = 1 + (leaver->index + i) % (nodes.count - 1);
         const char *node = nodes.each[(nodes.own + distance) % nodes.count].name;
@@ -161,8 +164,8 @@ static bool press_button(const struct leaver *leaver, uint64_t deadline_ms)
 static bool shut_down(const struct leaver *leaver)
 {
     uint64_t deadline_ms = deadline_of(leaver, ALL_PERCENT);
-    for (unsigned misses = 0; local_now_ms() < deadline_ms;) {
-        uint64_t again_ms = local_now_ms() + CONTROL_PRESS_AGAIN_MS;
+    for (unsigned misses = 0; clock_now_ms(CLOCK_MONOTONIC) < deadline_ms;) {
+        uint64_t again_ms = clock_now_ms(CLOCK_MONOTONIC) + CONTROL_PRESS_AGAIN_MS;
         misses = press_button(leaver, deadline_ms) ? 0 : misses + 1;
         if (misses > 1) {
             vm_log("%s: cannot shut down: a disk is unavailable or out of space", leaver->name);
@@ -254,7 +257,7 @@ static bool leave_in_parallel(const struct paths *folders, uint64_t limit_ms,
 {
     static struct leaver leaver;
     bool is_done = true;
-    leaver.begun_ms = local_now_ms();
+    leaver.begun_ms = clock_now_ms(CLOCK_MONOTONIC);
     leaver.limit_ms = limit_ms;
     leaver.may_migrate = may_migrate;
     for (; leaver.index < folders->count; leaver.index++) {

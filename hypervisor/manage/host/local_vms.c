@@ -8,21 +8,16 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/local_socket.h"
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/vm/catalog/vm_names.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/vm.h"
 
-enum { NS_PER_MS = 1000000, LOOK_EVERY_US = 50000, POWER_OFF_MS = 10000, ANNOUNCE_MS = 2000 };
-
-uint64_t local_now_ms(void)
-{
-    return host_clock_ns(CLOCK_MONOTONIC) / NS_PER_MS;
-}
+enum { LOOK_EVERY_US = 50000, POWER_OFF_MS = 10000, ANNOUNCE_MS = 2000 };
 
 // --- finding them --------------------------------------------------------------------------------
 
@@ -103,7 +98,7 @@ bool local_vm_load(const char *folder, struct vm *vm, struct text *why)
 bool local_vm_wait_gone(const char *folder, uint64_t deadline_ms)
 {
     while (is_running(folder)) {
-        if (local_now_ms() >= deadline_ms)
+        if (clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms)
             return false;
         usleep(LOOK_EVERY_US);
     }
@@ -119,7 +114,7 @@ struct call {
 static void limit_call(void *context, struct json_object *event)
 {
     const struct call *call = context;
-    uint64_t now_ms = local_now_ms();
+    uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
     (void)event;
     control_limit_wait(call->socket, now_ms < call->deadline_ms ? call->deadline_ms - now_ms : 1);
 }
@@ -169,14 +164,15 @@ void local_vm_announce_stop(const char *folder, enum run_actor by, const char *r
     TEXT(ignored, 1);
     json_add_text(arguments, "by", run_actor_names[by]);
     json_add_text(arguments, "reason", reason);
-    local_vm_call(folder, "set-stop-cause", arguments, local_now_ms() + ANNOUNCE_MS, &ignored);
+    local_vm_call(folder, "set-stop-cause", arguments, clock_now_ms(CLOCK_MONOTONIC) + ANNOUNCE_MS,
+                  &ignored);
     json_object_put(arguments);
 }
 
 bool local_vm_power_off(const char *folder, struct text *why)
 {
     TEXT(problem, PATH_MAX);
-    uint64_t deadline_ms = local_now_ms() + POWER_OFF_MS;
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + POWER_OFF_MS;
     local_vm_call(folder, "quit", NULL, deadline_ms, &problem);
     if (local_vm_wait_gone(folder, deadline_ms))
         return true;

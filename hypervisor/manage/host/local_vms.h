@@ -13,9 +13,6 @@ struct json_object;
 struct paths;
 struct text;
 
-// Deadlines are times of this clock.
-uint64_t local_now_ms(void);
-
 // Records where the VM's directory is, once it has settled here.
 void local_vm_register(const struct vm *vm);
 // Adds the folder of each VM that runs here.

@@ -8,11 +8,11 @@
 #include <strings.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/progress.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/storage/import/readers/charset.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 
 #define BLANKS " \t"
 #define DIGITS "0123456789abcdefABCDEF"
@@ -61,7 +61,7 @@ static int compute(struct vhd_file *file, const EVP_MD *algorithm, struct text *
         count = file->size_bytes - done < READ_BYTES ? file->size_bytes - done : READ_BYTES;
         result = vhd_file_read(file, done, buffer, count);
         EVP_DigestUpdate(context, buffer, count);
-        progress_update(&progress, host_clock_ns(CLOCK_MONOTONIC), done, file->size_bytes);
+        progress_update(&progress, clock_now_ns(CLOCK_MONOTONIC), done, file->size_bytes);
     }
     if (result == 0)
         EVP_DigestFinal(context, bytes, &length);

@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/host/clock.h"
 #include "base/host/path_beneath.h"
 #include "base/host/progress.h"
 #include "base/memory.h"
@@ -17,7 +18,6 @@
 #include "hypervisor/storage/import/confined.h"
 #include "hypervisor/storage/import/gzip_check.h"
 #include "hypervisor/storage/import/readers/source_vm.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 #include "vhd/host/file_posix.h"
 
 enum { MEMBERS_MAX = 8192, BLOCK_BYTES = 4096, READ_BYTES = 256 << 10 };
@@ -251,7 +251,7 @@ static bool take(void *context, const struct confined_record *record, const char
                  struct text *why)
 {
     struct unpacking *job = context;
-    progress_update(&job->progress, host_clock_ns(CLOCK_MONOTONIC),
+    progress_update(&job->progress, clock_now_ns(CLOCK_MONOTONIC),
                     record->progress < job->file->size_bytes ? record->progress
                                                              : job->file->size_bytes,
                     job->file->size_bytes);

@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <openssl/evp.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/progress.h"
 #include "base/memory.h"
 #include "hypervisor/storage/vmfs/private.h"
@@ -21,13 +21,6 @@ struct copy {
     struct progress progress;
     uint64_t checked_ns;
 };
-
-static uint64_t now_ns(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
 
 static bool fail_to_write(const struct copy *copy)
 {
@@ -63,7 +56,7 @@ static bool write_sparsely(const struct copy *copy, uint64_t offset, const uint8
 // A copy can take hours, which would be wasted once a host has mounted the datastore.
 static bool report_progress(struct copy *copy, uint64_t done_bytes)
 {
-    uint64_t now = now_ns();
+    uint64_t now = clock_now_ns(CLOCK_MONOTONIC);
     progress_update(&copy->progress, now, done_bytes, copy->file->bytes);
     if (now - copy->checked_ns < HEARTBEAT_CHECK_NS)
         return true;
@@ -121,7 +114,8 @@ bool vmfs_copy(struct vmfs *vmfs, const char *path, int descriptor, const char *
                char checksum[VMFS_CHECKSUM_TEXT_BYTES])
 {
     CLEANUP_VMFS_FILE struct vmfs_file *file = vmfs_file_open(vmfs, path);
-    struct copy copy = {.file = file, .descriptor = descriptor, .checked_ns = now_ns()};
+    struct copy copy = {
+        .file = file, .descriptor = descriptor, .checked_ns = clock_now_ns(CLOCK_MONOTONIC)};
     const char *slash = strrchr(path, '/');
     uint64_t data_bytes;
     if (file == NULL)

@@ -5,6 +5,7 @@
 
 #include "base/cli/json.h"
 #include "base/cli/table.h"
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/nodes.h"
@@ -131,7 +132,7 @@ static struct json_object *describe_hosts(const struct nodes *nodes, struct text
         if ((members.online >> i & 1) != 0)
             background_begin(&jobs[i], ask_listener, nodes->each[i].name);
     }
-    uint64_t deadline_ms = local_now_ms() + REPORT_MS;
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + REPORT_MS;
     struct json_object *volumes = troubled_list_try(read_volumes, NULL, problem);
     if (json_object_is_type(volumes, json_type_string))
         text_add(problem, "%s", json_object_get_string(volumes));

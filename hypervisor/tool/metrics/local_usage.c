@@ -11,6 +11,7 @@
 #include <sys/un.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -48,7 +49,7 @@ static void receive(int peer, uint64_t deadline_ms, char answers[ANSWERS_BYTES_M
     size_t length = 0;
     answers[0] = '\0';
     while (strstr(answers, LAST_ID) == NULL || answers[length - 1] != '\n') {
-        uint64_t now_ms = local_now_ms();
+        uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
         poll(&(struct pollfd){.fd = peer, .events = POLLIN}, 1,
              now_ms < deadline_ms ? (int)(deadline_ms - now_ms) : 0);
         ssize_t got = recv(peer, answers + length, ANSWERS_BYTES_MAX - 1 - length, 0);
@@ -108,7 +109,7 @@ struct json_object *local_usage_collect(unsigned timeout_ms)
     CLEANUP_FREE int *peers = memory_resize(NULL, sockets.gl_pathc + 1, sizeof(*peers));
     for (size_t i = 0; i < sockets.gl_pathc; i++)
         peers[i] = send_requests(sockets.gl_pathv[i]);
-    uint64_t deadline_ms = local_now_ms() + timeout_ms;
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + timeout_ms;
     for (size_t i = 0; i < sockets.gl_pathc; i++) {
         if (peers[i] == -ECONNREFUSED || peers[i] == -ENOENT)
             continue; // it has ended

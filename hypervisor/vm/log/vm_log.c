@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/escape.h"
+#include "base/host/clock.h"
 #include "base/text.h"
 
 #define TAG "lunvm: "
@@ -89,15 +90,14 @@ void vm_log_add_time(struct text *text, struct timespec time, long utc_offset_s)
 void vm_log(const char *format, ...)
 {
     CLEANUP_FREE char *message = NULL;
-    struct timespec now;
     va_list arguments;
     TEXT(stamp, STAMP_BYTES);
     va_start(arguments, format);
     int length = vasprintf(&message, format, arguments);
     va_end(arguments);
     CHECK(length >= 0);
-    if (sink.has_stamps && clock_gettime(CLOCK_REALTIME, &now) == 0) {
-        vm_log_add_time(&stamp, now, sink.utc_offset_s);
+    if (sink.has_stamps) {
+        vm_log_add_time(&stamp, clock_now(CLOCK_REALTIME), sink.utc_offset_s);
         text_add(&stamp, " %s ", sink.host);
     }
     escape_fprintf(stderr, "%s" TAG "%s\n", stamp.bytes, message);

@@ -11,10 +11,10 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/random.h>
-#include <time.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/memory.h"
@@ -168,21 +168,14 @@ bool state_secrets_equal(const char *one, const char *other)
 
 // --- the host ------------------------------------------------------------------------------------
 
-static int64_t read_ms(clockid_t clock)
-{
-    struct timespec now;
-    CHECK(clock_gettime(clock, &now) == 0);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 int64_t state_time_ms(void)
 {
-    return read_ms(CLOCK_REALTIME);
+    return (int64_t)clock_now_ms(CLOCK_REALTIME);
 }
 
 int64_t state_clock_ms(void)
 {
-    return read_ms(CLOCK_BOOTTIME);
+    return (int64_t)clock_now_ms(CLOCK_BOOTTIME);
 }
 
 void state_node_name(char name[HOST_NAME_MAX + 1])

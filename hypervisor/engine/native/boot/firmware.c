@@ -5,10 +5,10 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/random.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/host/clock.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/boot/boot_file.h"
 #include "hypervisor/engine/native/devices/legacy/rtc.h"
@@ -30,9 +30,7 @@ static const char root_name[] = "etc/acpi/rsdp", tables_name[] = "etc/acpi/table
 
 static uint64_t now_ns(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+    return clock_now_ns(CLOCK_MONOTONIC);
 }
 
 void firmware_init(struct firmware *firmware, struct port_bus *ports, const struct power *power,

@@ -6,13 +6,13 @@
 #include <sys/ioctl.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/cpu/cpu_fit.h"
 #include "hypervisor/engine/native/cpu/model_features.h"
 #include "hypervisor/engine/native/devices/device_state.h"
 #include "hypervisor/engine/native/machine/vcpus.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 
 enum { PART_BYTES_MAX = PROCESSOR_PART_BYTES_MAX };
 
@@ -59,7 +59,7 @@ void kvm_state_time(struct kvm_state *kvm, struct device_state *state)
 {
     const struct passing p = {kvm, state, kvm->machine};
     struct kvm_clock_data clock = {0};
-    uint64_t now_ns = host_clock_ns(CLOCK_REALTIME), then_ns = now_ns;
+    uint64_t now_ns = clock_now_ns(CLOCK_REALTIME), then_ns = now_ns;
     if (!processor_get_msr(kvm->vcpus->each[0].file, MSR_TSC, &kvm->counter))
         state->is_cut = true;
     call(&p, &PART(CLOCK), false, &clock);

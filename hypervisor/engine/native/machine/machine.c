@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/host/clock.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/boot/acpi.h"
 #include "hypervisor/engine/native/boot/boot.h"
@@ -19,7 +20,6 @@
 #include "hypervisor/engine/native/machine/machine_state.h"
 #include "hypervisor/engine/native/machine/typed.h"
 #include "hypervisor/link/terminal.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 enum { RUNS = -1, SERIAL_INTERRUPT = 4, SERIAL_PORT = 0x3f8, RTC_PORT = 0x70 };
@@ -104,7 +104,7 @@ static void on_watchdog_bite(void *context)
 
 static int64_t now_ns(void)
 {
-    return (int64_t)host_clock_ns(CLOCK_REALTIME);
+    return (int64_t)clock_now_ns(CLOCK_REALTIME);
 }
 
 // All that the machine has at ports, and where.

@@ -6,12 +6,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "base/host/socket_files.h"
 #include "hypervisor/engine/native/cpu/cpu_host.h"
 #include "hypervisor/engine/native/devices/device_state.h"
 #include "hypervisor/engine/native/machine/kvm_machine.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 
 enum { THROTTLE_PERCENT_MAX = 98, THROTTLE_RUNS_MS = 2, MS_NS = 1000000 };
 
@@ -156,13 +156,13 @@ int machine_move_throttle(struct machine *machine)
     unsigned percent = move->throttle_percent;
     if (percent == 0 || move->is_frozen || machine->is_paused)
         return -1;
-    if (host_clock_ns(CLOCK_MONOTONIC) < move->runs_until_ns)
+    if (clock_now_ns(CLOCK_MONOTONIC) < move->runs_until_ns)
         return 1;
     struct pollfd mover = {move->mover.file, POLLIN, 0};
     vcpus_pause(&machine->vcpus);
     poll(&mover, 1, (int)(THROTTLE_RUNS_MS * percent / (100 - percent)));
     vcpus_resume(&machine->vcpus);
-    move->runs_until_ns = host_clock_ns(CLOCK_MONOTONIC) + (uint64_t)THROTTLE_RUNS_MS * MS_NS;
+    move->runs_until_ns = clock_now_ns(CLOCK_MONOTONIC) + (uint64_t)THROTTLE_RUNS_MS * MS_NS;
     return THROTTLE_RUNS_MS;
 }
 

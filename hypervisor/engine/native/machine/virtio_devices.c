@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/host/clock.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/devices/pci/pci.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 _Static_assert((int)MACHINE_SLOTS_END == (int)PCI_DEVICES_MAX, "each slot is a disk's or a card's");
@@ -104,12 +104,11 @@ static bool add_all(struct virtio_devices *devices, const struct machine_options
 // A switch may miss the first announcement, so they are repeated at doubling intervals.
 static void announce_cards(struct virtio_devices *devices)
 {
-    if (devices->announcements_left == 0 ||
-        host_clock_ns(CLOCK_MONOTONIC) < devices->announce_at_ns)
+    if (devices->announcements_left == 0 || clock_now_ns(CLOCK_MONOTONIC) < devices->announce_at_ns)
         return;
     unsigned round = ANNOUNCEMENTS - devices->announcements_left--;
     devices->announce_at_ns =
-        host_clock_ns(CLOCK_MONOTONIC) + ((uint64_t)ANNOUNCE_FIRST_GAP_MS * MS_NS << round);
+        clock_now_ns(CLOCK_MONOTONIC) + ((uint64_t)ANNOUNCE_FIRST_GAP_MS * MS_NS << round);
     for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++) {
         if (devices->cards[i] != NULL && !nic_announce(devices->cards[i]) && round == 0)
             vm_log("cannot announce a NIC's MAC address: %s; check that its tap device is up",

@@ -15,10 +15,10 @@
 #include <sys/pidfd.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/machine/orders.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 enum { PAGE = GUEST_RAM_PAGE_BYTES, MS_NS = 1000000 };
@@ -117,7 +117,7 @@ static bool read_all(struct lazy_load *load)
     for (uint64_t page = 0; page < load->page_count; page++) {
         while (load->sections[page] != 0) {
             struct pollfd files[] = {{load->faults, POLLIN, 0}, {load->process, POLLIN, 0}};
-            uint64_t now_ms = host_clock_ns(CLOCK_MONOTONIC) / MS_NS;
+            uint64_t now_ms = clock_now_ns(CLOCK_MONOTONIC) / MS_NS;
             int news = poll(files, 2, due_ms > now_ms ? (int)(due_ms - now_ms) : 0);
             if (files[1].revents != 0 ||
                 !(news != 0 ? serve_fault(load) : read_section_of(load, page)))

@@ -7,13 +7,13 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/host/clock.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/moving/precopy.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/hand_over.h"
 #include "hypervisor/link/moving/step.h"
 #include "hypervisor/vm/catalog/snapshot.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 #include "hypervisor/vm/nvram/nvram_file.h"
 
 static const uint64_t skew_ns_max = 2000000000; // by so much a guest's clock may jump
@@ -74,7 +74,7 @@ static bool put_memory(struct mover *mover)
     if (!precopy_converge(&mover->copy) || (is_live && !leave_nvram(mover)))
         return false;
     move_step_reach(MOVE_copied);
-    mover->frozen_ns = host_clock_ns(CLOCK_MONOTONIC);
+    mover->frozen_ns = clock_now_ns(CLOCK_MONOTONIC);
     if (!section_say(&mover->machine, "freeze") || !section_expect(&mover->machine, "frozen"))
         return false;
     move_step_reach(MOVE_frozen);
@@ -92,7 +92,7 @@ static bool put_state(struct mover *mover)
 static bool offer(struct mover *mover)
 {
     move_step_reach(MOVE_sent);
-    mover->offered_ns = host_clock_ns(CLOCK_MONOTONIC);
+    mover->offered_ns = clock_now_ns(CLOCK_MONOTONIC);
     mover->departure->may_be_offered = true;
     if (!hand_over_offer(&mover->hand_over, &mover->why))
         return false;
@@ -124,11 +124,11 @@ static bool hear_fits(struct mover *mover)
 // Its clock was read between two looks at ours, however long it took to answer.
 static bool knock(struct mover *mover)
 {
-    uint64_t protocol, asked_ns = host_clock_ns(CLOCK_REALTIME);
+    uint64_t protocol, asked_ns = clock_now_ns(CLOCK_REALTIME);
     move_step_reach(MOVE_connected);
     if (!put_manifest(mover) || !hear_welcome(&mover->to, &protocol))
         return false;
-    uint64_t its_ns = section_number(&mover->to), now_ns = host_clock_ns(CLOCK_REALTIME);
+    uint64_t its_ns = section_number(&mover->to), now_ns = clock_now_ns(CLOCK_REALTIME);
     if (its_ns + skew_ns_max < asked_ns || its_ns > now_ns + skew_ns_max)
         return section_stream_fail(
             &mover->to, "its clock differs from this node's by %+.1f s; synchronize both with NTP",
@@ -209,9 +209,9 @@ void departure_run(struct departure *departure, const struct disk_exports *expor
     section_stream_open(&mover.machine, machine, "", &mover.why);
     departure->is_done = meet_machine(&mover, dirty_pages) && ways[departure->wish.kind](&mover);
     if (departure->is_done && mover.frozen_ns != 0)
-        departure->downtime_us = (host_clock_ns(CLOCK_MONOTONIC) - mover.frozen_ns) / 1000;
+        departure->downtime_us = (clock_now_ns(CLOCK_MONOTONIC) - mover.frozen_ns) / 1000;
     if (departure->is_done && mover.offered_ns != 0)
-        departure->hand_over_us = (host_clock_ns(CLOCK_MONOTONIC) - mover.offered_ns) / 1000;
+        departure->hand_over_us = (clock_now_ns(CLOCK_MONOTONIC) - mover.offered_ns) / 1000;
     if (departure->is_done && departure->may_have_gone) // who is told finds it over there
         section_expect(&mover.to, "settled");
     hand_over_deinit(&mover.hand_over);

@@ -7,10 +7,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/moving/convergence.h"
 #include "hypervisor/link/link.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 
 enum { SPOOLED_SECTIONS = 32 };      // of which the other side is told at once
 enum { SHARED_BYTES_MIN = 4 << 20 }; // for less a frozen guest does not wait for further streams
@@ -70,7 +70,7 @@ static bool copy_on_first(struct precopy *copy, uint64_t bytes_per_s)
 {
     struct page_sender *sender = &copy->sender;
     struct page_list list;
-    uint64_t begun_ns = host_clock_ns(CLOCK_MONOTONIC), sent_before = sender->sent_bytes;
+    uint64_t begun_ns = clock_now_ns(CLOCK_MONOTONIC), sent_before = sender->sent_bytes;
     for (unsigned count = 1; take_pages(copy, &list); count++) {
         if (copy->departure->wish.kind != DEPARTURE_MIGRATES)
             state_index_add(&copy->index, &list, copy->to);
@@ -156,11 +156,11 @@ static bool run_rounds(struct precopy *copy, enum convergence_verdict *verdict)
     struct departure *departure = copy->departure;
     struct convergence convergence = {.goal_ns = departure->wish.downtime_ms * 1000000};
     do {
-        uint64_t begun_ns = host_clock_ns(CLOCK_MONOTONIC), bytes = departure->left_bytes;
+        uint64_t begun_ns = clock_now_ns(CLOCK_MONOTONIC), bytes = departure->left_bytes;
         if (!section_put_number(copy->machine, "throttle", convergence.throttle_percent) ||
             !copy_dirty(copy, false) || !drain(copy) || !precopy_harvest(copy))
             return false;
-        *verdict = convergence_judge(&convergence, bytes, host_clock_ns(CLOCK_MONOTONIC) - begun_ns,
+        *verdict = convergence_judge(&convergence, bytes, clock_now_ns(CLOCK_MONOTONIC) - begun_ns,
                                      departure->left_bytes);
         departure->round_count++;
         departure->bytes_per_s = convergence.bytes_per_s;

@@ -6,13 +6,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/host/clock.h"
 #include "base/host/path_beneath.h"
 #include "hypervisor/engine/native/moving/saved_msrs.h"
 #include "hypervisor/engine/native/moving/shared_base.h"
 #include "hypervisor/engine/native/moving/streams.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/step.h"
-#include "hypervisor/vm/hardware/host_clock.h"
 
 // With swap. Huge pages of hugetlb are reserved when the machine is built.
 bool arrival_has_memory(struct arrival *arrival, const struct vm *vm)
@@ -53,7 +53,7 @@ static bool greet(struct arrival *arrival)
              protocol = its < link_protocol() ? its : link_protocol();
     return (protocol <= LINK_PROTOCOL_FIRST ||
             section_put_number(&arrival->from, "protocol", protocol)) &&
-           section_put_number(&arrival->from, "welcome", host_clock_ns(CLOCK_REALTIME));
+           section_put_number(&arrival->from, "welcome", clock_now_ns(CLOCK_REALTIME));
 }
 
 static bool welcome(struct receiving *r)

@@ -43,11 +43,18 @@ void draft_init(struct draft *draft, int folder, const char *prefix, const char 
                    suffix);
 }
 
+int draft_open_unnamed(const struct draft *draft)
+{
+    if (access("/proc/self/fd", X_OK) != 0) { // linkat() needs it to name the file
+        errno = EOPNOTSUPP;
+        return -errno;
+    }
+    return result_of(openat(draft->folder, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, MODE));
+}
+
 int draft_open(struct draft *draft)
 {
-    if (access("/proc/self/fd", X_OK) != 0) // linkat() needs it to name the file
-        return create_temporary(draft, MODE);
-    int file = result_of(openat(draft->folder, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, MODE));
+    int file = draft_open_unnamed(draft);
     return file == -EOPNOTSUPP ? create_temporary(draft, MODE) : file;
 }
 

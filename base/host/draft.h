@@ -23,7 +23,9 @@ void draft_init(struct draft *draft, int folder, const char *prefix, const char 
 // Returns a descriptor for reading and writing, which is the caller's, of an empty file with mode
 // 0600. It gets the temporary name only on a file system that has no O_TMPFILE.
 int draft_open(struct draft *draft);
-// Instead of the two: a file that has the temporary name `name` at once. What a killed writer has
+// The same, but there it fails with -EOPNOTSUPP.
+int draft_open_unnamed(const struct draft *draft);
+// Instead of all three: a file that has the temporary name `name` at once. What a killed writer has
 // left there is removed, so the caller must exclude other writers. With NULL it is a random name.
 int draft_open_named(struct draft *draft, int folder, const char *name, mode_t mode);
 // Makes the file durable, then its name. Unless it `replaces`, it fails with -EEXIST if the name is

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/host/draft.h"
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
@@ -50,17 +51,15 @@ static bool store(const struct vm *vm, struct json_object *record, struct text *
     TEXT(next, 48);
     text_add(&next, "." VM_SERIALS ".%016" PRIx64, random_number());
     CLEANUP_CLOSE int folder = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
-    CLEANUP_CLOSE int file =
-        folder >= 0 ? path_beneath_open(folder, next.bytes, O_WRONLY | O_CREAT | O_EXCL, 0644) : -1;
-    if (file >= 0 &&
-        json_object_to_fd(file, record, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE) ==
-            0 &&
-        write(file, "\n", 1) == 1 && fsync(file) == 0 &&
-        renameat(folder, next.bytes, folder, VM_SERIALS) == 0 && fsync(folder) == 0)
+    CLEANUP_FREE char *text = NULL;
+    int length = asprintf(&text, "%s\n",
+                          json_object_to_json_string_ext(
+                              record, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE));
+    CHECK(length >= 0);
+    const struct draft_content content = {text, (size_t)length, 0644, .temporary = next.bytes};
+    if (folder >= 0 && draft_replace(folder, VM_SERIALS, &content) == 0)
         return true;
     text_add(why, "%s/" VM_SERIALS ": %s", vm->directory, path_beneath_error_text(-errno));
-    if (file >= 0)
-        unlinkat(folder, next.bytes, 0);
     return false;
 }
 

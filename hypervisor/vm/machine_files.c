@@ -17,6 +17,7 @@
 
 #include "base/cleanup.h"
 #include "base/cli/value.h"
+#include "base/host/draft.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/vm/name_lock.h"
@@ -171,24 +172,22 @@ static bool copy(int from, int to)
             return false;
         data = lseek(from, hole, SEEK_DATA);
     }
-    return errno == ENXIO && fsync(to) == 0; // there is no more data
+    return errno == ENXIO; // there is no more data
 }
 
 // The copy has no name until it is whole, so that an interruption leaves nothing. False with errno.
 static bool copy_to_name(int source, const char *path)
 {
     char name[NAME_MAX + 1];
-    TEXT(unnamed, 32);
+    struct draft draft;
     CLEANUP_CLOSE int folder = path_named_parent(path, name);
-    CLEANUP_CLOSE int target =
-        folder >= 0 ? openat(folder, ".", O_WRONLY | O_TMPFILE | O_CLOEXEC, 0600) : -1;
-    if (folder >= 0 && target < 0 && errno == EOPNOTSUPP) {
-        target = path_named_open(path, O_WRONLY | O_CREAT | O_EXCL, 0600);
-        return copy(source, target);
-    }
-    text_add(&unnamed, "/proc/self/fd/%d", target);
-    return copy(source, target) &&
-           linkat(AT_FDCWD, unnamed.bytes, folder, name, AT_SYMLINK_FOLLOW) == 0;
+    if (folder < 0)
+        return false;
+    draft_init(&draft, folder, ".", ".partial");
+    CLEANUP_CLOSE int target = draft_open(&draft);
+    bool is_copied = copy(source, target) && draft_publish(&draft, target, name, false) == 0;
+    draft_discard(&draft);
+    return is_copied;
 }
 
 bool machine_file_take_in(const char *directory, const char *from, const char *name,

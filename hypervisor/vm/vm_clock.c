@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/host/draft.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/vm/hardware/machine_clock.h"
@@ -39,12 +40,9 @@ int64_t vm_clock_load(const struct vm *vm)
 
 static bool replace(int folder, const struct text *contents)
 {
-    static const char next[] = "." VM_CLOCK;
-    unlinkat(folder, next, 0);
-    CLEANUP_CLOSE int file = path_beneath_open(folder, next, O_WRONLY | O_CREAT | O_EXCL, 0644);
-    return file >= 0 &&
-           write(file, contents->bytes, contents->length) == (ssize_t)contents->length &&
-           fsync(file) == 0 && renameat(folder, next, folder, VM_CLOCK) == 0 && fsync(folder) == 0;
+    const struct draft_content content = {contents->bytes, contents->length, 0644,
+                                          .temporary = "." VM_CLOCK};
+    return draft_replace(folder, VM_CLOCK, &content) == 0;
 }
 
 bool vm_clock_store(const struct vm *vm, int64_t offset, struct text *why)

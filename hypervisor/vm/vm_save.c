@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/draft.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/text.h"
@@ -119,30 +120,26 @@ static bool keep_origin(int file, const struct vm_origin *origin)
            fchmod(file, origin->mode) == 0;
 }
 
-static bool write_to(int folder, const char *name, const struct vm *vm)
+static bool write_to(int folder, const struct vm *vm)
 {
-    unlinkat(folder, name, 0);
-    int file = path_beneath_open(folder, name, O_WRONLY | O_CREAT | O_EXCL, 0644);
-    if (file < 0)
-        return false;
-    struct json_object *json = vm_describe(vm);
+    struct draft draft;
+    CLEANUP_JSON struct json_object *json = vm_describe(vm);
+    const char *text = json_object_to_json_string_ext(json, JSON_C_TO_STRING_PRETTY |
+                                                                JSON_C_TO_STRING_NOSLASHESCAPE);
+    CLEANUP_CLOSE int file = draft_open_named(&draft, folder, "." VM_DESCRIPTION, 0644);
     bool is_written =
-        keep_origin(file, &vm->origin) &&
-        json_object_to_fd(file, json, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE) ==
-            0 &&
-        write(file, "\n", 1) == 1 && fsync(file) == 0;
-    json_object_put(json);
-    return close(file) == 0 && is_written;
+        file >= 0 && keep_origin(file, &vm->origin) && draft_write(file, text, strlen(text)) == 0 &&
+        draft_write(file, "\n", 1) == 0 && draft_publish(&draft, file, VM_DESCRIPTION, true) == 0;
+    draft_discard(&draft);
+    return is_written;
 }
 
 bool vm_save(const struct vm *vm, const char *directory, struct text *why)
 {
-    static const char next[] = "." VM_DESCRIPTION;
     CLEANUP_CLOSE int found = path_named_find(directory, R_OK | W_OK);
     CLEANUP_CLOSE int folder =
         found >= 0 ? path_beneath_open(found, ".", O_RDONLY | O_DIRECTORY, 0) : -1;
-    bool is_saved = folder >= 0 && write_to(folder, next, vm) &&
-                    renameat(folder, next, folder, VM_DESCRIPTION) == 0 && fsync(folder) == 0;
+    bool is_saved = folder >= 0 && write_to(folder, vm);
     if (is_saved)
         vm_access_update(vm, folder);
     else

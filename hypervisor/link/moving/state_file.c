@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/draft.h"
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -118,8 +119,8 @@ bool state_index_get(struct state_index *index, const struct state_places *place
 bool state_file_create(struct section_stream *to, const struct vm *vm, struct text *why)
 {
     CLEANUP_CLOSE int folder = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
-    int file = folder >= 0 ? openat(folder, ".", O_WRONLY | O_TMPFILE | O_CLOEXEC, 0600) : -1;
-    section_stream_open(to, file, "the VM's state file", why);
+    int file = folder >= 0 ? draft_open_unnamed(&(struct draft){.folder = folder}) : -1;
+    section_stream_open(to, file >= 0 ? file : -1, "the VM's state file", why);
     return to->file >= 0 || fail(to);
 }
 
@@ -130,12 +131,7 @@ bool state_file_sync(struct section_stream *to)
 
 bool state_file_name(struct section_stream *to, const char *directory, const char *name)
 {
-    TEXT(unnamed, 32);
-    text_add(&unnamed, "/proc/self/fd/%d", to->file);
-    CLEANUP_CLOSE int found = path_named_find(directory, R_OK | W_OK);
-    CLEANUP_CLOSE int folder =
-        found >= 0 ? path_beneath_open(found, ".", O_RDONLY | O_DIRECTORY, 0) : -1;
-    return (folder >= 0 && linkat(AT_FDCWD, unnamed.bytes, folder, name, AT_SYMLINK_FOLLOW) == 0 &&
-            fsync(folder) == 0) ||
-           fail(to);
+    CLEANUP_CLOSE int folder = path_named_find(directory, R_OK | W_OK);
+    struct draft draft = {.folder = folder};
+    return (folder >= 0 && draft_publish(&draft, to->file, name, false) == 0) || fail(to);
 }

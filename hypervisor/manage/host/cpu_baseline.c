@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/draft.h"
 #include "base/host/mount_type.h"
 #include "base/host/node_name.h"
 #include "base/host/path_beneath.h"
@@ -68,21 +69,9 @@ static bool read_features(struct place place, bool is_strict, struct cpu_feature
 // Readers on other nodes see the old line or the new one.
 static bool write_line(struct place place, const struct text *line)
 {
-    struct vm_runner unique;
-    TEXT(next, VM_GROUP_BYTES + 1);
+    const struct draft_content content = {line->bytes, line->length, .mode = 0644};
     CLEANUP_CLOSE int folder = path_named_open_folder(place.volume, place.folder, true);
-    if (folder < 0 || !vm_choose_runner(&unique))
-        return false;
-    text_add(&next, ".%s", unique.group);
-    CLEANUP_CLOSE int file =
-        path_beneath_open(folder, next.bytes, O_WRONLY | O_CREAT | O_EXCL, 0644);
-    if (file >= 0 && write(file, line->bytes, line->length) == (ssize_t)line->length &&
-        fsync(file) == 0 && renameat(folder, next.bytes, folder, place.name) == 0)
-        return fsync(folder) == 0;
-    int error = errno;
-    unlinkat(folder, next.bytes, 0);
-    errno = error;
-    return false;
+    return folder >= 0 && draft_replace(folder, place.name, &content) == 0;
 }
 
 static bool write_features(struct place place, const struct cpu_features *features,

@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// A file that gets its name only when it is complete and durable. Until then it has none, or, on a
-// file system without O_TMPFILE, a hidden one that SIGINT, SIGTERM and SIGHUP remove.
+// A draft at a path that the administrator has named. On a file system without O_TMPFILE it has a
+// hidden name, which SIGINT, SIGTERM and SIGHUP remove.
 #pragma once
 
 #include <limits.h>
 #include <stdbool.h>
 
+#include "base/host/draft.h"
+
 struct new_file {
     int descriptor; // open for writing, with mode 0600
-    int folder;
+    struct draft draft;
     char name[NAME_MAX + 1];
-    char hidden[NAME_MAX + 1];
-    bool has_hidden_name, has_cleanup;
+    bool has_cleanup;
 };
 
 // Both return false with errno. Call new_file_close in any case. One at a time, and not inside

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/draft.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 
@@ -50,31 +51,12 @@ int nvram_file_read(int file, struct nvram *nvram)
     return 0;
 }
 
-static int write_all(int file, const uint8_t *bytes, size_t length)
-{
-    for (size_t done = 0; done < length;) {
-        ssize_t count = TEMP_FAILURE_RETRY(write(file, bytes + done, length - done));
-        if (count <= 0)
-            return count < 0 ? -errno : -ENOSPC;
-        done += (size_t)count;
-    }
-    return fsync(file) == 0 ? 0 : -errno;
-}
-
 int nvram_file_write(int directory, const char *name, const uint8_t *bytes, uint32_t length)
 {
     TEXT(next, NAME_MAX + 1);
     text_add(&next, ".%s", name);
-    unlinkat(directory, next.bytes, 0);
-    CLEANUP_CLOSE int file =
-        path_beneath_open(directory, next.bytes, O_WRONLY | O_CREAT | O_EXCL, 0600);
-    int result = file >= 0 ? write_all(file, bytes, length) : file;
-    if (result == 0 &&
-        (renameat(directory, next.bytes, directory, name) != 0 || fsync(directory) != 0))
-        result = -errno;
-    if (result != 0)
-        unlinkat(directory, next.bytes, 0);
-    return result;
+    return draft_replace(directory, name,
+                         &(struct draft_content){bytes, length, 0600, .temporary = next.bytes});
 }
 
 // Whoever takes the lock writes a new group into its file first. The directory is opened before the

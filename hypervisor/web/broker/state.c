@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <json-c/json.h>
+#include <libgen.h>
 #include <openssl/crypto.h>
 #include <openssl/sha.h>
 #include <stdio.h>
@@ -15,6 +16,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/host/clock.h"
+#include "base/host/draft.h"
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/memory.h"
@@ -44,32 +46,17 @@ bool state_prepare(struct text *why)
 
 // --- files ---------------------------------------------------------------------------------------
 
-static bool write_all(int file, const char *bytes, size_t length)
-{
-    for (size_t done = 0; done < length;) {
-        ssize_t count = TEMP_FAILURE_RETRY(write(file, bytes + done, length - done));
-        if (count <= 0)
-            return false;
-        done += (size_t)count;
-    }
-    return true;
-}
-
 bool state_write(int folder, const char *name, const void *bytes, size_t length)
 {
-    char suffix[ID_LENGTH + 1];
-    TEXT(temporary, PATH_MAX);
+    char suffix[ID_LENGTH + 1], path[PATH_MAX];
+    const char *slash = strrchr(name, '/'), *last = slash != NULL ? slash + 1 : name;
+    TEXT(temporary, NAME_MAX + 1);
     state_random(suffix, ID_LENGTH);
-    text_add(&temporary, "%s.%s", name, suffix);
-    CLEANUP_CLOSE int file =
-        openat(folder, temporary.bytes, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (file >= 0 && write_all(file, bytes, length) && fsync(file) == 0 &&
-        renameat(folder, temporary.bytes, folder, name) == 0)
-        return true;
-    int error = errno;
-    unlinkat(folder, temporary.bytes, 0);
-    errno = error;
-    return false;
+    text_add(&temporary, "%s.%s", last, suffix);
+    text_copy(path, sizeof(path), name);
+    CLEANUP_CLOSE int parent = openat(folder, dirname(path), O_PATH | O_DIRECTORY | O_CLOEXEC);
+    const struct draft_content content = {bytes, length, 0600, .temporary = temporary.bytes};
+    return parent >= 0 && draft_replace(parent, last, &content) == 0;
 }
 
 bool state_write_json(int folder, const char *name, struct json_object *value)

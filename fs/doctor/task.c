@@ -8,43 +8,35 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/memory.h"
 
-enum { CHUNK_BYTES = 65536, EXIT_POLL_MS = 5 };
-
-static void become_child(int output)
-{
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    dup2(output, STDOUT_FILENO);
-    dup2(output, STDERR_FILENO);
-    int nothing = open("/dev/null", O_RDONLY);
-    if (nothing >= 0)
-        dup2(nothing, STDIN_FILENO);
-    closefrom(STDERR_FILENO + 1);
-}
+enum { CHUNK_BYTES = 65536 };
 
 void task_start(struct task *task, int (*function)(const void *context), const void *context)
 {
     int ends[2];
-    *task = (struct task){.pid = -1, .pipe = -1, .end = TASK_FAILED, .output = memory_new(1)};
+    *task = (struct task){.pipe = -1, .end = TASK_FAILED, .output = memory_new(1)};
     if (pipe(ends) != 0)
         return;
-    fflush(NULL);
-    task->pid = fork();
-    if (task->pid == 0) {
-        become_child(ends[1]);
+    const struct child_options options = {
+        .input = CHILD_NOTHING,
+        .output = ends[1],
+        .errors = CHILD_AS_OUTPUT,
+        .death_signal = SIGKILL,
+        .closes_files = true,
+    };
+    int result = child_fork(&task->child, &options);
+    if (result == 0 && task->child.pid == 0) {
         int exit_code = function(context);
         fflush(stdout);
         _exit(exit_code);
     }
     close(ends[1]);
-    if (task->pid < 0) {
+    if (result != 0) {
         close(ends[0]);
         return;
     }
@@ -75,7 +67,7 @@ static void close_pipe(struct task *task)
 
 static void abandon(struct task *task, enum task_end end)
 {
-    kill(task->pid, SIGKILL);
+    child_abandon(&task->child);
     close_pipe(task);
     task->end = end;
 }
@@ -97,11 +89,11 @@ static void read_output(struct task *task)
 
 static void reap(struct task *task)
 {
-    int status = 0;
-    if (task->end != TASK_RUNNING || task->pipe >= 0 || waitpid(task->pid, &status, WNOHANG) == 0)
+    if (task->end != TASK_RUNNING || task->pipe >= 0 || !child_wait(&task->child, 0))
         return;
-    task->end = WIFEXITED(status) ? TASK_EXITED : TASK_FAILED;
-    task->exit_code = WEXITSTATUS(status);
+    task->end = task->child.signal == 0 ? TASK_EXITED : TASK_FAILED;
+    task->exit_code = task->child.status > 0 ? task->child.status : 0;
+    child_release(&task->child);
 }
 
 // False when no task is running any more.
@@ -113,13 +105,13 @@ static bool wait_once(struct task *tasks, struct pollfd *pipes, size_t count, in
         pipes[i] = (struct pollfd){.fd = tasks[i].pipe, .events = POLLIN};
         is_any_running |= tasks[i].end == TASK_RUNNING;
         if (tasks[i].end == TASK_RUNNING && tasks[i].pipe < 0)
-            timeout_ms = EXIT_POLL_MS;
+            pipes[i].fd = tasks[i].child.ended;
     }
     if (!is_any_running)
         return false;
     poll(pipes, count, timeout_ms);
     for (size_t i = 0; i < count; i++) {
-        if (pipes[i].revents != 0)
+        if (pipes[i].revents != 0 && tasks[i].pipe >= 0)
             read_output(&tasks[i]);
     }
     return true;

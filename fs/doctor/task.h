@@ -6,15 +6,15 @@
 
 #include <stdbool.h>
 #include <stddef.h>
-#include <stdint.h>
-#include <sys/types.h>
+
+#include "base/host/child.h"
 
 enum { TASK_OUTPUT_BYTES_MAX = 2 << 20, TASK_NOT_INSTALLED = 127 };
 
 enum task_end { TASK_RUNNING, TASK_EXITED, TASK_FAILED, TASK_TIMED_OUT, TASK_TRUNCATED };
 
 struct task {
-    pid_t pid;
+    struct child child;
     int pipe;
     enum task_end end; // TASK_FAILED: it could not be started, or a signal ended it
     int exit_code;     // if TASK_EXITED

@@ -3,13 +3,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
-#include <signal.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/ssh.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -65,26 +63,15 @@ bool remote_address_parse(const char *text, struct remote_address *address, stru
 static bool start_ssh(struct remote *remote, const struct replicated *source, const char *user,
                       struct text *why)
 {
-    const char *config = json_text(source->record, "ssh_config");
-    const char *arguments[24] = {"ssh",
-                                 "-T",
-                                 "-oBatchMode=yes",
-                                 "-oConnectTimeout=10",
-                                 "-oServerAliveInterval=10",
-                                 "-oServerAliveCountMax=3"};
-    size_t count = 6;
+    const struct ssh_target target = {remote->host, user, json_text(source->record, "ssh_config")};
+    const char *arguments[SSH_ARGUMENTS_MAX];
     int to[2] = {-1, -1}, from[2] = {-1, -1};
-    if (config[0] != '\0')
-        arguments[count++] = "-F", arguments[count++] = config;
-    if (user[0] != '\0')
-        arguments[count++] = "-l", arguments[count++] = user;
-    arguments[count++] = "--";
-    arguments[count++] = remote->host;
-    arguments[count++] = "lunfs replicate receive";
+    ssh_arguments(arguments, &target, "lunfs replicate receive");
     bool has_pipes = pipe2(to, O_CLOEXEC) == 0 && pipe2(from, O_CLOEXEC) == 0;
     if (!has_pipes)
         text_add(why, "cannot create a pipe: %s", strerror(errno));
-    bool is_started = has_pipes && child_start(&remote->ssh, arguments, to[0], from[1], why);
+    bool is_started =
+        has_pipes && replicate_program_start(&remote->ssh, arguments, to[0], from[1], why);
     cleanup_close_descriptor(&to[0]);
     cleanup_close_descriptor(&from[1]);
     if (!is_started) {
@@ -111,10 +98,9 @@ void remote_close(struct remote *remote, bool has_failed)
     TEXT(printed, 2048);
     close(remote->wire.out);
     close(remote->wire.in);
-    CLEANUP_CLOSE int process = pidfd_open(remote->ssh.pid, 0);
-    if (poll(&(struct pollfd){process, POLLIN, 0}, 1, EXIT_WAIT_MS) <= 0)
-        kill(remote->ssh.pid, SIGKILL);
-    if (!child_finish(&remote->ssh, &printed) && has_failed && !remote->wire.has_heard_error)
+    child_finish(&remote->ssh, EXIT_WAIT_MS);
+    if (!replicate_program_finish(&remote->ssh, &printed) && has_failed &&
+        !remote->wire.has_heard_error)
         text_add(remote->wire.why, " (%s)", printed.bytes);
     json_object_put(remote->answer);
     remote->answer = NULL;

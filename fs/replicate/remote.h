@@ -3,7 +3,7 @@
 // never reach a shell.
 #pragma once
 
-#include "fs/replicate/child.h"
+#include "fs/replicate/programs.h"
 #include "fs/replicate/replicated.h"
 #include "fs/replicate/wire.h"
 

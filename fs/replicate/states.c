@@ -11,7 +11,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
-#include "fs/replicate/child.h"
+#include "fs/replicate/programs.h"
 #include "fs/trees/tool_attributes.h"
 #include "fs/trees/tool_clone_tree.h"
 
@@ -135,7 +135,10 @@ static bool run_snapshot(const char *action, const char *path, const char *name,
     const char *const plain[] = {CHILD_SELF, "snapshot", action, "--", path, name, NULL};
     const char *const unasked[] = {CHILD_SELF, "snapshot", action, "--ignore-vms",
                                    "--",       path,       name,   NULL};
-    return child_run(strcmp(action, "create") == 0 ? plain : unasked, why);
+    struct child child;
+    return replicate_program_start(&child, strcmp(action, "create") == 0 ? plain : unasked,
+                                   CHILD_NOTHING, CHILD_NOTHING, why) &&
+           replicate_program_finish(&child, why);
 }
 
 bool states_run(const struct replicated *replicated, const char *action, const char *name)

@@ -6,15 +6,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <spawn.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/random.h>
-#include <sys/wait.h>
 #include <time.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/host/child.h"
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/json.h"
@@ -26,8 +24,6 @@
 #include "fs/schedule/schedule_store.h"
 #include "fs/trees/tool_emptied.h"
 #include "fs/trees/tool_tree_lock.h"
-
-#define SELF "/proc/self/exe"
 
 enum { RETRY_S = 300, EVENT_EVERY_S = 3600, MESSAGE_BYTES = 2048, IDENTITY_BYTES = 64 };
 
@@ -75,29 +71,26 @@ enum outcome { SUCCEEDED, FAILED, NOT_INSTALLED };
 static enum outcome run_program(const struct run *run, const char *const *arguments,
                                 struct text *said)
 {
-    char bytes[MESSAGE_BYTES];
-    posix_spawn_file_actions_t files;
-    pid_t child;
-    int status = -1;
-    CLEANUP_CLOSE int output = memfd_create("output", MFD_CLOEXEC);
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
-    posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO);
-    posix_spawn_file_actions_adddup2(&files, run->schedule->lock, run->schedule->lock);
-    int error = posix_spawnp(&child, strcmp(arguments[0], "lunfs") == 0 ? SELF : arguments[0],
-                             &files, NULL, (char *const *)arguments, environ);
-    posix_spawn_file_actions_destroy(&files);
-    if (error != 0) {
-        text_add(said, "%s cannot be run: %s", arguments[0], strerror(error));
-        return error == ENOENT ? NOT_INSTALLED : FAILED;
+    const struct child_options options = {
+        .program = strcmp(arguments[0], "lunfs") == 0 ? CHILD_SELF : NULL,
+        .output = CHILD_CAPTURED,
+        .errors = CHILD_AS_OUTPUT,
+        .files = {run->schedule->lock},
+    };
+    CLEANUP_CHILD struct child child;
+    size_t length;
+    int result = child_start(&child, arguments, &options);
+    if (result != 0) {
+        text_add(said, "%s cannot be run: %s", arguments[0], strerror(-result));
+        return result == -ENOENT ? NOT_INSTALLED : FAILED;
     }
-    TEMP_FAILURE_RETRY(waitpid(child, &status, 0));
-    ssize_t length = pread(output, bytes, sizeof(bytes), 0);
-    for (ssize_t i = 0; i < length; i++)
+    child_wait(&child, CHILD_NO_LIMIT);
+    CLEANUP_FREE char *bytes = child_read(child.output, MESSAGE_BYTES, &length);
+    for (size_t i = 0; i < length; i++)
         text_add(said, "%.1s", bytes[i] != '\n' ? &bytes[i] : i + 1 < length ? " " : "");
-    if (WIFSIGNALED(status))
-        text_add(said, " %s was killed by signal %d", arguments[0], WTERMSIG(status));
-    return status == 0 ? SUCCEEDED : FAILED;
+    if (child.signal != 0)
+        text_add(said, " %s was killed by signal %d", arguments[0], child.signal);
+    return child.status == 0 ? SUCCEEDED : FAILED;
 }
 
 static bool ask_lunfs(const struct run *run, const char *action, const char *name)

@@ -15,10 +15,10 @@
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/host/child.h"
 #include "base/host/clock.h"
 #include "base/host/progress.h"
 #include "base/json.h"
@@ -28,7 +28,6 @@ enum {
     CHECK_CORRUPT = 2, // exit statuses of qemu-img check
     CHECK_LEAKS = 3,
     CHECK_UNSUPPORTED = 63,
-    NOT_RUN = 127,
     READS = LANDLOCK_ACCESS_FS_READ_FILE,
     WRITES = LANDLOCK_ACCESS_FS_READ_FILE | LANDLOCK_ACCESS_FS_WRITE_FILE,
 };
@@ -92,17 +91,9 @@ static bool confine_sockets(void)
            seccomp_load(filter) == 0;
 }
 
-static void become_qemu_img(const struct run *run, const char *const *arguments)
+static bool confine(const void *run)
 {
-    sigset_t none;
-    sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, NULL);
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (dup2(run->output, STDOUT_FILENO) >= 0 && dup2(run->errors, STDERR_FILENO) >= 0 &&
-        prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && confine_files(run) && confine_sockets())
-        execvp(arguments[0], (char *const *)arguments);
-    dprintf(STDERR_FILENO, "cannot run qemu-img (package qemu-utils): %s\n", strerror(errno));
-    _exit(NOT_RUN);
+    return prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && confine_files(run) && confine_sockets();
 }
 
 // With -p, qemu-img prints "    (12.34/100%)\r" whenever it has advanced. The share that is done.
@@ -120,21 +111,19 @@ static double read_share(int output)
     return percent > 0 && percent <= PERCENT ? percent / PERCENT : 0;
 }
 
-// Until the child has ended; it is not reaped.
-static void watch_conversion(const struct run *run, pid_t child)
+// Until the child has ended.
+static void watch_conversion(const struct run *run, struct child *child)
 {
-    enum { LOOK_EVERY_US = 50000 };
+    enum { LOOK_EVERY_MS = 50 };
     struct progress progress;
     struct stat target;
-    siginfo_t end = {0};
     progress_init(&progress);
     progress_begin(&progress, "converting the disk", "B");
-    while (waitid(P_PID, (id_t)child, &end, WEXITED | WNOHANG | WNOWAIT) == 0 && end.si_pid == 0 &&
-           fstat(run->target, &target) == 0) {
+    for (int wait_ms = 0; !child_wait(child, wait_ms) && fstat(run->target, &target) == 0;
+         wait_ms = LOOK_EVERY_MS) {
         progress_update(&progress, clock_now_ns(CLOCK_MONOTONIC),
                         (uint64_t)(read_share(run->output) * (double)target.st_size),
                         (uint64_t)target.st_size);
-        usleep(LOOK_EVERY_US);
     }
     progress_clear(&progress);
 }
@@ -150,12 +139,18 @@ static int run_on(const struct run *run, const char *verb, const char *option, u
     if (length < 0 || ftruncate(run->output, 0) != 0 || ftruncate(run->errors, 0) != 0 ||
         lseek(run->output, 0, SEEK_SET) != 0 || lseek(run->errors, 0, SEEK_SET) != 0)
         return -1;
-    pid_t child = fork();
-    if (child == 0)
-        become_qemu_img(run, (const char *const[]){"qemu-img", verb, option, image, target, NULL});
-    if (child > 0 && target != NULL)
-        watch_conversion(run, child);
-    return program_wait(child);
+    const struct child_options how = {.output = run->output,
+                                      .errors = run->errors,
+                                      .death_signal = SIGKILL,
+                                      .prepare = confine,
+                                      .context = run};
+    CLEANUP_CHILD struct child child;
+    if (child_start(&child, CHILD_ARGUMENTS("qemu-img", verb, option, image, target), &how) != 0)
+        dprintf(run->errors, "cannot run qemu-img (package qemu-utils): %s\n", strerror(errno));
+    else if (target != NULL)
+        watch_conversion(run, &child);
+    child_wait(&child, CHILD_NO_LIMIT);
+    return child.status;
 }
 
 // The first line of its errors, without the options that it quotes there.

@@ -6,13 +6,13 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/host/child.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/nvram/nvram_file.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
-#include "hypervisor/vm/program.h"
 
 const struct cli_option tool_firmware_reset_options[] = {
     {.name = "reset-uefi", .help = "Discard the UEFI variables, including the boot entries"},
@@ -82,7 +82,7 @@ static bool ask_for_flush(const struct vm *vm)
     TEXT(why, VM_PATH_BYTES);
     pid_t child = fork();
     if (child != 0)
-        return program_wait(child) == 0;
+        return child_reap(child) == 0;
     int socket = vm_connect(vm, "control", &why);
     _exit(socket >= 0 && control_call(socket, "nvram-flush", NULL, NULL, &why) ? 0 : 1);
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/cli/value.h"
+#include "base/host/child.h"
 #include "base/host/clock.h"
 #include "base/host/paths.h"
 #include "base/text.h"
@@ -16,7 +17,6 @@
 #include "hypervisor/manage/host/resume_list.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/log/vm_log.h"
-#include "hypervisor/vm/program.h"
 
 enum { TIMEOUT_MS = 600000, TIMEOUT_MS_MIN = 1000, TIMEOUT_MS_MAX = 86400000 };
 
@@ -85,7 +85,7 @@ static bool restore(struct tool_options *options, const char *directory)
     pid_t child = fork();
     if (child == 0)
         _exit(tool_on_target(options, tool_restore));
-    bool is_restored = program_wait(child) == TOOL_EXIT_OK;
+    bool is_restored = child_reap(child) == TOOL_EXIT_OK;
     vm_log("%s: %s", directory, is_restored ? "restored" : "not restored; the VM stays saved");
     return is_restored;
 }

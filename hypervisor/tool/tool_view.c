@@ -6,7 +6,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/random.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
@@ -148,14 +147,16 @@ static const struct viewer *find_viewer(const struct cli_call *call)
     return NULL;
 }
 
-static pid_t start_viewer(const struct viewer *viewer, const struct place *place)
+static bool start_viewer(struct child *child, const struct viewer *viewer,
+                         const struct place *place)
 {
     TEXT(address, PATH_MAX);
     if (viewer->before_port != NULL)
         text_add(&address, "%s%u", viewer->before_port, place->port);
     else
         text_add(&address, "%s", place->path);
-    return program_begin((const char *const[]){viewer->program, address.bytes, NULL}, -1);
+    return program_start(child, CHILD_ARGUMENTS(viewer->program, address.bytes),
+                         &(struct child_options){0});
 }
 
 static bool is_readable(int file)
@@ -164,11 +165,12 @@ static bool is_readable(int file)
 }
 
 // False if it has failed by itself. TigerVNC also exits with 1 after a signal.
-static bool end_viewer(pid_t viewer, int pidfd, int signals)
+static bool end_viewer(struct child *viewer, int signals)
 {
-    bool has_ended = is_readable(pidfd) && !is_readable(signals);
-    kill(viewer, SIGTERM);
-    return program_wait(viewer) <= 0 || !has_ended;
+    bool has_ended = is_readable(viewer->ended) && !is_readable(signals);
+    child_signal(viewer, SIGTERM);
+    child_wait(viewer, CHILD_NO_LIMIT);
+    return viewer->status <= 0 || !has_ended;
 }
 
 // --- the command ---------------------------------------------------------------------------------
@@ -202,14 +204,13 @@ static int serve(const struct vm *vm, const struct place *place, const struct vi
     if (place->port != 0)
         tool_say("Password: %s", place->password);
     fflush(stdout);
-    pid_t child = viewer != NULL ? start_viewer(viewer, place) : -1;
-    if (viewer != NULL && child < 0)
+    CLEANUP_CHILD struct child child = {.ended = -1};
+    if (viewer != NULL && !start_viewer(&child, viewer, place))
         return TOOL_EXIT_FAILURE;
-    CLEANUP_CLOSE int child_end = child > 0 ? pidfd_open(child, 0) : -1;
     const struct view_server_config config = {
-        vm, place->listener, place->port != 0 ? place->password : NULL, {signals, child_end}};
+        vm, place->listener, place->port != 0 ? place->password : NULL, {signals, child.ended}};
     bool is_done = view_server_run(&config, &why);
-    if (viewer != NULL && !end_viewer(child, child_end, signals) && is_done)
+    if (viewer != NULL && !end_viewer(&child, signals) && is_done)
         return tool_fail("%s failed; to connect by hand, add --no-viewer", viewer->program);
     return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
 }

@@ -1,78 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/vm/program.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <signal.h>
-#include <spawn.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/text.h"
 #include "hypervisor/vm/log/vm_log.h"
 
-// -1: it cannot be run, and we have said so. `end` becomes `its_file`, one of its standard ones;
-// -1: it has ours.
-static pid_t begin(const char *const *arguments, int end, int its_file)
+bool program_start(struct child *child, const char *const *arguments,
+                   const struct child_options *options)
 {
-    pid_t child = -1;
-    sigset_t none;
-    posix_spawnattr_t attributes;
-    posix_spawn_file_actions_t files;
-    sigemptyset(&none);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-    posix_spawn_file_actions_init(&files);
-    if (end >= 0)
-        posix_spawn_file_actions_adddup2(&files, end, its_file);
-    if (its_file == STDERR_FILENO)
-        posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-    int result =
-        posix_spawnp(&child, arguments[0], &files, &attributes, (char *const *)arguments, environ);
-    posix_spawn_file_actions_destroy(&files);
-    posix_spawnattr_destroy(&attributes);
+    int result = child_start(child, arguments, options);
     if (result != 0)
-        vm_log("%s cannot be run: %s", arguments[0], strerror(result));
-    return result == 0 ? child : -1;
-}
-
-pid_t program_begin(const char *const *arguments, int input)
-{
-    return begin(arguments, input, STDIN_FILENO);
-}
-
-int program_wait(pid_t child)
-{
-    int waited = 0;
-    if (child < 0 || TEMP_FAILURE_RETRY(waitpid(child, &waited, 0)) < 0)
-        return -1;
-    return WIFEXITED(waited) ? WEXITSTATUS(waited) : -1;
+        vm_log("%s cannot be run: %s", arguments[0], strerror(-result));
+    return result == 0;
 }
 
 bool program_run(const char *const *arguments)
 {
-    return program_wait(program_begin(arguments, -1)) == 0;
+    CLEANUP_CHILD struct child child;
+    return program_start(&child, arguments, &(struct child_options){0}) &&
+           child_wait(&child, CHILD_NO_LIMIT) && child.status == 0;
 }
 
 bool program_run_quietly(const char *const *arguments, struct text *why)
 {
-    int ends[2];
-    char bytes[512];
-    ssize_t got;
-    if (pipe2(ends, O_CLOEXEC) != 0)
-        return program_run(arguments);
-    pid_t child = begin(arguments, ends[1], STDERR_FILENO);
-    close(ends[1]);
-    while ((got = read(ends[0], bytes, sizeof(bytes))) > 0 || (got < 0 && errno == EINTR)) {
-        while (got > 0 && bytes[got - 1] == '\n')
-            got--;
-        for (ssize_t i = 0; i < got; i++)
-            bytes[i] = bytes[i] == '\n' ? ' ' : bytes[i];
-        text_add(why, "%.*s", got > 0 ? (int)got : 0, bytes);
-    }
-    close(ends[0]);
-    return program_wait(child) == 0;
+    const struct child_options options = {.output = CHILD_NOTHING, .errors = CHILD_CAPTURED};
+    CLEANUP_CHILD struct child child;
+    size_t length;
+    program_start(&child, arguments, &options);
+    child_wait(&child, CHILD_NO_LIMIT);
+    CLEANUP_FREE char *said = child_read(child.errors, why->capacity, &length);
+    while (length > 0 && said[length - 1] == '\n')
+        said[--length] = '\0';
+    for (char *end = said; (end = strchr(end, '\n')) != NULL;)
+        *end = ' ';
+    text_add(why, "%s", said);
+    return child.status == 0;
 }

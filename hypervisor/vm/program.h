@@ -4,8 +4,8 @@
 #pragma once
 
 #include <stdbool.h>
-#include <sys/types.h>
 
+#include "base/host/child.h"
 #include "base/host/program_answer.h"
 
 struct text;
@@ -16,7 +16,6 @@ bool program_run(const char *const *arguments);
 // The same, but it prints nothing, and what is wrong stands in `why`, of which there is room for
 // the beginning.
 bool program_run_quietly(const char *const *arguments, struct text *why);
-// program_run in two steps, for several at once: its exit status, or -1 if it has none.
-// It reads from `input`, which stays ours; -1: from what we do.
-pid_t program_begin(const char *const *arguments, int input);
-int program_wait(pid_t child);
+// child_start, which says on standard error why it has failed.
+bool program_start(struct child *child, const char *const *arguments,
+                   const struct child_options *options);

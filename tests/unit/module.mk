@@ -16,6 +16,11 @@ tests/unit/test_draft_SOURCES   := tests/unit/base/test_draft.c
 tests/unit/test_draft_LIBRARIES := base
 tests/unit/test_draft_LDLIBS    := -lcmocka -Wl,--wrap=access,--wrap=fsync,--wrap=renameat2,--wrap=linkat
 
+UNIT_TESTS += tests/unit/test_child
+tests/unit/test_child_SOURCES   := tests/unit/base/test_child.c
+tests/unit/test_child_LIBRARIES := base
+tests/unit/test_child_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_path_owners
 tests/unit/test_path_owners_SOURCES   := tests/unit/base/test_path_owners.c
 tests/unit/test_path_owners_LIBRARIES := base

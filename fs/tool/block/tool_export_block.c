@@ -2,14 +2,13 @@
 #include "fs/tool/block/tool_export_block.h"
 
 #include <pthread.h>
-#include <spawn.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <time.h>
 
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/host/child.h"
 #include "base/host/device_users.h"
 #include "base/json.h"
 #include "base/memory.h"
@@ -24,11 +23,11 @@ enum { PATIENCE_S = 120, REPEAT_US = 100000 };
 
 static void load_module(char *name)
 {
-    char *arguments[] = {(char[]){"modprobe"}, (char[]){"-q"}, name, NULL};
-    char *environment[] = {NULL};
-    pid_t child;
-    if (posix_spawn(&child, "/sbin/modprobe", NULL, NULL, arguments, environment) == 0)
-        waitpid(child, NULL, 0);
+    const struct child_options options = {.program = "/sbin/modprobe",
+                                          .environment = CHILD_ARGUMENTS(NULL)};
+    CLEANUP_CHILD struct child child;
+    child_start(&child, CHILD_ARGUMENTS("modprobe", "-q", name), &options);
+    child_wait(&child, CHILD_NO_LIMIT);
 }
 
 static void *probe(void *why)

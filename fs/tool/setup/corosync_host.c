@@ -163,7 +163,7 @@ bool corosync_host_add_node(struct setup *setup, struct corosync_host *host,
 static bool stop_without_systemd(const struct setup *setup)
 {
     uint64_t deadline = setup_deadline(setup->timeout_ms);
-    if (!setup_program_run(SETUP_WORDS("corosync-cfgtool", "-H", "--force")))
+    if (!setup_program_run(CHILD_ARGUMENTS("corosync-cfgtool", "-H", "--force")))
         return false;
     while (ask_corosync().is_running || access("/run/corosync.pid", F_OK) == 0) {
         if (!setup_pause_until(deadline))
@@ -176,10 +176,10 @@ static bool restart(const struct setup *setup, bool is_running)
 {
     if (!setup_has_systemd())
         return (!is_running || stop_without_systemd(setup)) &&
-               setup_program_run(SETUP_WORDS("corosync"));
-    if (setup_program_run(SETUP_WORDS("systemctl", "restart", "corosync.service")))
+               setup_program_run(CHILD_ARGUMENTS("corosync"));
+    if (setup_program_run(CHILD_ARGUMENTS("systemctl", "restart", "corosync.service")))
         return true;
-    setup_program_show(SETUP_WORDS("systemctl", "status", "--no-pager", "corosync.service"));
+    setup_program_show(CHILD_ARGUMENTS("systemctl", "status", "--no-pager", "corosync.service"));
     return false;
 }
 
@@ -200,7 +200,7 @@ bool corosync_host_activate(struct setup *setup, const struct corosync_host *hos
     if (conf->origin != COROSYNC_OURS)
         return true;
     if (setup_has_systemd() && !setup->is_dry_run &&
-        !setup_program_run(SETUP_WORDS("systemctl", "enable", "corosync.service")))
+        !setup_program_run(CHILD_ARGUMENTS("systemctl", "enable", "corosync.service")))
         return false;
     struct running running = ask_corosync();
     bool is_same_cluster = strcmp(running.cluster_name, conf->cluster_name) == 0;
@@ -209,7 +209,7 @@ bool corosync_host_activate(struct setup *setup, const struct corosync_host *hos
     // Two nodes need wait_for_all, which corosync switches on only when it starts.
     if (is_same_cluster && conf->list.count != 2)
         return !setup_announce(setup, "reload corosync") ||
-               (setup_program_run(SETUP_WORDS("corosync-cfgtool", "-R")) &&
+               (setup_program_run(CHILD_ARGUMENTS("corosync-cfgtool", "-R")) &&
                 wait_for_nodes(setup, conf));
     return !setup_announce(setup, "%s corosync", running.is_running ? "restart" : "start") ||
            (restart(setup, running.is_running) && wait_for_nodes(setup, conf));

@@ -103,14 +103,16 @@ static enum setup_outcome start_unit(const char *directory, uint64_t wait_ms)
     enum setup_outcome outcome = SETUP_FAILED;
     TEXT(unit, 4 * PATH_MAX);
     add_unit_name(&unit, directory);
-    if (!setup_program_run(SETUP_WORDS("systemctl", "daemon-reload")))
+    if (!setup_program_run(CHILD_ARGUMENTS("systemctl", "daemon-reload")))
         return SETUP_FAILED;
     if (wait_ms > 0)
-        outcome = setup_program_start(SETUP_WORDS("systemctl", "start", "--", unit.bytes), wait_ms);
-    else if (setup_program_run(SETUP_WORDS("systemctl", "start", "--no-block", "--", unit.bytes)))
+        outcome =
+            setup_program_start(CHILD_ARGUMENTS("systemctl", "start", "--", unit.bytes), wait_ms);
+    else if (setup_program_run(
+                 CHILD_ARGUMENTS("systemctl", "start", "--no-block", "--", unit.bytes)))
         outcome = SETUP_STILL_RUNNING;
     if (outcome == SETUP_FAILED)
-        setup_program_show(SETUP_WORDS("systemctl", "status", "--no-pager", "--", unit.bytes));
+        setup_program_show(CHILD_ARGUMENTS("systemctl", "status", "--no-pager", "--", unit.bytes));
     return outcome;
 }
 
@@ -129,7 +131,7 @@ static enum setup_outcome start_mount(const struct setup_volume *volume,
     if (setup_has_systemd())
         return start_unit(directory, wait_ms);
     return setup_program_start(
-        SETUP_WORDS("mount.lunfs", "-o", entry->options, "--", entry->source, directory),
+        CHILD_ARGUMENTS("mount.lunfs", "-o", entry->options, "--", entry->source, directory),
         wait_ms > 0 ? wait_ms : EARLY_FAILURE_MS);
 }
 

@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define SETUP_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+#include "base/host/child.h"
 
 enum setup_outcome { SETUP_DONE, SETUP_FAILED, SETUP_STILL_RUNNING };
 

@@ -7,7 +7,6 @@
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/pidfd.h>
@@ -15,6 +14,7 @@
 #include <sys/wait.h>
 
 #include "base/cleanup.h"
+#include "base/host/child.h"
 #include "base/text.h"
 
 #define HELPER "lunvm-vnc"
@@ -148,55 +148,29 @@ static void find_helper(char path[PATH_MAX])
     text_copy(path, PATH_MAX, HELPER);
 }
 
-// The helper gets no other descriptor of ours but standard error. 0 or an errno.
-static int spawn(const int given[3], char *const *arguments, char *const *variables, pid_t *child)
-{
-    enum { COUNT = 3, END = SCREEN_FILE_OUTPUT + COUNT };
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attributes;
-    sigset_t none;
-    int copies[COUNT], error = 0;
-    sigemptyset(&none);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-    posix_spawn_file_actions_init(&actions);
-    for (int i = 0; i < COUNT; i++) {
-        copies[i] = fcntl(given[i], F_DUPFD_CLOEXEC, END); // out of the way of the others
-        if (posix_spawn_file_actions_adddup2(&actions, copies[i], SCREEN_FILE_OUTPUT + i) != 0)
-            error = EMFILE;
-    }
-    posix_spawn_file_actions_addclosefrom_np(&actions, END);
-    posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-    if (error == 0)
-        error = posix_spawnp(child, arguments[0], &actions, &attributes, arguments, variables);
-    for (int i = 0; i < COUNT; i++)
-        cleanup_close_descriptor(&copies[i]);
-    posix_spawn_file_actions_destroy(&actions);
-    posix_spawnattr_destroy(&attributes);
-    return error;
-}
-
 int screen_helper_start(const struct screen_files *files, enum screen_job job, int output,
                         const char *password, struct text *why)
 {
-    const int given[] = {output, files->shown_frame, files->sent_inputs};
     char path[PATH_MAX];
-    pid_t child = -1;
     TEXT(variable, 64);
     find_helper(path);
     if (password != NULL)
         text_add(&variable, SCREEN_PASSWORD_VARIABLE "=%s", password);
-    char *const arguments[] = {path, (char *)(job == SCREEN_JOB_PNG ? "png" : "vnc"), NULL};
-    char *const variables[] = {password != NULL ? variable.bytes : NULL, NULL};
-    int error = spawn(given, arguments, variables, &child);
-    int helper = error == 0 ? pidfd_open(child, 0) : -1;
-    if (helper < 0)
-        text_add(why, "cannot run %s: %s", path, strerror(error != 0 ? error : errno));
-    if (helper < 0 && error == 0 && kill(child, SIGKILL) == 0)
-        waitpid(child, NULL, 0);
-    return helper;
+    const struct child_options options = {
+        .input = CHILD_NOTHING,
+        .output = CHILD_NOTHING,
+        .files = {output, files->shown_frame, files->sent_inputs},
+        .environment = CHILD_ARGUMENTS(password != NULL ? variable.bytes : NULL),
+        .closes_files = true,
+    };
+    struct child helper;
+    int result = child_start(&helper, CHILD_ARGUMENTS(path, job == SCREEN_JOB_PNG ? "png" : "vnc"),
+                             &options);
+    if (result == 0)
+        return helper.ended;
+    text_add(why, "cannot run %s: %s", path, strerror(-result));
+    child_release(&helper);
+    return -1;
 }
 
 bool screen_helper_wait(int helper)

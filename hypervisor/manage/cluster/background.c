@@ -1,24 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/cluster/background.h"
 
-#include <fcntl.h>
 #include <json-c/json.h>
 #include <poll.h>
-#include <signal.h>
-#include <stdio.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/host/clock.h"
-#include "hypervisor/manage/host/local_vms.h"
 
 _Noreturn static void run_child(int socket, struct json_object *(*work)(const void *context),
                                 const void *context)
 {
-    int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
-    for (int stream = STDIN_FILENO; nothing >= 0 && stream <= STDERR_FILENO; stream++)
-        dup2(nothing, stream);
     struct json_object *result = work(context);
     if (result != NULL)
         json_object_to_fd(socket, result, JSON_C_TO_STRING_PLAIN);
@@ -30,13 +22,13 @@ _Noreturn static void run_child(int socket, struct json_object *(*work)(const vo
 void background_begin(struct background *job, struct json_object *(*work)(const void *context),
                       const void *context)
 {
+    const struct child_options options = {
+        .input = CHILD_NOTHING, .output = CHILD_NOTHING, .errors = CHILD_NOTHING};
     int pair[2];
-    *job = (struct background){.child = -1, .socket = -1};
+    *job = (struct background){.socket = -1};
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
         return;
-    (void)fflush(NULL);
-    job->child = fork();
-    if (job->child == 0)
+    if (child_fork(&job->child, &options) == 0 && job->child.pid == 0)
         run_child(pair[1], work, context);
     close(pair[1]);
     job->socket = pair[0];
@@ -61,10 +53,7 @@ struct json_object *background_end(struct background *job, uint64_t deadline_ms)
     struct json_object *result = has_answered ? json_object_from_fd(job->socket) : NULL;
     if (job->socket >= 0)
         close(job->socket);
-    if (job->child > 0) {
-        kill(job->child, SIGKILL);
-        waitpid(job->child, NULL, WNOHANG);
-    }
+    child_abandon(&job->child);
     return result;
 }
 

@@ -5,12 +5,13 @@
 
 #include <stdbool.h>
 #include <stdint.h>
-#include <sys/types.h>
+
+#include "base/host/child.h"
 
 struct json_object;
 
 struct background {
-    pid_t child;
+    struct child child;
     int socket; // -1: it could not be started
 };
 

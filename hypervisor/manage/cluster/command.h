@@ -2,12 +2,7 @@
 // Runs another program, without a shell, and captures what it prints.
 #pragma once
 
-#include <stdbool.h>
-
-struct text;
-
-// This program, also after its file has been replaced.
-#define COMMAND_SELF "/proc/self/exe"
+#include "base/host/child.h"
 
 // `input` and `output` may be NULL; the caller frees `*output`. True if it exits with status 0.
 // Otherwise `why` gets its standard error as one line, without lunvm's own prefix.

@@ -119,7 +119,7 @@ static struct json_object *start(struct json_object *request, const char *subcom
     enum { FIXED = 4, ARGUMENTS_MAX = 9 };
     const char *directory = json_text_or(request, "directory", NULL);
     const char *bandwidth = json_text_or(request, "bandwidth", NULL);
-    const char *arguments[ARGUMENTS_MAX] = {COMMAND_SELF, subcommand, "--no-ha", directory};
+    const char *arguments[ARGUMENTS_MAX] = {CHILD_SELF, subcommand, "--no-ha", directory};
     size_t count = FIXED;
     if (json_flag(request, "force"))
         arguments[count++] = "--force";

@@ -37,14 +37,14 @@ static bool close_host(const char *argument, struct text *why)
 
 static bool shut_down(const char *timeout, struct text *why)
 {
-    return command_run((const char *[]){COMMAND_SELF, "host-shutdown", "--timeout", timeout, NULL},
+    return command_run((const char *[]){CHILD_SELF, "host-shutdown", "--timeout", timeout, NULL},
                        NULL, NULL, why);
 }
 
 static bool resume(const char *timeout, struct text *why)
 {
-    return command_run((const char *[]){COMMAND_SELF, "host-start", "--timeout", timeout, NULL},
-                       NULL, NULL, why);
+    return command_run((const char *[]){CHILD_SELF, "host-start", "--timeout", timeout, NULL}, NULL,
+                       NULL, why);
 }
 
 static enum mount_state state_of(const char *volume)
@@ -133,7 +133,7 @@ static struct json_object *give(const void *context)
 bool host_step_run_everywhere(const char *step, const char *argument, struct text *why)
 {
     static struct nodes nodes;
-    struct background jobs[NODES_MAX] = {{0}};
+    struct background jobs[NODES_MAX] = {0};
     struct members members;
     const char *separator = "";
     if (!nodes_read(&nodes, why))

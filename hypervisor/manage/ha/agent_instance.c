@@ -240,7 +240,7 @@ bool agent_record_host(const struct agent *agent, const struct sighting *seen, b
 
 bool agent_start_here(const struct agent *agent, bool is_saved, struct text *why)
 {
-    return command_run((const char *[]){COMMAND_SELF, is_saved ? "restore" : "start", "--no-ha",
+    return command_run((const char *[]){CHILD_SELF, is_saved ? "restore" : "start", "--no-ha",
                                         agent->directory, NULL},
                        NULL, NULL, why);
 }
@@ -248,7 +248,7 @@ bool agent_start_here(const struct agent *agent, bool is_saved, struct text *why
 // The host may be about to shut down, which is worse than a long pause.
 bool agent_migrate(const struct agent *agent, const char *host, struct text *why)
 {
-    return command_run((const char *[]){COMMAND_SELF, "migrate", "--no-ha", "--if-busy=force", "--",
+    return command_run((const char *[]){CHILD_SELF, "migrate", "--no-ha", "--if-busy=force", "--",
                                         agent->directory, host, NULL},
                        NULL, NULL, why);
 }

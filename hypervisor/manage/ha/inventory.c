@@ -173,7 +173,7 @@ static void take_report(struct inventory *inventory, int index, struct json_obje
 static void read_hosts(struct inventory *inventory, const struct cib *cib,
                        const struct inventory_wish *wish)
 {
-    struct background jobs[NODES_MAX] = {{0}};
+    struct background jobs[NODES_MAX] = {0};
     struct members members;
     const struct nodes *nodes = &inventory->nodes;
     members_read(&members);

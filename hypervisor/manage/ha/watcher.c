@@ -87,7 +87,7 @@ static struct json_object *renew(const void *unused)
     if (!ha_update(report, result, &ignored))
         return NULL;
     if (json_flag(result, "converts"))
-        command_run((const char *[]){COMMAND_SELF, "ha", "enable", NULL}, NULL, NULL, &ignored);
+        command_run((const char *[]){CHILD_SELF, "ha", "enable", NULL}, NULL, NULL, &ignored);
     return result;
 }
 

@@ -4,25 +4,20 @@
 // not go on behind the command that repeats it.
 #pragma once
 
-#include <stdbool.h>
-#include <sys/types.h>
+#include "base/host/child.h"
 
-struct json_object;
-struct text;
-
-#define CHILD_ARGUMENTS(...) ((const char *const[]){__VA_ARGS__, NULL})
-
-struct child {
+struct plan_child {
     const char *name;
-    pid_t pid;  // -1: it could not be started
-    int errors; // collects its standard error
+    int result; // of its start
+    struct child process;
 };
 
-// `input` and `output` stay the caller's; -1 is /dev/null.
-void child_begin(struct child *child, const char *const *arguments, int input, int output);
+// `input` and `output` are as in struct child_options.
+void plan_child_begin(struct plan_child *child, const char *const *arguments, int input,
+                      int output);
 // The exit status, or -1 without one. Unless it is 0, the child's messages are added to `why`.
-int child_end(struct child *child, struct text *why);
+int plan_child_end(struct plan_child *child, struct text *why);
 
-bool child_run(const char *const *arguments, struct text *why);
+bool plan_child_run(const char *const *arguments, struct text *why);
 // The JSON that it prints, which the caller releases, or NULL.
-struct json_object *child_ask(const char *const *arguments, struct text *why);
+struct json_object *plan_child_ask(const char *const *arguments, struct text *why);

@@ -20,8 +20,8 @@ static struct json_object *replicate(const struct site *site, const struct plan_
 {
     char path[PATH_MAX];
     site_path(site, member, path);
-    return child_ask(CHILD_ARGUMENTS("lunfs", "replicate", subcommand, path, "--json", option),
-                     why);
+    return plan_child_ask(CHILD_ARGUMENTS("lunfs", "replicate", subcommand, path, "--json", option),
+                          why);
 }
 
 // --- reports -------------------------------------------------------------------------------------
@@ -129,7 +129,7 @@ bool copy_add_job(const struct site *site, const struct plan_member *member, str
             *next++ = options[i][1];
         }
     }
-    return child_run(arguments, why);
+    return plan_child_run(arguments, why);
 }
 
 static bool transfer(const struct site *site, const struct plan_member *member, bool overwrites,

@@ -45,7 +45,7 @@ bool power_start(const struct site *site, const struct plan_member *member, stru
         !vm_load(&vm, path, why))
         return false;
     bool is_started =
-        is_running(&vm) || child_run(CHILD_ARGUMENTS("lunvm", "start", path, "--any"), why);
+        is_running(&vm) || plan_child_run(CHILD_ARGUMENTS("lunvm", "start", path, "--any"), why);
     vm_find_runner(&vm, &runner);
     vm_unload(&vm);
     if (is_started)
@@ -111,17 +111,18 @@ static bool needs_stop(const char *directory)
 }
 
 static void begin_stop(const struct site *site, const char *path, bool is_forced,
-                       struct child *child)
+                       struct plan_child *child)
 {
     const char *timeout = is_forced ? NULL : site->plan->shutdown_timeout;
     const char *option = is_forced ? "--force" : timeout != NULL ? "--timeout" : NULL;
-    child_begin(child, CHILD_ARGUMENTS("lunvm", "stop", path, option, timeout), -1, -1);
+    plan_child_begin(child, CHILD_ARGUMENTS("lunvm", "stop", path, option, timeout), CHILD_NOTHING,
+                     CHILD_NOTHING);
 }
 
 static bool stop_together(const struct site *site, size_t first, size_t end, bool is_forced,
                           struct text *why)
 {
-    struct child children[STOPS_AT_ONCE] = {0};
+    struct plan_child children[STOPS_AT_ONCE] = {0};
     char path[PATH_MAX];
     size_t failures = 0;
     for (size_t i = first; i < end; i++) {
@@ -135,7 +136,7 @@ static bool stop_together(const struct site *site, size_t first, size_t end, boo
         if (children[i - first].name == NULL)
             continue;
         site_path(site, member, path);
-        if (child_end(&children[i - first], &problem) == 0 || !needs_stop(path)) {
+        if (plan_child_end(&children[i - first], &problem) == 0 || !needs_stop(path)) {
             site_say(site, "%s: %s", member->name, is_forced ? "powered off" : "shut down");
         } else {
             text_add(why, "%s%s", why->length > 0 ? ". " : "", problem.bytes);

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 
 #include "base/cleanup.h"
+#include "base/host/child.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/text.h"
@@ -19,7 +20,6 @@
 #include "hypervisor/manage/plan/power.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/machine_files.h"
-#include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm_access.h"
 
 #define TEST_FOLDER "test"
@@ -57,7 +57,7 @@ static bool remove_vm(const char *path, bool keeps_files, struct text *why)
         text_init(&problem, problem.bytes, problem.capacity);
         is_off = vm_lock(&vm, &problem);
         if (!is_off &&
-            !child_run(CHILD_ARGUMENTS("lunvm", "stop", path, "--force", "--no-ha"), &ignored))
+            !plan_child_run(CHILD_ARGUMENTS("lunvm", "stop", path, "--force", "--no-ha"), &ignored))
             usleep(STOP_REST_US);
     }
     if (is_off)
@@ -130,7 +130,7 @@ static bool make_clone(const struct site *site, const struct plan_member *member
         return false;
     }
     clone_path(site, member, path);
-    if (!child_run(CHILD_ARGUMENTS("lunfs", "clone", state, path), why))
+    if (!plan_child_run(CHILD_ARGUMENTS("lunfs", "clone", state, path), why))
         return false;
     site_say(site, "%s: cloned the state from %s s ago", member->name,
              json_text(copy, "age_seconds"));
@@ -204,7 +204,7 @@ static bool start_clone(const struct site *site, const struct plan_member *membe
 {
     char path[PATH_MAX];
     clone_path(site, member, path);
-    if (!child_run(CHILD_ARGUMENTS("lunvm", "start", path, "--force", "--no-ha"), why))
+    if (!plan_child_run(CHILD_ARGUMENTS("lunvm", "start", path, "--force", "--no-ha"), why))
         return false;
     site_say(site, "%s: started the clone %s", member->name, path);
     return true;
@@ -229,15 +229,15 @@ static bool check_clone_runs(const struct site *site, const struct plan_member *
 
 static bool run_check(const struct site *site, const char *check, struct text *why)
 {
-    struct child child;
+    struct plan_child child;
     char directory[PATH_MAX];
     TEXT(messages, PLAN_WHY_BYTES);
     rehearsal_find(site, directory);
     // Standard output may be JSON.
-    child_begin(&child, CHILD_ARGUMENTS("env", "--chdir", directory, "sh", "-c", check), -1,
-                STDERR_FILENO);
+    plan_child_begin(&child, CHILD_ARGUMENTS("env", "--chdir", directory, "sh", "-c", check),
+                     CHILD_NOTHING, STDERR_FILENO);
     child.name = "the command";
-    int status = child_end(&child, &messages);
+    int status = plan_child_end(&child, &messages);
     if (status != 0)
         text_add(why, "the check ended with status %d: %s", status, messages.bytes);
     return status == 0;
@@ -299,6 +299,6 @@ bool rehearsal_run(const struct site *site, const char *check, bool keeps, struc
                  site->name);
     (void)send(pair[0], "", 1, MSG_NOSIGNAL);
     close(pair[0]);
-    program_wait(child);
+    child_reap(child);
     return has_passed && is_clean;
 }

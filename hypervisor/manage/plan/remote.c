@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/host/ssh.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
@@ -19,7 +20,7 @@
 #include "hypervisor/manage/plan/power.h"
 #include "hypervisor/manage/plan/rehearsal.h"
 
-enum { VERSION = 1, ARGUMENTS_MAX = 24, STALL_S = 120, LOOK_EVERY_S = 5 };
+enum { VERSION = 1, STALL_S = 120, LOOK_EVERY_S = 5 };
 
 static const struct step {
     const char *name;
@@ -34,32 +35,15 @@ static const struct step {
 
 // --- the calling site ----------------------------------------------------------------------------
 
-static void begin_ssh(struct child *child, const struct plan_address *address, const char *host,
-                      enum remote_step step, int input, int output)
+static void begin_ssh(struct plan_child *child, const struct plan_address *address,
+                      const char *host, enum remote_step step, int input, int output)
 {
-    const char *arguments[ARGUMENTS_MAX] = {"timeout",
-                                            "--foreground",
-                                            steps[step].limit_s,
-                                            "ssh",
-                                            "-T",
-                                            "-oBatchMode=yes",
-                                            "-oConnectTimeout=10",
-                                            "-oServerAliveInterval=5",
-                                            "-oServerAliveCountMax=6"};
-    const char **next = arguments;
-    while (*next != NULL)
-        next++;
-    if (address->ssh_config != NULL) {
-        *next++ = "-F";
-        *next++ = address->ssh_config;
-    }
-    if (address->user != NULL) {
-        *next++ = "-l";
-        *next++ = address->user;
-    }
-    *next++ = host;
-    *next = "lunvm plan serve";
-    child_begin(child, arguments, input, output);
+    enum { BEFORE_SSH = 3 };
+    const struct ssh_target target = {host, address->user, address->ssh_config};
+    const char *arguments[BEFORE_SSH + SSH_ARGUMENTS_MAX] = {"timeout", "--foreground",
+                                                             steps[step].limit_s};
+    ssh_arguments(arguments + BEFORE_SSH, &target, "lunvm plan serve");
+    plan_child_begin(child, arguments, input, output);
     child->name = "ssh";
 }
 
@@ -83,7 +67,7 @@ static struct json_object *read_answer(const struct site *site, const char *host
 static struct json_object *ask_host(const struct site *site, const char *host,
                                     enum remote_step step, int request, struct text *why)
 {
-    struct child child;
+    struct plan_child child;
     int ends[2];
     TEXT(problem, PLAN_WHY_BYTES);
     CHECK(lseek(request, 0, SEEK_SET) == 0 && pipe2(ends, O_CLOEXEC) == 0);
@@ -94,10 +78,11 @@ static struct json_object *ask_host(const struct site *site, const char *host,
     CHECK(stream != NULL);
     CLEANUP_JSON struct json_object *answer = read_answer(site, host, stream);
     // The process that hangs on the volume keeps the session open.
-    bool is_given_up = json_object_object_get(answer, "unavailable") != NULL && child.pid > 0;
+    bool is_given_up =
+        json_object_object_get(answer, "unavailable") != NULL && child.process.pid > 0;
     if (is_given_up)
-        kill(child.pid, SIGTERM);
-    child_end(&child, &problem);
+        child_signal(&child.process, SIGTERM);
+    plan_child_end(&child, &problem);
     (void)fclose(stream);
     if (json_object_object_get(answer, "result") != NULL ||
         json_object_object_get(answer, "error") != NULL)

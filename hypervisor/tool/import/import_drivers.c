@@ -4,15 +4,12 @@
 #include <limits.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/prctl.h>
 
 #include "base/cleanup.h"
+#include "base/host/child.h"
 #include "base/text.h"
-#include "hypervisor/vm/program.h"
 
 #define PROGRAM "virt-v2v-in-place"
-
-enum { NOT_RUN = 127 };
 
 // Some distributions keep it out of PATH.
 static bool find_program(struct text *path)
@@ -42,16 +39,18 @@ bool import_drivers_add(const char *domain, struct text *why)
 {
     TEXT(path, PATH_MAX);
     find_program(&path);
-    pid_t child = fork();
-    if (child == 0) {
-        prctl(PR_SET_PDEATHSIG, SIGTERM);
+    const struct child_options options = {
+        .program = path.bytes,
+        .output = STDERR_FILENO,
         // Through libvirt, QEMU would run as a user who may not open the disks.
-        setenv("LIBGUESTFS_BACKEND", "direct", 0);
-        dup2(STDERR_FILENO, STDOUT_FILENO);
-        execl(path.bytes, PROGRAM, "--root", "first", "-i", "libvirtxml", domain, NULL);
-        _exit(NOT_RUN);
-    }
-    int status = program_wait(child);
+        .variable = getenv("LIBGUESTFS_BACKEND") == NULL ? "LIBGUESTFS_BACKEND=direct" : NULL,
+        .death_signal = SIGTERM,
+    };
+    CLEANUP_CHILD struct child child;
+    child_start(&child, CHILD_ARGUMENTS(PROGRAM, "--root", "first", "-i", "libvirtxml", domain),
+                &options);
+    child_wait(&child, CHILD_NO_LIMIT);
+    int status = child.status;
     if (status != 0)
         text_add(why,
                  PROGRAM " has failed (exit status %d), so nothing was imported; without "

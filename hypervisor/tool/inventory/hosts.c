@@ -125,7 +125,7 @@ static void add_report(struct json_object *row, struct json_object *report, bool
 // `problem` gets a sentence if the volumes cannot be read.
 static struct json_object *describe_hosts(const struct nodes *nodes, struct text *problem)
 {
-    struct background jobs[NODES_MAX] = {{0}};
+    struct background jobs[NODES_MAX] = {0};
     struct members members;
     members_read(&members);
     for (unsigned i = 0; i < nodes->count; i++) {

@@ -79,20 +79,20 @@ static bool start(struct request *request, struct child *child, const char *opti
         paths_add(&words, arguments.words.each[i]);
     }
     paths_deinit(&arguments.words);
-    return is_built && (child_start(child, request, &words, stream, -1) ||
+    return is_built && (web_child_start(child, request, &words, stream, -1) ||
                         request_refuse(request, 500, "cannot run lunvm: %s", strerror(errno)));
 }
 
 static void refuse_for(struct request *request, const struct child *child)
 {
     TEXT(why, PATH_MAX);
-    child_add_failure(child, &why);
+    web_child_add_failure(child, &why);
     request_refuse(request, 409, "%s", why.bytes);
 }
 
 void handle_screen(struct request *request)
 {
-    CLEANUP_CHILD struct child child = CHILD_NONE;
+    CLEANUP_CHILD struct child child = {0};
     TEXT(option, 100);
     text_add(&option, "--socket=" STATE_SCREENS "/%d", getpid());
     if (!start(request, &child, option.bytes, -1))
@@ -114,7 +114,7 @@ void handle_screen(struct request *request)
 
 void handle_serial(struct request *request)
 {
-    CLEANUP_CHILD struct child child = CHILD_NONE;
+    CLEANUP_CHILD struct child child = {0};
     int ends[2];
     char byte;
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {

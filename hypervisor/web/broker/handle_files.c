@@ -134,14 +134,14 @@ static bool check_not_held(struct request *request, const char *path)
 {
     const char *const command[] = {"lunfs", "holders", "--json", "--", path};
     CLEANUP_PATHS struct paths words = {.count = 0};
-    CLEANUP_CHILD struct child child = CHILD_NONE;
+    CLEANUP_CHILD struct child child = {0};
     size_t length = 0;
     TEXT(why, PATH_MAX);
     for (size_t i = 0; i < sizeof(command) / sizeof(command[0]); i++)
         paths_add(&words, command[i]);
-    if (child_run(&child, request, &words, WEB_QUERY_S * 1000, &why) && child.status != 0)
-        child_add_failure(&child, &why);
-    CLEANUP_FREE char *output = why.length == 0 ? child_output(&child, &length) : NULL;
+    if (web_child_run(&child, request, &words, WEB_QUERY_S * 1000, &why) && child.status != 0)
+        web_child_add_failure(&child, &why);
+    CLEANUP_FREE char *output = why.length == 0 ? web_child_output(&child, &length) : NULL;
     CLEANUP_JSON struct json_object *holders =
         output != NULL ? members_parse(output, length, WEB_BODY_DEPTH, &why) : NULL;
     if (!json_object_is_type(holders, json_type_array))

@@ -24,18 +24,18 @@ enum {
 // The output, which the caller frees. On NULL it has refused the request.
 static char *run(struct request *request, const struct paths *words, size_t *length)
 {
-    CLEANUP_CHILD struct child child = CHILD_NONE;
+    CLEANUP_CHILD struct child child = {0};
     TEXT(why, PATH_MAX);
-    if (!child_run(&child, request, words, WEB_QUERY_S * 1000, &why)) {
+    if (!web_child_run(&child, request, words, WEB_QUERY_S * 1000, &why)) {
         request_refuse(request, child.pid != 0 ? 504 : 500, "%s", why.bytes);
         return NULL;
     }
     if (child.status != 0 && child.status != EXIT_FINDINGS && child.status != EXIT_SKIPPED) {
-        child_add_failure(&child, &why);
+        web_child_add_failure(&child, &why);
         request_refuse(request, child.status == EXIT_USAGE ? 400 : 409, "%s", why.bytes);
         return NULL;
     }
-    char *output = child_output(&child, length);
+    char *output = web_child_output(&child, length);
     if (output == NULL)
         request_refuse(request, 500, "the reply would have more than %d bytes", WEB_OUTPUT_BYTES);
     return output;
@@ -88,7 +88,7 @@ void handle_screenshot(struct request *request)
 void handle_metrics(struct request *request)
 {
     static const char *const programs[] = {"lunfs", "lunvm"};
-    struct child children[2] = {CHILD_NONE, CHILD_NONE};
+    struct child children[2] = {{0}};
     CLEANUP_FREE char *all = NULL;
     size_t all_length = 0;
     TEXT(why, PATH_MAX);
@@ -96,12 +96,12 @@ void handle_metrics(struct request *request)
         CLEANUP_PATHS struct paths words = {.count = 0};
         paths_add(&words, programs[i]);
         paths_add(&words, "metrics");
-        child_start(&children[i], request, &words, -1, -1);
+        web_child_start(&children[i], request, &words, -1, -1);
     }
     for (size_t i = 0; i < 2; i++) {
         size_t length = 0;
         bool has_ended = child_wait(&children[i], METRICS_MS / 2);
-        CLEANUP_FREE char *output = has_ended ? child_output(&children[i], &length) : NULL;
+        CLEANUP_FREE char *output = has_ended ? web_child_output(&children[i], &length) : NULL;
         if (output != NULL && length > 0 && children[i].status == 0) {
             all = memory_resize(all, all_length + length, 1);
             memcpy(all + all_length, output, length);
@@ -109,7 +109,7 @@ void handle_metrics(struct request *request)
         } else {
             text_add(&why, "%s`%s metrics`: ", why.length > 0 ? "; " : "", programs[i]);
             if (has_ended)
-                child_add_failure(&children[i], &why);
+                web_child_add_failure(&children[i], &why);
             else
                 text_add(&why, "no result in time");
         }

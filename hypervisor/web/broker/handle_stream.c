@@ -104,7 +104,7 @@ static void follow(struct stream *stream)
     for (size_t i = 0; i < sizeof(command) / sizeof(command[0]); i++)
         paths_add(&words, command[i]);
     stream->events = ends[0];
-    if (!child_start(&stream->follower, stream->request, &words, ends[1], -1))
+    if (!web_child_start(&stream->follower, stream->request, &words, ends[1], -1))
         stop_following(stream);
     close(ends[1]);
 }
@@ -153,7 +153,7 @@ static void serve(struct stream *stream, int watch)
 
 void handle_stream(struct request *request)
 {
-    struct stream stream = {.request = request, .follower = CHILD_NONE, .events = -1};
+    struct stream stream = {.request = request, .events = -1};
     CLEANUP_CLOSE int watch = inotify_init1(IN_CLOEXEC);
     if (watch < 0 || inotify_add_watch(watch, STATE_TASKS, IN_MOVED_TO) < 0) {
         request_refuse(request, 503, "cannot watch the tasks: %s", strerror(errno));

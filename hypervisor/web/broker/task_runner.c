@@ -52,7 +52,7 @@ static bool watch(struct child *child, int progress, const char *id, struct json
         // Only once: a second SIGINT would end the command before it has cleaned up.
         if (!is_cancelled && access(cancel, F_OK) == 0) {
             is_cancelled = true;
-            kill(-child->pid, SIGINT);
+            child_signal(child, SIGINT);
             json_add_flag(task, "cancellable", false);
             task_store(id, task);
         }
@@ -65,26 +65,26 @@ static bool watch(struct child *child, int progress, const char *id, struct json
 static const char *run(const struct request *request, const char *id, struct json_object *task,
                        const struct paths *words, struct text *why)
 {
-    CLEANUP_CHILD struct child child = CHILD_NONE;
+    CLEANUP_CHILD struct child child = {0};
     int progress[2];
     size_t length;
     if (pipe2(progress, O_CLOEXEC | O_NONBLOCK) != 0 ||
-        !child_start(&child, request, words, -1, progress[1])) {
+        !web_child_start(&child, request, words, -1, progress[1])) {
         text_add(why, "cannot run %s/%s: %s", request->programs, words->each[0], strerror(errno));
         return "failed";
     }
     close(progress[1]);
     bool is_cancelled = watch(&child, progress[0], id, task);
     close(progress[0]);
-    CLEANUP_FREE char *output = child_output(&child, &length);
+    CLEANUP_FREE char *output = web_child_output(&child, &length);
     if (output != NULL)
         json_object_object_add(task, "result", parse_last(output, length));
     if (child.status == 0)
         return "succeeded";
-    if (is_cancelled && child.status > 128)
+    if (is_cancelled && (child.signal != 0 || child.status > 128))
         text_add(why, "the task was cancelled");
     else
-        child_add_failure(&child, why);
+        web_child_add_failure(&child, why);
     return is_cancelled ? "cancelled" : "failed";
 }
 

@@ -2,18 +2,17 @@
 #include "fs/replicate/schedule.h"
 
 #include <errno.h>
-#include <mntent.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/host/cached_result.h"
+#include "base/host/mount_type.h"
+#include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
-#include "fs/protocol/control_client.h"
 #include "fs/replicate/states.h"
 
 enum {
@@ -23,7 +22,6 @@ enum {
     RESCAN_S = 30,
     POLL_US = 50000,
     CACHE_INTERVAL_S = 10,
-    CACHE_WAIT_MS = 200,
 };
 
 struct json_object *schedule_describe(struct json_object *record)
@@ -73,19 +71,6 @@ bool schedule_is_due(struct json_object *record)
 
 // --- volumes -------------------------------------------------------------------------------------
 
-static struct json_object *find_mounts(void)
-{
-    struct json_object *mounts = json_object_new_array();
-    FILE *table = setmntent("/proc/self/mounts", "re");
-    for (struct mntent *entry; table != NULL && (entry = getmntent(table)) != NULL;) {
-        if (strcmp(entry->mnt_type, "fuse.lunfs") == 0 && !names_contain(mounts, entry->mnt_dir))
-            json_append_text(mounts, entry->mnt_dir);
-    }
-    if (table != NULL)
-        endmntent(table);
-    return mounts;
-}
-
 static bool add_described(struct json_object *list, const char *mount, struct text *why)
 {
     CLEANUP_JSON struct json_object *records = replicated_list(mount, why);
@@ -103,12 +88,14 @@ static int compare_directories(const void *left, const void *right)
 struct json_object *schedule_list(const char *mount, struct text *why)
 {
     CLEANUP_JSON struct json_object *list = json_object_new_array();
-    CLEANUP_JSON struct json_object *mounts = mount == NULL ? find_mounts() : NULL;
+    CLEANUP_PATHS struct paths mounts = {.count = 0};
     struct tool_target volume;
+    if (mount == NULL)
+        mount_type_list_volumes(&mounts);
     bool is_read = mount == NULL || (tool_target_of_file(mount, &volume, why) &&
                                      add_described(list, volume.name, why));
-    for (size_t i = 0; is_read && i < json_length(mounts); i++)
-        is_read = add_described(list, names_at(mounts, i), why);
+    for (size_t i = 0; is_read && i < mounts.count; i++)
+        is_read = add_described(list, mounts.each[i], why);
     json_object_array_sort(list, compare_directories);
     return is_read ? json_object_get(list) : NULL;
 }
@@ -121,36 +108,7 @@ static struct json_object *produce(const void *mount)
     return add_described(list, mount, &ignored) ? json_object_get(result) : NULL;
 }
 
-static struct cached_result cache_of(const char *mount, const char *socket, struct text *path)
-{
-    text_add(path, "%.*s.replication", (int)(strlen(socket) - strlen(CONTROL_SOCKET_SUFFIX)),
-             socket);
-    return (struct cached_result){path->bytes, 0644, CACHE_INTERVAL_S, produce, mount};
-}
-
-struct json_object *schedule_cached(const char *mount, const char *control_socket)
-{
-    uint64_t age_s;
-    TEXT(path, PATH_MAX);
-    const struct cached_result cache = cache_of(mount, control_socket, &path);
-    if (access(path.bytes, F_OK) != 0)
-        return NULL;
-    cached_result_renew_if_due(&cache, CACHE_WAIT_MS);
-    return cached_result_read(&cache, &age_s);
-}
-
-// A volume that has never had a job gets no cache, so that scrapes leave it alone.
-static void renew_cache(const char *mount, bool has_records)
-{
-    struct tool_target volume;
-    TEXT(path, PATH_MAX);
-    TEXT(ignored, 1);
-    if (!tool_target_of_file(mount, &volume, &ignored))
-        return;
-    const struct cached_result cache = cache_of(mount, volume.socket, &path);
-    if (has_records || access(path.bytes, F_OK) == 0)
-        cached_result_renew(&cache);
-}
+const struct volume_cache replication_cache = {".replication", CACHE_INTERVAL_S, produce};
 
 // --- running -------------------------------------------------------------------------------------
 
@@ -194,7 +152,7 @@ static void scan(struct round *round, const char *mount)
         round->has_failed = tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
         return;
     }
-    renew_cache(mount, json_object_array_length(records) > 0);
+    volume_cache_renew(&replication_cache, mount, json_object_array_length(records) > 0);
     json_object_array_sort(records, compare_attempts);
     for (size_t i = 0; i < json_object_array_length(records); i++)
         start_if_due(round, json_object_array_get_idx(records, i));
@@ -217,9 +175,10 @@ bool schedule_run_due(bool (*run)(const char *directory))
     CLEANUP_JSON struct json_object *started = json_object_new_object();
     struct round round = {.run = run, .started = started};
     for (;;) {
-        CLEANUP_JSON struct json_object *mounts = find_mounts();
-        for (size_t i = 0; i < json_object_array_length(mounts); i++)
-            scan(&round, names_at(mounts, i));
+        CLEANUP_PATHS struct paths mounts = {.count = 0};
+        mount_type_list_volumes(&mounts);
+        for (size_t i = 0; i < mounts.count; i++)
+            scan(&round, mounts.each[i]);
         if (round.running == 0)
             return !round.has_failed;
         wait_for_one(&round);

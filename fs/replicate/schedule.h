@@ -2,6 +2,7 @@
 // The jobs of this node's volumes: which are due, and how old their copies are.
 #pragma once
 
+#include "fs/client/volume_cache.h"
 #include "fs/replicate/replicated.h"
 
 struct metrics;
@@ -14,6 +15,5 @@ bool schedule_is_due(struct json_object *record);
 // Runs the jobs that are due, a few at a time, each in a child process that calls `run`. While one
 // lasts, others that become due are started too. False if one has failed; that was printed.
 bool schedule_run_due(bool (*run)(const char *directory));
-// The descriptions for a volume, at most a minute or two old, without waiting for its LUN. NULL if
-// there are none yet. Only root's call renews them.
-struct json_object *schedule_cached(const char *mount, const char *control_socket);
+// {"directories": [description]}
+extern const struct volume_cache replication_cache;

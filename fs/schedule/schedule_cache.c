@@ -1,18 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/schedule/schedule_cache.h"
 
-#include <string.h>
-#include <unistd.h>
-
-#include "base/host/cached_result.h"
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
-#include "fs/protocol/control_client.h"
 #include "fs/schedule/schedule_store.h"
 
-enum { CACHE_INTERVAL_S = 30, CACHE_WAIT_MS = 200, CACHE_MODE = 0644 };
+enum { CACHE_INTERVAL_S = 30 };
 
 static struct json_object *describe(const struct schedule *schedule)
 {
@@ -49,30 +44,4 @@ static struct json_object *produce(const void *mount)
     return result;
 }
 
-static struct cached_result cache_of(const char *mount, const char *socket, struct text *path)
-{
-    text_add(path, "%.*s.schedules", (int)(strlen(socket) - strlen(CONTROL_SOCKET_SUFFIX)), socket);
-    return (struct cached_result){path->bytes, CACHE_MODE, CACHE_INTERVAL_S, produce, mount};
-}
-
-void schedule_cache_renew(const char *mount)
-{
-    static struct tool_target volume;
-    TEXT(path, PATH_MAX);
-    TEXT(ignored, 1);
-    if (!tool_target_of_file(mount, &volume, &ignored))
-        return;
-    const struct cached_result cache = cache_of(mount, volume.socket, &path);
-    cached_result_renew(&cache);
-}
-
-struct json_object *schedule_cache_read(const char *mount, const char *control_socket)
-{
-    uint64_t age_s;
-    TEXT(path, PATH_MAX);
-    const struct cached_result cache = cache_of(mount, control_socket, &path);
-    if (access(path.bytes, F_OK) != 0)
-        return NULL;
-    cached_result_renew_if_due(&cache, CACHE_WAIT_MS);
-    return cached_result_read(&cache, &age_s);
-}
+const struct volume_cache schedule_cache = {".schedules", CACHE_INTERVAL_S, produce};

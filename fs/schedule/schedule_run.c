@@ -328,7 +328,7 @@ bool schedule_run_volume(const char *mount)
         schedule_deinit(&schedule);
     }
     if (store.folder.fd >= 0)
-        schedule_cache_renew(mount);
+        volume_cache_renew(&schedule_cache, mount, true);
     schedule_store_close(&store);
     return is_good;
 }

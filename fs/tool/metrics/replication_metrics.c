@@ -32,8 +32,8 @@ void replication_metrics_add(struct metrics *metrics, const struct volume_facts 
 {
     if (volume_facts_answer(volume, "nodes") == NULL)
         return;
-    CLEANUP_JSON struct json_object *cached =
-        schedule_cached(volume->directory, json_text(volume->answers, "socket"));
+    CLEANUP_JSON struct json_object *cached = volume_cache_read(
+        &replication_cache, volume->directory, json_text(volume->answers, "socket"));
     for (unsigned i = 0; i < json_count(cached, "directories"); i++)
         add_directory(metrics, volume->directory, json_element(cached, "directories", i));
 }

@@ -13,7 +13,7 @@ void schedule_metrics_add(struct metrics *metrics, const struct volume_facts *vo
     if (volume_facts_answer(volume, "nodes") == NULL)
         return;
     struct json_object *cached =
-        schedule_cache_read(volume->directory, json_text(volume->answers, "socket"));
+        volume_cache_read(&schedule_cache, volume->directory, json_text(volume->answers, "socket"));
     for (unsigned i = 0; i < json_count(cached, "schedules"); i++) {
         struct json_object *row = json_element(cached, "schedules", i);
         const char *const *labels =

@@ -478,11 +478,6 @@ unsigned block_device_aio_in_flight(const struct block_device *device)
     return aio_of(device)->in_flight;
 }
 
-const struct block_device_opened *block_device_aio_opened(const struct block_device *device)
-{
-    return &aio_of(device)->luns.opened[0];
-}
-
 const struct lun_map *block_device_aio_luns(const struct block_device *device)
 {
     return &aio_of(device)->luns.map;

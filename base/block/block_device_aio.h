@@ -42,8 +42,6 @@ unsigned block_device_aio_reap(struct block_device *device);
 // Requests submitted and not completed yet.
 unsigned block_device_aio_in_flight(const struct block_device *device);
 
-// Its first LUN.
-const struct block_device_opened *block_device_aio_opened(const struct block_device *device);
 // For lanes and the heartbeat thread, with block_device_pread and block_device_pwrite, from any
 // thread until the device is closed.
 const struct lun_map *block_device_aio_luns(const struct block_device *device);

@@ -100,11 +100,6 @@ int block_device_file_descriptor(const struct block_device *device)
     return ((const struct block_device_file *)device)->luns.opened[0].fd;
 }
 
-bool block_device_file_is_block_device(const struct block_device *device)
-{
-    return ((const struct block_device_file *)device)->luns.opened[0].is_block_device;
-}
-
 uint64_t block_device_file_written_bytes(const struct block_device *device)
 {
     return ((const struct block_device_file *)device)->written_bytes;

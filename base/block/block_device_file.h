@@ -21,6 +21,5 @@ void block_device_file_stripe(struct block_device *device, struct stripes stripe
 
 // The descriptor of its first LUN, for probing; stays the device's.
 int block_device_file_descriptor(const struct block_device *device);
-bool block_device_file_is_block_device(const struct block_device *device);
 // How many bytes were written since it was opened.
 uint64_t block_device_file_written_bytes(const struct block_device *device);

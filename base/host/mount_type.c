@@ -42,15 +42,6 @@ static void unescape(char *path)
     *to = '\0';
 }
 
-static bool has(const struct paths *paths, const char *path)
-{
-    for (size_t i = 0; i < paths->count; i++) {
-        if (strcmp(paths->each[i], path) == 0)
-            return true;
-    }
-    return false;
-}
-
 // Behind the mount's number and its parent's: the device, what of it is mounted, and where.
 void mount_type_list_volumes(struct paths *volumes)
 {
@@ -64,7 +55,7 @@ void mount_type_list_volumes(struct paths *volumes)
         char device[32], root[2], place[PATH_MAX];
         if (strstr(line, " - " FUSE_MOUNT_TYPE " ") == NULL ||
             sscanf(line, "%*s %*s %31s %1[/]%*[ ]%4095s", device, root, place) != 3 ||
-            has(&devices, device))
+            paths_have(&devices, device))
             continue;
         unescape(place);
         paths_add(&devices, device);
@@ -114,4 +105,16 @@ bool mount_type_is_volume_throughout(const char *path)
     }
     fclose(mounts);
     return is_volume && !has_mount;
+}
+
+bool mount_type_is_below_volume(const char *path)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count; i++) {
+        size_t length = strlen(volumes.each[i]);
+        if (strncmp(path, volumes.each[i], length) == 0 && path[length] == '/')
+            return true;
+    }
+    return false;
 }

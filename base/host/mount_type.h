@@ -15,5 +15,7 @@ bool mount_type_is_foreign(const char *path);
 void mount_type_list_volumes(struct paths *volumes);
 // Adds the one of these that has `path`, if any. Asks no daemon, since one may be suspended.
 void mount_type_find_volume(const char *path, struct paths *volumes);
+// Whether `path` begins with the mount point of a volume and a slash. Touches no file.
+bool mount_type_is_below_volume(const char *path);
 // Whether `path`, which is absolute and has no links, is on a volume with no mount below it.
 bool mount_type_is_volume_throughout(const char *path);

@@ -501,10 +501,3 @@ environment_event_counters(const struct environment *environment)
 {
     return &((const struct event_environment *)environment)->counters;
 }
-
-void environment_event_slice_reset(struct environment *environment)
-{
-    struct event_environment *self = event_environment(environment);
-    atomic_store_explicit(&self->counters.core_slice_us_max, 0, memory_order_relaxed);
-    atomic_store_explicit(&self->counters.core_slice_cpu_us_max, 0, memory_order_relaxed);
-}

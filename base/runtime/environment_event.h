@@ -75,8 +75,6 @@ struct environment_event_counters {
 // Any thread.
 const struct environment_event_counters *
 environment_event_counters(const struct environment *environment);
-// Begins the maximum anew. Any thread.
-void environment_event_slice_reset(struct environment *environment);
 
 // CLOCK_BOOTTIME in nanoseconds. Any thread.
 uint64_t environment_event_now_ns(void);

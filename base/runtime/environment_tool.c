@@ -172,10 +172,3 @@ int environment_tool_run(struct environment *environment, int (*function)(void *
     CHECK(scheduler_alive(environment->scheduler) == 0);
     return self.result;
 }
-
-void environment_tool_poll(struct environment *environment)
-{
-    fire_due((struct environment_tool *)environment);
-    if (scheduler_has_ready(environment->scheduler))
-        coroutine_pause(environment->scheduler);
-}

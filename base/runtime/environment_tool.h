@@ -18,7 +18,3 @@ void environment_tool_free(struct environment *environment);
 // that it started go on meanwhile; they must have ended by then (CHECKed).
 int environment_tool_run(struct environment *environment, int (*function)(void *argument),
                          void *argument);
-
-// From a coroutine with long work of its own: fires timers that are due and lets others run. Costs
-// a look at the clock.
-void environment_tool_poll(struct environment *environment);

@@ -10,19 +10,10 @@
 #include "fs/cache/cache.h"
 #include "fs/files/inode_table.h"
 #include "fs/locks/lock_types.h"
+#include "fs/structures/inode.h"
 #include "fs/structures/orphans.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
-
-static struct cache_identity identity_of(uint64_t number)
-{
-    return (struct cache_identity){
-        .address = number,
-        .owner = number,
-        .type = BLOCK_TYPE_INODE,
-        .lock = lock_name_inode(number),
-    };
-}
 
 // What stands there now, of an inode. -ESTALE if it is none. A living one stays in the cache:
 // whoever looks is about to use it.
@@ -44,7 +35,7 @@ static int peek_on_device(struct volume *volume, const struct cache_identity *id
 
 static int peek(struct volume *volume, uint64_t number, struct inode_disk *disk)
 {
-    struct cache_identity identity = identity_of(number);
+    struct cache_identity identity = inode_cache_identity(number);
     if (!volume_has_data_range(volume, number, 1))
         return -ESTALE;
     struct cache_block *block = cache_find(volume->cache, &identity);
@@ -135,7 +126,7 @@ int live_inode_load_orphan(struct inode *inode, struct volume *volume, uint64_t 
 
 bool live_inode_is_cached_unlinked(struct volume *volume, uint64_t number, uint64_t generation)
 {
-    struct cache_identity identity = identity_of(number);
+    struct cache_identity identity = inode_cache_identity(number);
     struct cache_block *block = cache_find(volume->cache, &identity);
     if (block == NULL)
         return false;

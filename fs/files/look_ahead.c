@@ -10,6 +10,7 @@
 #include "fs/files/inode_table.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
+#include "fs/structures/inode.h"
 #include "fs/volume/volume.h"
 
 enum {
@@ -39,19 +40,9 @@ struct span {
     uint8_t *buffer; // of SPAN_BLOCKS
 };
 
-static struct cache_identity identity_of(uint64_t inode)
-{
-    return (struct cache_identity){
-        .address = inode,
-        .owner = inode,
-        .type = BLOCK_TYPE_INODE,
-        .lock = lock_name_inode(inode),
-    };
-}
-
 static bool is_in_cache(struct volume *volume, uint64_t inode)
 {
-    struct cache_identity identity = identity_of(inode);
+    struct cache_identity identity = inode_cache_identity(inode);
     struct cache_block *block = cache_find(volume->cache, &identity);
     if (block != NULL)
         cache_put(block);
@@ -161,7 +152,7 @@ static struct cluster_lock *hold(struct volume *volume, uint64_t inode)
 // What has no name any more is not kept: nobody is about to use it.
 static void take(struct volume *volume, uint64_t inode, const struct inode_disk *disk)
 {
-    struct cache_identity identity = identity_of(inode);
+    struct cache_identity identity = inode_cache_identity(inode);
     if (le32_get(disk->link_count) > 0)
         cache_offer_unverified(volume->cache, &identity, disk);
 }

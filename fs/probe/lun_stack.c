@@ -146,18 +146,6 @@ bool lun_stack_is_unsettled(const char *name)
 
 // --- what is below it ------------------------------------------------------------------------
 
-static bool is_on_volume(const char *file)
-{
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
-    mount_type_list_volumes(&volumes);
-    for (size_t i = 0; i < volumes.count; i++) {
-        size_t length = strlen(volumes.each[i]);
-        if (strncmp(file, volumes.each[i], length) == 0 && file[length] == '/')
-            return true;
-    }
-    return false;
-}
-
 bool lun_stack_is_guest_disk(const char *name)
 {
     char file[VALUE_BYTES], path[PATH_MAX];
@@ -166,7 +154,7 @@ bool lun_stack_is_guest_disk(const char *name)
         return true;
     if (read_attribute(name, "loop/backing_file", file) ||
         read_attribute(name, "../loop/backing_file", file))
-        return is_on_volume(file);
+        return mount_type_is_below_volume(file);
     snprintf(path, sizeof(path), "/sys/class/block/%s/slaves", name);
     DIR *slaves = opendir(path);
     bool is_guests = false;

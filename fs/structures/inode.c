@@ -74,7 +74,7 @@ static void inode_init(struct inode *inode, struct volume *volume, uint64_t numb
     };
 }
 
-static struct cache_identity identity_of(uint64_t number)
+struct cache_identity inode_cache_identity(uint64_t number)
 {
     return (struct cache_identity){
         .address = number,
@@ -108,7 +108,7 @@ int inode_load(struct inode *inode, struct volume *volume, uint64_t number)
 {
     if (!volume_has_data_range(volume, number, 1))
         return -ERROR_BLOCK_RANGE;
-    struct cache_identity identity = identity_of(number);
+    struct cache_identity identity = inode_cache_identity(number);
     struct cache_block *block;
     int result = cache_read(volume->cache, &identity, &block);
     if (result != 0)
@@ -156,7 +156,7 @@ int inode_create(struct inode *inode, struct volume *volume, struct journal_hand
                  uint64_t number, const struct inode_creation *creation)
 {
     CHECK(creation->generation != 0);
-    struct cache_identity identity = identity_of(number);
+    struct cache_identity identity = inode_cache_identity(number);
     struct cache_block *block;
     int result = cache_create(volume->cache, handle, &identity, &block);
     if (result != 0)

@@ -170,3 +170,6 @@ int inode_get_inline(struct inode *inode, void *buffer, size_t capacity);
 int inode_set_inline(struct inode *inode, struct journal_handle *handle, const void *bytes,
                      size_t length);
 struct tree_cost inode_inline_cost(const struct inode *inode, size_t length);
+
+// How the cache knows the block of an inode.
+struct cache_identity inode_cache_identity(uint64_t number);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/block/block_device.h"
+#include "base/block/block_device_open.h"
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/error.h"
@@ -16,22 +17,6 @@
 enum { UNDO_FORMAT_VERSION = 1 };
 
 // --- bytes -----------------------------------------------------------------------------------
-
-static int write_at(int fd, const void *bytes, size_t length, uint64_t offset)
-{
-    const uint8_t *from = bytes;
-    while (length > 0) {
-        ssize_t written = pwrite(fd, from, length, (off_t)offset);
-        if (written < 0 && errno == EINTR)
-            continue;
-        if (written <= 0)
-            return written < 0 ? -errno : -EIO;
-        from += written;
-        offset += (uint64_t)written;
-        length -= (size_t)written;
-    }
-    return 0;
-}
 
 static int read_at(int fd, void *bytes, size_t length, uint64_t offset)
 {
@@ -99,13 +84,13 @@ int undo_file_create(struct undo_file *file, const char *path, const uint8_t for
 int undo_file_write_block(struct undo_file *file, size_t number, const void *bytes)
 {
     file->index[number].old_checksum = le32_make(crc32c(0, bytes, BLOCK_BYTES));
-    return write_at(file->fd, bytes, BLOCK_BYTES, block_offset(file, number));
+    return block_device_pwrite(file->fd, bytes, BLOCK_BYTES, block_offset(file, number));
 }
 
 int undo_file_write_index(struct undo_file *file, enum undo_state state)
 {
     size_t bytes = index_bytes(file->count);
-    int result = write_at(file->fd, file->index, bytes, BLOCK_BYTES);
+    int result = block_device_pwrite(file->fd, file->index, bytes, BLOCK_BYTES);
     if (result == 0 && fdatasync(file->fd) != 0)
         result = -errno;
     if (result < 0)
@@ -113,7 +98,7 @@ int undo_file_write_index(struct undo_file *file, enum undo_state state)
     file->header.state = le32_make((uint32_t)state);
     file->header.index_checksum = le32_make(crc32c(0, file->index, bytes));
     file->header.header_checksum = le32_make(header_checksum(&file->header));
-    result = write_at(file->fd, &file->header, sizeof(file->header), 0);
+    result = block_device_pwrite(file->fd, &file->header, sizeof(file->header), 0);
     return result == 0 && fsync(file->fd) != 0 ? -errno : result;
 }
 

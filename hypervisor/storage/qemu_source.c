@@ -4,12 +4,12 @@
 
 #include <errno.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
 #include "base/endian.h"
 #include "base/error.h"
+#include "base/host/descriptors.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "hypervisor/storage/vmdk_descriptor.h"
@@ -262,20 +262,10 @@ static int add_backing(struct qemu_source *source, const struct qemu_layer *laye
     return -ERROR_IMAGE_FORMAT;
 }
 
-// A split VMDK has an extent for every 2 GiB.
-static void allow_many_files(void)
-{
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
-        return;
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit);
-}
-
 int qemu_source_open(struct qemu_source *source, struct vhd_file *file, enum vhd_content content,
                      bool is_declared)
 {
-    allow_many_files();
+    descriptors_reserve(1); // a split VMDK has an extent for every 2 GiB
     keep(source, file);
     source->may_reference = is_declared;
     // These formats do not identify their files, so a name must match exactly.

@@ -54,18 +54,6 @@ void resume_list_read(struct paths *entries)
     globfree(&found);
 }
 
-static bool is_on_mounted_volume(const char *directory)
-{
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
-    mount_type_list_volumes(&volumes);
-    for (size_t i = 0; i < volumes.count; i++) {
-        size_t length = strlen(volumes.each[i]);
-        if (strncmp(directory, volumes.each[i], length) == 0 && directory[length] == '/')
-            return true;
-    }
-    return false;
-}
-
 enum resume_state resume_list_examine(const char *entry, char directory[PATH_MAX])
 {
     static struct vm vm;
@@ -77,7 +65,7 @@ enum resume_state resume_list_examine(const char *entry, char directory[PATH_MAX
     if (space == NULL)
         return RESUME_OBSOLETE;
     text_copy(directory, PATH_MAX, space + 1);
-    if (!is_on_mounted_volume(directory) && access(directory, F_OK) != 0)
+    if (!mount_type_is_below_volume(directory) && access(directory, F_OK) != 0)
         return RESUME_WAITING;
     bool is_due = vm_find(&vm, directory, &ignored) && vm_is_saved(&vm) &&
                   describe(&vm, &present) && strcmp(present.bytes, recorded) == 0;

@@ -6,12 +6,12 @@
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 
 #include "base/cleanup.h"
 #include "base/host/clock.h"
+#include "base/host/descriptors.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -89,22 +89,13 @@ static void add_directory(struct json_object *row, const char *socket_path)
     json_add_text(row, "directory", directory);
 }
 
-static void allow_many_sockets(void)
-{
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
-        return;
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit);
-}
-
 // local_vms_list would take each folder's lock for a moment, which can fail a VM that is starting.
 struct json_object *local_usage_collect(unsigned timeout_ms)
 {
     struct json_object *rows = json_object_new_array();
     char answers[ANSWERS_BYTES_MAX];
     glob_t sockets = {.gl_pathc = 0};
-    allow_many_sockets();
+    descriptors_reserve(1);
     glob(VM_RUN "/*/control", 0, NULL, &sockets);
     CLEANUP_FREE int *peers = memory_resize(NULL, sockets.gl_pathc + 1, sizeof(*peers));
     for (size_t i = 0; i < sockets.gl_pathc; i++)

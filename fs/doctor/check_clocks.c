@@ -13,9 +13,7 @@
 #include "base/error.h"
 #include "base/host/clock.h"
 #include "base/json.h"
-#include "fs/client/tool.h"
 #include "fs/doctor/check.h"
-#include "fs/doctor/task.h"
 #include "fs/format/format_decode.h"
 #include "fs/probe/volume_probe.h"
 

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include "base/json.h"
-#include "fs/client/tool.h"
 #include "fs/doctor/check.h"
 
 static void check_running(const struct host_facts *host, const struct volume_facts *volume)

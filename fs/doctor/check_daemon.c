@@ -5,7 +5,6 @@
 
 #include "base/json.h"
 #include "base/text.h"
-#include "fs/client/tool.h"
 #include "fs/doctor/check.h"
 
 static void check_responds(const struct host_facts *host, const struct volume_facts *volume)

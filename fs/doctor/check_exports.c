@@ -6,7 +6,6 @@
 
 #include "base/json.h"
 #include "base/text.h"
-#include "fs/client/tool.h"
 #include "fs/doctor/check.h"
 #include "fs/doctor/export_owners.h"
 #include "fs/export/direct/direct_driver.h"

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "base/json.h"
-#include "fs/client/tool.h"
 #include "fs/cluster/fencing/fence.h"
 #include "fs/doctor/check.h"
 #include "fs/doctor/lun_paths.h"

@@ -5,7 +5,6 @@
 
 #include "base/cleanup.h"
 #include "base/json.h"
-#include "fs/client/tool.h"
 #include "fs/doctor/check.h"
 #include "fs/doctor/host_file.h"
 #include "fs/doctor/lun_paths.h"

@@ -8,7 +8,6 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "fs/client/tool.h"
 #include "fs/doctor/check.h"
 #include "fs/doctor/host_file.h"
 #include "fs/doctor/port_probe.h"

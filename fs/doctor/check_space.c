@@ -6,7 +6,6 @@
 
 #include "base/json.h"
 #include "base/text.h"
-#include "fs/client/tool.h"
 #include "fs/client/tool_promised.h"
 #include "fs/doctor/check.h"
 

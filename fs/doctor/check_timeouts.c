@@ -7,7 +7,6 @@
 #include "base/block/device_timeouts.h"
 #include "base/cleanup.h"
 #include "base/json.h"
-#include "fs/client/tool.h"
 #include "fs/doctor/check.h"
 #include "fs/doctor/lun_paths.h"
 #include "fs/probe/fence_outlook.h"

@@ -9,7 +9,6 @@
 #include "base/cli/version.h"
 #include "base/host/local_socket.h"
 #include "base/json.h"
-#include "fs/client/tool.h"
 #include "fs/doctor/check.h"
 
 #define DELETED " (deleted)"

@@ -5,7 +5,6 @@
 
 #include "base/escape.h"
 #include "base/json.h"
-#include "fs/client/tool.h"
 #include "fs/doctor/examine.h"
 
 static bool is_same(struct json_object *entry, struct json_object *other, const char *member)

@@ -7,8 +7,6 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "fs/client/tool.h"
-#include "fs/doctor/task.h"
 #include "fs/export/export_witness.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/peek.h"

@@ -10,7 +10,6 @@
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "base/memory.h"
-#include "fs/client/tool.h"
 #include "fs/doctor/facts.h"
 #include "fs/doctor/host_file.h"
 

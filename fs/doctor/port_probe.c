@@ -12,7 +12,6 @@
 #include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/memory.h"
-#include "fs/doctor/task.h"
 
 // Delays the handshake's last ACK, and makes close(2) send a reset in its place.
 static void stay_unseen(int descriptor)

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "base/host/mount_type.h"
-#include "base/host/paths.h"
 
 enum { VALUE_BYTES = 256 };
 

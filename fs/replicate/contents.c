@@ -14,7 +14,6 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "fs/client/tool.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/file_identity.h"
 #include "fs/replicate/states.h"

@@ -10,7 +10,6 @@
 #include "base/host/ssh.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "fs/client/tool.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 

@@ -14,7 +14,6 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "fs/client/tool.h"
 #include "fs/protocol/clone_request.h"
 #include "fs/replicate/contents.h"
 #include "fs/replicate/tree_stream.h"

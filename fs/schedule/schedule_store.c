@@ -13,7 +13,6 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "fs/client/tool.h"
 #include "fs/trees/tool_tree_lock.h"
 
 enum { LOCK_TIMEOUT_S = 600 };

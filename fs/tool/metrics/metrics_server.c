@@ -20,7 +20,6 @@
 #include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/text.h"
-#include "fs/doctor/task.h"
 #include "fs/tool/metrics/scrape.h"
 
 enum {

@@ -4,7 +4,6 @@
 #include <time.h>
 
 #include "base/json.h"
-#include "fs/client/tool.h"
 #include "fs/doctor/facts.h"
 #include "fs/replicate/schedule.h"
 #include "fs/tool/metrics/volume_metrics.h"

@@ -3,7 +3,6 @@
 #include <time.h>
 
 #include "base/json.h"
-#include "fs/client/tool.h"
 #include "fs/doctor/facts.h"
 #include "fs/schedule/schedule_cache.h"
 #include "fs/tool/metrics/volume_metrics.h"

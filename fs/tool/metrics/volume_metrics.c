@@ -5,7 +5,6 @@
 
 #include "base/json.h"
 #include "base/text.h"
-#include "fs/client/tool.h"
 #include "fs/doctor/facts.h"
 
 enum { BOUNDS_MAX = 63, US_PER_MS = 1000 };

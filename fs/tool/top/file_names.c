@@ -15,7 +15,6 @@
 #include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/json.h"
-#include "fs/tool/top/answers.h"
 
 enum { KEY_BYTES = 24, RECORD_BYTES_MAX = KEY_BYTES + PATH_MAX, REPORT = STDOUT_FILENO };
 

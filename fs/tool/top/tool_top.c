@@ -11,7 +11,6 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
-#include "fs/tool/top/answers.h"
 #include "fs/tool/top/top_batch.h"
 #include "fs/tool/top/top_sample.h"
 #include "fs/tool/top/top_screen.h"

@@ -10,7 +10,6 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
-#include "fs/tool/top/answers.h"
 #include "fs/tool/top/top_layout.h"
 #include "fs/tool/top/top_rows.h"
 #include "fs/tool/top/top_sample.h"

@@ -13,7 +13,6 @@
 
 #include "base/json.h"
 #include "base/text.h"
-#include "fs/tool/top/answers.h"
 #include "fs/tool/top/top_layout.h"
 #include "fs/tool/top/top_rows.h"
 #include "fs/tool/top/top_state.h"

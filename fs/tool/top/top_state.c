@@ -9,7 +9,6 @@
 
 #include "base/json.h"
 #include "base/text.h"
-#include "fs/tool/top/answers.h"
 #include "fs/tool/top/top_rows.h"
 #include "fs/tool/top/units.h"
 

@@ -8,7 +8,6 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "fs/tool/top/answers.h"
 
 // clang-format off
 #define NODE_COLUMN(help) {"node", "HOST", TOP_TEXT, 9, help}

@@ -15,7 +15,6 @@
 #include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/cluster/stale_claims.h"
 #include "hypervisor/manage/cluster/vm_survey.h"
-#include "hypervisor/manage/host/local_vms.h"
 
 enum { WORKING_EVERY_MS = 5000, WHY_BYTES = 2 * PATH_MAX };
 

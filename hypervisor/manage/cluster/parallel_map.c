@@ -8,7 +8,6 @@
 
 #include "base/host/clock.h"
 #include "hypervisor/manage/cluster/background.h"
-#include "hypervisor/manage/host/local_vms.h"
 
 enum { WORKERS_MAX = 8, ITEMS_PER_WORKER_MIN = 16, WAIT_STEP_MS = 60000 };
 

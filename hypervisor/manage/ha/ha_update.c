@@ -7,7 +7,6 @@
 #include "base/text.h"
 #include "hypervisor/manage/cluster/members.h"
 #include "hypervisor/manage/ha/ha_plan.h"
-#include "hypervisor/manage/host/local_vms.h"
 
 enum { PATIENCE_MS = 60000, BACK_OFF_US = 20000, BACK_OFF_STEPS = 16, WHY_BYTES = 600 };
 

@@ -15,7 +15,6 @@
 #include "hypervisor/manage/cluster/host_request.h"
 #include "hypervisor/manage/cluster/members.h"
 #include "hypervisor/manage/cluster/shared_files.h"
-#include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/memory/pool.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/status/run_record.h"

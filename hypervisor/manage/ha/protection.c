@@ -9,7 +9,6 @@
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
-#include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm_uuid.h"

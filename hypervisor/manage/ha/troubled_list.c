@@ -11,7 +11,6 @@
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/shared_files.h"
-#include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 
 enum { LOOK_EVERY_MS = 1000, ANSWER_MS = 3000, AT_ONCE = 128 };

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/cleanup.h"
 #include "base/cli/value.h"
 #include "base/json.h"

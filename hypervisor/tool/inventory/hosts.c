@@ -16,7 +16,6 @@
 #include "hypervisor/manage/cluster/parallel_map.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/troubled_list.h"
-#include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 

@@ -5,11 +5,11 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/host/draft.h"
-#include "base/host/path_beneath.h"
 #include "base/text.h"
 
 enum { AWAIT_TRIES = 3000, AWAIT_REST_US = 1000 };

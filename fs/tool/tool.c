@@ -119,6 +119,7 @@ static const struct cli_program program = {
             .subcommands = subcommands,
         },
     .usage_exit_code = TOOL_EXIT_USAGE,
+    .released_options = (const char *const[]){"ticket", NULL},
 };
 
 int main(int argc, char **argv)

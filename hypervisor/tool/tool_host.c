@@ -71,7 +71,7 @@ static int run_host_shutdown(const struct cli_call *call)
     int status = parse(call, &options, &timeout_ms);
     if (status != CLI_CONTINUE)
         return status;
-    if (cli_has(call, "all"))
+    if (cli_has(call, "all-hosts"))
         return run_everywhere((const char *[]){"ready", "close", "shutdown", NULL}, timeout_ms,
                               "No VM runs on the hosts that are up. Power them off, in any order.");
     vm_log_begin();
@@ -156,7 +156,7 @@ static int run_host_start(const struct cli_call *call)
     int status = parse(call, &options, &timeout_ms);
     if (status != CLI_CONTINUE)
         return status;
-    if (cli_has(call, "all"))
+    if (cli_has(call, "all-hosts"))
         return run_everywhere((const char *[]){"ready", "resume", NULL}, timeout_ms,
                               "All hosts take VMs again. HA restores the protected ones.");
     vm_log_begin();
@@ -182,13 +182,13 @@ const struct cli_command tool_host_shutdown_command = {
              "until 'lunvm host-start' or the next boot. lunvm-guests.service runs this when the "
              "host shuts down.",
     .examples = "lunvm host-shutdown --timeout 5min\n"
-                "lunvm host-shutdown --all\n",
+                "lunvm host-shutdown --all-hosts\n",
     .options = {CLI_OPTIONS(
         {.name = "timeout",
          .value = "TIME",
          .help = "Power off the VMs that still run after this time (default: "
                  "10min)"},
-        {.name = "all", .help = "On all hosts, before the whole cluster is powered off"})},
+        {.name = "all-hosts", .help = "On all hosts, before the whole cluster is powered off"})},
     .run = run_host_shutdown,
 };
 
@@ -202,7 +202,8 @@ const struct cli_command tool_host_start_command = {
                      .value = "TIME",
                      .help =
                          "How long to wait for their volumes and for Pacemaker (default: 10min)"},
-                    {.name = "all", .help = "On all hosts, to undo 'lunvm host-shutdown --all'"}),
+                    {.name = "all-hosts",
+                     .help = "On all hosts, to undo 'lunvm host-shutdown --all-hosts'"}),
                 tool_restore_options},
     .run = run_host_start,
 };

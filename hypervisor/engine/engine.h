@@ -32,6 +32,7 @@ struct vm;
 // --- orders and reports
 // ---------------------------------------------------------------------------
 
+// Below 128; an engine may use the other values for itself.
 enum order {
     ORDER_BUTTON = 'b',     // press the power button
     ORDER_GENERATION = 'n', // tell the guest that it has been here before
@@ -59,7 +60,7 @@ enum report {
     // Each comes once its state is there.
     REPORT_RUNS = 'R',
     REPORT_PAUSED = 'P',
-    REPORT_PANICKED = 'X',  // the guest's kernel, of which nothing is expected any more
+    REPORT_PANICKED = 'X',  // the guest's kernel; `number` 1: it writes a crash dump
     REPORT_WATCHDOG = 'W',  // the guest is reset, since it was silent
     REPORT_CLOCK = 'T',     // the guest has set its RTC (struct machine_clock)
     REPORT_MEMORY = 'M',    // `number` of the kind `index`, below VIRTIO_MEM_KINDS
@@ -95,7 +96,7 @@ enum { VIRTIO_MEM_PLUGGED = VIRTIO_BALLOON_KINDS, VIRTIO_MEM_KINDS };
 // whoever began it, and ends with that. SIGKILL cuts its power, and its CPU time and resident
 // memory are the VM's.
 struct life {
-    const struct engine *engine; // NULL: none has begun, or it has been ended
+    const struct engine *engine; // NULL: there is no life, and the other members mean nothing
     pid_t process;               // -1: it is over
     int channel;                 // readable when a report waits; -1: it is not supervised
     void *own;                   // the engine's
@@ -143,13 +144,13 @@ struct engine {
                       const struct card_files *files);
     // The next report, also after the process has ended. False: there is none.
     bool (*hear)(const struct life *life, struct message *report);
-    // Of what waitpid has said: 0 the guest has switched itself off, LIFE_RESET, else it went
-    // wrong.
-    int (*status)(int waited);
+    // Of what waitpid has said, and after the last report: 0 the guest has switched itself off,
+    // LIFE_RESET, else it went wrong.
+    int (*status)(const struct life *life, int waited);
 
     // Starts the mover, a child that migrates, saves or measures the guest as `departure` wishes,
-    // and may be killed at any moment. A guest that it has frozen stays so until ORDER_STAY. -1 and
-    // errno.
+    // and may be killed at any moment. It offers the disks only when the guest is frozen and stays
+    // so until ORDER_STAY, and all of its state is loaded or durable. -1 and errno.
     pid_t (*depart)(const struct life *life, struct departure *departure,
                     const struct disk_exports *exports);
     // Whether this host has room for what arrives; before any life begins for it.

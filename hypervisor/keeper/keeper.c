@@ -76,7 +76,7 @@ static void on_signal(int signals, short what, void *context)
         keeper_outcome_crash(keeper, RUN_CRASHED, "its supervisor was terminated");
     if (keeper->life.process > 0 &&
         waitpid(keeper->life.process, &waited, WNOHANG) == keeper->life.process) {
-        keeper->status = keeper->life.engine->status(waited);
+        keeper->waited = waited;
         if (WIFSIGNALED(waited) && !keeper->is_cut)
             vm_log("the VM process was killed by a signal: %s", strsignal(WTERMSIG(waited)));
         keeper->life.process = -1;
@@ -202,7 +202,7 @@ static void live(struct keeper *keeper)
         keeper->line.its_end, {keeper->vm->lock, keeper->vm->here}, true};
     keeper->state = KEEPER_STARTS;
     keeper->is_held = keeper->is_cut = keeper->begins = false;
-    keeper->status = EXIT_FAILURE;
+    keeper->waited = W_EXITCODE(EXIT_FAILURE, 0);
     memset(keeper->memory, 0, sizeof(keeper->memory));
     keeper_devices_begin(keeper);
     keeper_nvram_hear_change(keeper);
@@ -216,6 +216,7 @@ static void live(struct keeper *keeper)
     while (keeper->life.process > 0)
         event_base_loop(keeper->base, EVLOOP_ONCE);
     on_report(keeper->life.channel, EV_READ, keeper); // what it said last
+    keeper->status = keeper->life.engine->status(&keeper->life, keeper->waited);
     keeper_clock_end(keeper);
     keeper_cdrom_end_boot(keeper);
     keeper_move_end(keeper);

@@ -40,7 +40,7 @@ struct keeper {
     int started; // whom to tell that the first life has begun; -1: done
     enum keeper_state state;
     struct life life;
-    int status;                            // of the last one
+    int waited, status; // of the last one: what waitpid has said, and what that means
     uint64_t memory[VIRTIO_MEM_KINDS];     // what the guest has told of it
     uint8_t card_slots[MACHINE_CARDS_MAX]; // of the PCI bus, for each of vm->machine.cards
     unsigned last_card;                    // of these slots, the one that was taken last

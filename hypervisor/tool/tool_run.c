@@ -29,7 +29,7 @@ static int live_once(struct machine_options *machine)
     engine_begin(engine, &life, machine, &none);
     while (life.process > 0 && waitpid(life.process, &waited, 0) < 0 && errno == EINTR)
         continue;
-    int status = life.process > 0 ? engine->status(waited)
+    int status = life.process > 0 ? engine->status(&life, waited)
                                   : tool_fail("cannot start the VM process: %s", strerror(errno));
     life.process = -1;
     engine_end(&life, NULL);

@@ -75,6 +75,12 @@ static bool hear(const struct life *life, struct message *report)
     return message_receive(life->channel, report);
 }
 
+static int status(const struct life *life, int waited)
+{
+    (void)life;
+    return life_status(waited);
+}
+
 // --- moves
 // ----------------------------------------------------------------------------------------
 
@@ -132,7 +138,7 @@ const struct engine native_engine = {
     .end = end,
     .plug_card = plug_card,
     .hear = hear,
-    .status = life_status,
+    .status = status,
     .depart = depart,
     .can_receive = arrival_has_memory,
     .receive = receive,

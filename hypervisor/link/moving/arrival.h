@@ -31,7 +31,7 @@ struct arrival {
 bool arrival_accept(struct arrival *arrival, int socket, const char *peer);
 // That names a machine: it is loaded into `vm`, and locked beside its source.
 bool arrival_find_machine(struct arrival *arrival, struct vm *vm);
-// A state of `vm`, which has been taken.
+// A state of `vm`, which has been taken. After either, its engine's can_receive is the last check.
 bool arrival_open(struct arrival *arrival, const struct vm *vm, const struct arrival_wish *wish);
 
 // A section for the source, if there is one.

@@ -47,7 +47,7 @@ enum screen_input_kind {
 
 struct screen_input {
     uint8_t kind;
-    uint8_t key; // hypervisor/engine/native/devices/input/ps2_keyboard.h
+    uint8_t key; // screen_keys.h
     struct pointer_event pointer;
 };
 _Static_assert(sizeof(struct screen_input) == 12, "changing it needs a new SCREEN_VERSION");

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The keys of a US keyboard, by name, character and X11 keysym. A key is a number as in
-// hypervisor/engine/native/devices/input/ps2_keyboard.h, and 0 means that there is none.
+// The keys of a US keyboard, by name, character and X11 keysym. A key is its make code in
+// scan code set 1, plus 0x80 if that has the prefix 0xe0; 0 means that there is none.
 #pragma once
 
 #include <stdbool.h>

@@ -27,7 +27,7 @@ struct world {
     struct vm vm;
     struct keeper keeper;
     struct engine engine;
-    struct message order; // the last one, until it is looked at; zeroed: none
+    struct message order; // that has not been looked at; zeroed: none
 };
 
 static bool take_order(const struct life *life, const struct message *order, const int *files,
@@ -35,6 +35,7 @@ static bool take_order(const struct life *life, const struct message *order, con
 {
     struct world *world = life->own;
     (void)files, (void)file_count;
+    assert_int_equal(world->order.what, 0);
     world->order = *order;
     return true;
 }
@@ -175,6 +176,7 @@ static void disk_that_is_refused_leaves_nothing(void **state)
     struct world *world = *state;
     const char *why;
     assert_true(add_disk(world, "1M", &why) > 0);
+    expect_order(world, ORDER_PLUG, SECOND);
     keeper_devices_hear(&world->keeper, REPORT_REFUSED, SECOND);
     assert_false(is_there(world, "disk1.raw"));
     assert_false(is_there(world, "exported-disk1.raw"));
@@ -274,6 +276,7 @@ static void end_of_a_life_ends_it(void **state)
     struct world *world = *state;
     const char *why;
     assert_true(add_disk(world, "1M", &why) > 0);
+    expect_order(world, ORDER_PLUG, SECOND);
     keeper_devices_end(&world->keeper);
     assert_int_equal(count_disks(world), 2);
     keeper_devices_begin(&world->keeper);

@@ -10,11 +10,11 @@
 
 // Beside those of enum order.
 enum {
-    ORDER_NIC_QUEUE = 'q', // before the ORDER_PLUG of a card: nic_orders.h
+    ORDER_NIC_QUEUE = 128, // before the ORDER_PLUG of a card: nic_orders.h
     // machine_move.h. The mover's socket comes along, and dirty pages if it leaves, or its base if
     // a linked clone arrives.
-    ORDER_MOVE = 'm',
-    ORDER_COMPLETE = 'c', // the last of its memory has come
+    ORDER_MOVE,
+    ORDER_COMPLETE, // the last of its memory has come
 };
 
 enum { MESSAGE_FILES_MAX = 2 };

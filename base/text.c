@@ -33,6 +33,21 @@ void text_add_arguments(struct text *text, const char *format, va_list arguments
     text->length += (size_t)wanted;
 }
 
+void text_set_code(struct text *text, int code)
+{
+    if (text->code == 0)
+        text->code = code;
+}
+
+void text_fail(struct text *text, int code, const char *format, ...)
+{
+    va_list arguments;
+    text_set_code(text, code);
+    va_start(arguments, format);
+    text_add_arguments(text, format, arguments);
+    va_end(arguments);
+}
+
 void text_add_uuid(struct text *text, const uint8_t uuid[16])
 {
     for (int i = 0; i < 16; i++)

@@ -13,12 +13,18 @@ struct text {
     size_t capacity; // of `bytes`, the 0 included; at least 1
     size_t length;
     bool truncated;
+    int code; // of the failure that the text describes, or 0
 };
 
 void text_init(struct text *text, char *bytes, size_t capacity);
 void text_add(struct text *text, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void text_add_arguments(struct text *text, const char *format, va_list arguments)
     __attribute__((format(printf, 2, 0)));
+// The first code that a text gets is that of the cause, and stays until text_init. 0 sets none.
+void text_set_code(struct text *text, int code);
+// text_set_code and text_add. A text that quotes another passes that one's code.
+void text_fail(struct text *text, int code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 // 16 bytes as a UUID in lower case.
 void text_add_uuid(struct text *text, const uint8_t uuid[16]);
 // A size in the largest binary unit that keeps three digits: 8.00 GiB.

@@ -132,7 +132,9 @@ void command_event_describe(const struct command_event_row *row, const struct cl
 void command_event_note_error(const char *sentence)
 {
     struct command *command = this_command();
-    struct text errors = {command->errors, sizeof(command->errors), strlen(command->errors), false};
+    struct text errors = {.bytes = command->errors,
+                          .capacity = sizeof(command->errors),
+                          .length = strlen(command->errors)};
     text_add(&errors, "%s%s", errors.length > 0 ? "; " : "", sentence);
 }
 

@@ -89,6 +89,7 @@ struct cli_command {
 struct cli_program {
     struct cli_command root; // its name is the program's; groups may nest two deep below it
     int usage_exit_code;
+    const char *usage_suffix; // ends the line of each usage error, as its error code; or NULL
     const char *version_note; // printed after the version number, or NULL
     // Long options that scripts may abbreviate as before: an abbreviation that fits only one of
     // these in a command means that one, whatever options were added later. Ends with NULL, or is
@@ -135,6 +136,8 @@ void cli_call_release(struct cli_call *call);
 int cli_main(const struct cli_program *program, int argc, char **argv);
 // For the end of a program. False, with a message, if some of its standard output was not written.
 bool cli_flush_output(const char *program_name);
+// The same, and `suffix` ends the line of that message.
+bool cli_flush_output_with(const char *program_name, const char *suffix);
 
 // `name` is an option's long name or, if it has none, its letters. A name that no command of the
 // program has is a CHECK; one that only other commands have counts as not given.

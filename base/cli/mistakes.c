@@ -14,11 +14,12 @@ enum { WORD_BYTES_MAX = 32 }; // nothing longer is a misspelt name
 
 int cli_refuse(const struct cli_call *call, const char *format, ...)
 {
+    const char *suffix = call->program->usage_suffix;
     va_list arguments;
     va_start(arguments, format);
     fprintf(stderr, "%s: ", call->program->root.name);
     escape_vfprintf(stderr, format, arguments);
-    fprintf(stderr, " (see '%s --help')\n", call->name);
+    fprintf(stderr, " (see '%s --help')%s\n", call->name, suffix != NULL ? suffix : "");
     va_end(arguments);
     return call->program->usage_exit_code;
 }

@@ -149,12 +149,17 @@ void cli_call_release(struct cli_call *call)
 
 bool cli_flush_output(const char *program_name)
 {
+    return cli_flush_output_with(program_name, "");
+}
+
+bool cli_flush_output_with(const char *program_name, const char *suffix)
+{
     int error = fflush(stdout) != 0 ? errno : 0;
     if (!ferror(stdout))
         return true;
     // After an earlier failure the reason is no longer known.
-    fprintf(stderr, "%s: cannot write to standard output%s%s\n", program_name,
-            error != 0 ? ": " : "", error != 0 ? strerror(error) : "");
+    fprintf(stderr, "%s: cannot write to standard output%s%s%s\n", program_name,
+            error != 0 ? ": " : "", error != 0 ? strerror(error) : "", suffix);
     return false;
 }
 

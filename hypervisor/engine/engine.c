@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 bool engine_can(const struct engine *engine, enum engine_ability ability, struct text *why)
 {
@@ -17,7 +18,7 @@ bool engine_can(const struct engine *engine, enum engine_ability ability, struct
     };
     bool can = (engine->abilities >> ability & 1) != 0;
     if (!can && why != NULL)
-        text_add(why, "the engine %s cannot %s", engine->name, names[ability]);
+        text_fail(why, CODE_UNSUPPORTED, "the engine %s cannot %s", engine->name, names[ability]);
     return can;
 }
 

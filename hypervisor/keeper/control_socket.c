@@ -17,6 +17,7 @@
 #include "base/host/local_socket.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 struct client {
     struct control_socket *control;
@@ -74,7 +75,8 @@ static void refuse(struct client *client, const struct qmp_request *request, int
                    const char *why)
 {
     const char *class = error == -ENOSYS ? "CommandNotFound" : "GenericError";
-    tell(client, qmp_error(class, why, request->id));
+    int fallback = error == -ENOSYS || error == -EINVAL ? CODE_REQUEST : CODE_REFUSED;
+    tell(client, qmp_error(class, code_of_number((uint64_t)-error, fallback), why, request->id));
 }
 
 static void carry_out(struct client *client, const struct qmp_request *request)
@@ -111,7 +113,7 @@ static bool take_request(struct client *client)
         return false;
     int taken = qmp_take(client->bytes, client->received, &request, &why);
     if (taken < 0 || (taken == 0 && client->received == sizeof(client->bytes))) {
-        tell(client, qmp_error("GenericError",
+        tell(client, qmp_error("GenericError", CODE_REQUEST,
                                taken < 0 ? "invalid JSON" : "the request is too long", NULL));
         end(client);
     }
@@ -155,7 +157,7 @@ static void on_readable(int descriptor, short what, void *context)
     go_on(client);
 }
 
-bool control_socket_settle(struct control_socket *control, int awaited, const char *why)
+static bool answer_waiters(struct control_socket *control, int awaited, int code, const char *why)
 {
     bool was_awaited = false;
     for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++) {
@@ -164,7 +166,7 @@ bool control_socket_settle(struct control_socket *control, int awaited, const ch
             (awaited != 0 && client->awaited != awaited))
             continue;
         tell(client, why == NULL ? qmp_return(NULL, client->id)
-                                 : qmp_error("GenericError", why, client->id));
+                                 : qmp_error("GenericError", code, why, client->id));
         json_object_put(client->id);
         client->id = NULL;
         client->awaited = 0;
@@ -172,6 +174,16 @@ bool control_socket_settle(struct control_socket *control, int awaited, const ch
         go_on(client);
     }
     return was_awaited;
+}
+
+bool control_socket_settle(struct control_socket *control, int awaited)
+{
+    return answer_waiters(control, awaited, CODE_NONE, NULL);
+}
+
+bool control_socket_fail(struct control_socket *control, int awaited, int code, const char *why)
+{
+    return answer_waiters(control, awaited, code, why);
 }
 
 void control_socket_announce(struct control_socket *control, const char *event,

@@ -15,9 +15,9 @@ enum { CONTROL_SOCKET_CLIENTS_MAX = 8 };
 struct control_socket_config {
     struct event_base *base; // its loop calls us
     const char *path;
-    // 0: done; *result, if it is set, is the answer. Less: refused, with a sentence in *why, and
-    // -ENOSYS if there is no such command. More: it is answered by control_socket_settle with that
-    // number.
+    // 0: done; *result, if it is set, is the answer. Less: refused, with a sentence in *why:
+    // -CODE_x, or -errno where no code fits, and -ENOSYS if there is no such command. More: it is
+    // answered by control_socket_settle or control_socket_fail with that number.
     int (*handle)(void *context, const struct qmp_request *request, struct json_object **result,
                   const char **why);
     void *context;
@@ -28,9 +28,10 @@ struct control_socket;
 // 0 or -errno.
 int control_socket_open(const struct control_socket_config *config, struct control_socket **out);
 void control_socket_close(struct control_socket *control); // NULL is ignored
-// Answers all who wait for `awaited`; 0: all who wait. `why`: NULL, it has come; else why not.
-// False if there was nobody.
-bool control_socket_settle(struct control_socket *control, int awaited, const char *why);
+// Answers all who wait for `awaited`; 0: all who wait. False if there was nobody.
+bool control_socket_settle(struct control_socket *control, int awaited);
+// The same, with an error.
+bool control_socket_fail(struct control_socket *control, int awaited, int code, const char *why);
 // Tells everyone; `data` is given away and may be NULL.
 void control_socket_announce(struct control_socket *control, const char *event,
                              struct json_object *data);

@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_clock.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_screen.h"
@@ -140,7 +141,7 @@ static void take_state(struct keeper *keeper, uint8_t report)
     }
     if (before != keeper->state && before != KEEPER_STARTS)
         control_socket_announce(keeper->control, report == REPORT_PAUSED ? "STOP" : "RESUME", NULL);
-    control_socket_settle(keeper->control, report, NULL);
+    control_socket_settle(keeper->control, report);
 }
 
 // A guest that writes a crash dump is left to finish it.
@@ -243,7 +244,7 @@ static bool tell_end(struct keeper *keeper)
     json_add_text(data, "reason", why);
     if (!begins)
         keeper_outcome_post(keeper);
-    control_socket_settle(keeper->control, 0, "the VM has stopped");
+    control_socket_fail(keeper->control, 0, CODE_VM_OFF, "the VM has stopped");
     control_socket_announce(keeper->control, begins ? "RESET" : "SHUTDOWN", data);
     return begins;
 }
@@ -290,8 +291,8 @@ static void keep(struct keeper *keeper)
             live(keeper);
         } while (tell_end(keeper));
     } else {
-        vm_log("%s", why.bytes);
-        keeper_move_refuse(keeper, why.bytes);
+        vm_log_failure(&why);
+        keeper_move_refuse(keeper, &why);
     }
     event_free(again);
     keeper_tpm_end(keeper);

@@ -8,6 +8,7 @@
 
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/program.h"
@@ -34,8 +35,8 @@ static bool check_volume(const struct vm *vm, const char *file, struct text *why
     if (stat(file, &image) == 0 && stat(vm->directory, &directory) == 0 &&
         image.st_dev == directory.st_dev)
         return true;
-    text_add(why, "%s: the CD image is not on the VM's volume; `lunvm cdrom` copies it there",
-             file);
+    text_fail(why, CODE_NO_VOLUME,
+              "%s: the CD image is not on the VM's volume; `lunvm cdrom` copies it there", file);
     return false;
 }
 
@@ -101,7 +102,7 @@ static void finish_change(struct keeper *keeper)
 {
     keeper->cdrom.is_changing = false;
     end_export(keeper, other_socket(keeper));
-    control_socket_settle(keeper->control, REPORT_MEDIUM, NULL);
+    control_socket_settle(keeper->control, REPORT_MEDIUM);
 }
 
 static void note_tray(struct keeper *keeper, uint64_t tray)
@@ -177,15 +178,16 @@ static int change(struct keeper *keeper, const char *file, const char **why)
     if (file != NULL &&
         (!vm_medium_check(file, &text) || !vm_access_grant(keeper->vm, file, &text) ||
          !export_medium(keeper, file, other_socket(keeper), &text)))
-        return -EINVAL;
+        return -code_or(&text, CODE_EXPORT);
     if (!record(keeper, file, &text)) {
         end_export(keeper, other_socket(keeper));
-        return -EIO;
+        return -code_or(&text, CODE_CHANGE);
     }
     *why = "the VM process does not respond; the change takes effect when the VM is reset";
     keeper->cdrom.is_changing = true;
-    return engine_order(&keeper->life, ORDER_MEDIUM, drive->socket, drive->medium) ? REPORT_MEDIUM
-                                                                                   : -EIO;
+    return engine_order(&keeper->life, ORDER_MEDIUM, drive->socket, drive->medium)
+               ? REPORT_MEDIUM
+               : -CODE_VM_SILENT;
 }
 
 int keeper_cdrom_eject(struct keeper *keeper, struct json_object *arguments, const char **why)

@@ -9,6 +9,7 @@
 #include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_screen.h"
 #include "hypervisor/keeper/keeper_shares.h"
@@ -20,7 +21,7 @@ static int give_number(const struct keeper *keeper, enum order order, uint64_t n
                        const char **why)
 {
     *why = "the VM process does not respond";
-    return keeper_order(keeper, order, number) ? 0 : -EIO;
+    return keeper_order(keeper, order, number) ? 0 : -CODE_VM_SILENT;
 }
 
 static int give(const struct keeper *keeper, enum order order, const char **why)
@@ -62,7 +63,7 @@ static int query_usage(struct keeper *keeper, struct json_object **result, const
     clockid_t clock;
     if (clock_getcpuclockid(keeper->life.process, &clock) != 0) {
         *why = "the VM process has exited";
-        return -ESRCH;
+        return -CODE_VM_OFF;
     }
     query_status(keeper, result, why);
     json_add_number(*result, "clock_ns", clock_now_ns(CLOCK_MONOTONIC));
@@ -79,7 +80,7 @@ static int query_resources(struct keeper *keeper, struct json_object **result, c
     clockid_t clock;
     *why = "the VM process has exited";
     if (keeper->life.process <= 0 || clock_getcpuclockid(keeper->life.process, &clock) != 0)
-        return -ESRCH;
+        return -CODE_VM_OFF;
     *result = json_object_new_object();
     json_add_number(*result, "cpu_ns", clock_now_ns(clock));
     json_add_number(*result, "vcpus", machine->vcpu_count);
@@ -124,7 +125,7 @@ static int press_button(struct keeper *keeper, struct json_object **result, cons
     if (keeper->state == KEEPER_PAUSED) {
         *why = "the VM is paused and cannot shut down; run `lunvm resume` first, or power it off "
                "with `lunvm stop --force`";
-        return -EBUSY;
+        return -CODE_VM_PAUSED;
     }
     int error = give(keeper, ORDER_BUTTON, why);
     if (error != 0)
@@ -203,7 +204,7 @@ static int switch_disk(struct keeper *keeper, struct json_object *arguments, con
     struct text text;
     *why = "the VM has no such disk; another command may have just moved it";
     if (device != NULL && index < 0)
-        return -ENODEV;
+        return -CODE_NO_DEVICE;
     *why = index < 0 || target == NULL || *target != '/'
                ? "expected the arguments device (a disk's file) and target (an absolute path)"
                : keeper_devices_find_hindrance(keeper);
@@ -213,11 +214,11 @@ static int switch_disk(struct keeper *keeper, struct json_object *arguments, con
     text_init(&text, keeper->why, sizeof(keeper->why));
     text_copy(folder, sizeof(folder), target);
     if (!disk_exports_can_serve(dirname(folder), &text))
-        return -EXDEV;
+        return -code_or(&text, CODE_NO_VOLUME);
     keeper_order(keeper, ORDER_EXPECT_LOSS, true);
     bool is_done = disk_switch(keeper->vm, &keeper->exports, (unsigned)index, target, &text);
     keeper_order(keeper, ORDER_EXPECT_LOSS, false);
-    return is_done ? 0 : -EIO;
+    return is_done ? 0 : -code_or(&text, CODE_STORAGE);
 }
 
 // {"policy": as --on-host-shutdown}
@@ -322,7 +323,7 @@ int keeper_command(void *context, const struct qmp_request *request, struct json
         *why = "a migration, save or snapshot of the VM is in progress; wait for it, or run `lunvm "
                "cancel`";
         if (must_wait(keeper, request->command))
-            return -EBUSY;
+            return -CODE_MOVE_IN_PROGRESS;
         if (commands[i].run_with != NULL)
             return commands[i].run_with(keeper, request->arguments, why);
         if (request->arguments == NULL || json_object_object_length(request->arguments) == 0)

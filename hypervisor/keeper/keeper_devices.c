@@ -11,6 +11,7 @@
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/vm_check.h"
@@ -152,7 +153,7 @@ static bool send_plug(struct keeper *keeper, unsigned slot, const struct card_op
     bool is_sent = card != NULL ? life->engine->plug_card(life, slot, card, files)
                                 : engine_order(life, ORDER_PLUG, slot, 0);
     if (!is_sent)
-        text_add(why, "the VM process does not respond");
+        text_fail(why, CODE_VM_SILENT, "the VM process does not respond");
     return is_sent;
 }
 
@@ -173,8 +174,9 @@ static bool add_disk(struct keeper *keeper, struct json_object *arguments, struc
     const char *drive = json_string(arguments, "drive");
     bool *is_new = &keeper->change.is_new;
     if (drive == NULL || json_object_object_length(arguments) != 2) {
-        text_add(why, "a disk needs exactly the arguments driver and drive (a file, or the size of "
-                      "a new disk)");
+        text_fail(why, CODE_REQUEST,
+                  "a disk needs exactly the arguments driver and drive (a file, or the size of "
+                  "a new disk)");
         return false;
     }
     if (!vm_add_disk(vm, drive, is_new, why))
@@ -254,7 +256,7 @@ int keeper_device_add(struct keeper *keeper, struct json_object *arguments, cons
     text_init(&text, keeper->why, sizeof(keeper->why));
     *why = keeper_devices_find_hindrance(keeper);
     if (*why != NULL)
-        return -EBUSY;
+        return -CODE_BUSY;
     *why = keeper->why;
     bool is_begun = false;
     if (driver != NULL && strcmp(driver, "virtio-blk-pci") == 0)
@@ -266,7 +268,7 @@ int keeper_device_add(struct keeper *keeper, struct json_object *arguments, cons
         text_add(&text, "driver must be virtio-blk-pci, virtio-net-pci or e1000");
     if (!is_begun)
         keeper->change = (struct keeper_change){.slot = 0};
-    return is_begun ? answer_of(keeper->change.slot) : -EINVAL;
+    return is_begun ? answer_of(keeper->change.slot) : -code_or(&text, CODE_REQUEST);
 }
 
 int keeper_set_link(struct keeper *keeper, struct json_object *arguments, const char **why)
@@ -280,7 +282,7 @@ int keeper_set_link(struct keeper *keeper, struct json_object *arguments, const 
         return -EINVAL;
     *why = keeper_devices_find_hindrance(keeper);
     if (*why != NULL)
-        return -EBUSY;
+        return -CODE_BUSY;
     *why = keeper->why;
     text_init(&text, keeper->why, sizeof(keeper->why));
     bool is_up = json_object_get_boolean(up);
@@ -288,18 +290,24 @@ int keeper_set_link(struct keeper *keeper, struct json_object *arguments, const 
     if (index < 0)
         return -EINVAL;
     *why = "the VM process does not respond";
-    return engine_order(&keeper->life, ORDER_NIC_LINK, keeper->card_slots[index], is_up) ? 0 : -EIO;
+    return engine_order(&keeper->life, ORDER_NIC_LINK, keeper->card_slots[index], is_up)
+               ? 0
+               : -CODE_VM_SILENT;
 }
 
 // --- going ---------------------------------------------------------------------------------------
 
-static void end_change(struct keeper *keeper, const char *why)
+// `why` is NULL after a success.
+static void end_change(struct keeper *keeper, int code, const char *why)
 {
     unsigned slot = keeper->change.slot;
     if (keeper->change.patience != NULL)
         event_free(keeper->change.patience);
     keeper->change = (struct keeper_change){.slot = 0};
-    control_socket_settle(keeper->control, answer_of(slot), why);
+    if (why == NULL)
+        control_socket_settle(keeper->control, answer_of(slot));
+    else
+        control_socket_fail(keeper->control, answer_of(slot), code, why);
 }
 
 // Should it let go in this moment the device is gone all the same, which DEVICE_DELETED says.
@@ -309,7 +317,7 @@ static void on_no_answer(int none, short what, void *context)
     (void)none;
     (void)what;
     engine_order(&keeper->life, ORDER_KEEP, keeper->change.slot, 0);
-    end_change(keeper,
+    end_change(keeper, CODE_GUEST_SILENT,
                "the guest did not release the device within 30 seconds, so it is still attached; "
                "try again when the guest has booted, or use `lunvm detach --force`");
 }
@@ -339,27 +347,27 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
     unsigned slot = id != NULL ? find_slot(keeper, id) : 0;
     *why = keeper_devices_find_hindrance(keeper);
     if (*why != NULL)
-        return -EBUSY;
+        return -CODE_BUSY;
     *why = "no such device: id must be the file of one of the VM's disks or the MAC address of one "
            "of its NICs";
     if (slot == 0)
-        return -ENODEV;
+        return -CODE_NO_DEVICE;
     *why = "an AHCI disk cannot be detached while the VM runs; stop the VM first";
     if (is_disk(slot) &&
         hardware_is_ahci_disk(&keeper->vm->machine.hardware, (unsigned)find_in_slot(keeper, slot)))
-        return -EBUSY;
+        return -CODE_VM_RUNNING;
     *why = "the VM is paused and cannot release the device; run `lunvm resume` first, or use "
            "`lunvm detach --force`";
     if (keeper->state == KEEPER_PAUSED && !is_forced)
-        return -EBUSY;
+        return -CODE_VM_PAUSED;
     struct text text;
     text_init(&text, keeper->why, sizeof(keeper->why));
     *why = keeper->why;
     if (is_forced && !engine_can(keeper->life.engine, ENGINE_FORCED_DETACH, &text))
-        return -EOPNOTSUPP;
+        return -CODE_UNSUPPORTED;
     *why = "the VM process does not respond";
     if (!engine_order(&keeper->life, is_forced ? ORDER_PULL : ORDER_EJECT, slot, 0))
-        return -EIO;
+        return -CODE_VM_SILENT;
     keeper->change.slot = slot;
     keeper->change.is_leaving = true;
     keeper->unwanted |= 1u << slot;
@@ -391,7 +399,7 @@ static void on_left(struct keeper *keeper, unsigned slot)
     bool is_forgotten = forget(keeper, slot, &why);
     announce_gone(keeper, id.bytes);
     if (keeper->change.slot == slot)
-        end_change(keeper, is_forgotten ? NULL : why.bytes);
+        end_change(keeper, code_or(&why, CODE_CHANGE), is_forgotten ? NULL : why.bytes);
 }
 
 // --- what the machine's process says -------------------------------------------------------------
@@ -403,7 +411,7 @@ static void on_refused(struct keeper *keeper, unsigned slot)
         take_back_disk(keeper, (unsigned)find_in_slot(keeper, slot));
     else
         forget(keeper, slot, &ignored);
-    end_change(keeper,
+    end_change(keeper, CODE_REFUSED,
                "the VM process cannot use the device; see the VM's log in /run/lunvm on its host");
 }
 
@@ -417,7 +425,7 @@ void keeper_devices_hear(struct keeper *keeper, uint8_t report, unsigned slot)
     else if (report == REPORT_REFUSED && is_awaited)
         on_refused(keeper, slot);
     else if (report == REPORT_PLUGGED && is_awaited)
-        end_change(keeper, NULL);
+        end_change(keeper, CODE_NONE, NULL);
 }
 
 void keeper_devices_end(struct keeper *keeper)
@@ -425,5 +433,5 @@ void keeper_devices_end(struct keeper *keeper)
     if (keeper->change.slot != 0 && keeper->change.is_leaving)
         on_left(keeper, keeper->change.slot);
     else if (keeper->change.slot != 0)
-        end_change(keeper, NULL);
+        end_change(keeper, CODE_NONE, NULL);
 }

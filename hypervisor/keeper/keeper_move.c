@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/host/clock.h"
 #include "base/json.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/link/moving/arrival.h"
@@ -83,29 +84,36 @@ static void end_departure(struct keeper *keeper, const char *whereabouts)
     TEXT(why, sizeof(departure->why) + 200);
     const char *trouble =
         *departure->why != '\0' ? departure->why : "the operation was interrupted";
-    text_add(&why, "%s; %s", move->cancelled != NULL ? move->cancelled : trouble, whereabouts);
+    int code =
+        move->cancelled != NULL || *departure->why == '\0' ? CODE_CANCELLED : departure->code;
+    text_fail(&why, code != CODE_NONE ? code : CODE_MOVE, "%s; %s",
+              move->cancelled != NULL ? move->cancelled : trouble, whereabouts);
     if (!is_done)
-        vm_log("%s", why.bytes);
+        vm_log_failure(&why);
     announce(keeper, is_done ? "completed" : move->cancelled != NULL ? "cancelled" : "failed");
     count_migration(move);
     stop_timer(move);
     const struct departure_wish wish = departure->wish;
     munmap(departure, sizeof(*departure));
     move->departure = NULL;
+    if (!is_done) {
+        control_socket_fail(keeper->control, KEEPER_MOVE_ANSWER, why.code, why.bytes);
+        return;
+    }
     // The command records the migration, unless it was killed or its host has died.
-    if (!control_socket_settle(keeper->control, KEEPER_MOVE_ANSWER, is_done ? NULL : why.bytes) &&
-        is_done && wish.kind == DEPARTURE_MIGRATES)
+    if (!control_socket_settle(keeper->control, KEEPER_MOVE_ANSWER) &&
+        wish.kind == DEPARTURE_MIGRATES)
         vm_event(keeper->vm->directory, EVENT_INFO, "vm.migrate",
                  "has migrated to %s; the command that began this had ended before", wish.name);
 }
 
 // `trouble`: NULL, or what is said if nothing else was.
-static void end_arrival(struct keeper *keeper, const char *trouble)
+static void end_arrival(struct keeper *keeper, int code, const char *trouble)
 {
     struct keeper_move *move = &keeper->move;
     if (trouble != NULL) {
-        section_stream_fail(&move->arrival->from, "%s", trouble);
-        vm_log("%s", move->arrival->why.bytes);
+        section_stream_refuse(&move->arrival->from, code, "%s", trouble);
+        vm_log_failure(&move->arrival->why);
     }
     stop_timer(move);
     hand_over_deinit(&move->hand_over);
@@ -134,7 +142,7 @@ static void end_here(struct keeper *keeper)
             keeper,
             "the other node has nevertheless taken the VM over; check its state with `lunvm show`");
     else
-        end_arrival(keeper,
+        end_arrival(keeper, CODE_STATE_OUTDATED,
                     "the VM's disks have been used since this state was captured, so it cannot be "
                     "resumed; if the VM is off or saved, boot it with `lunvm start --force`");
 }
@@ -224,7 +232,7 @@ void keeper_move_end(struct keeper *keeper)
     if (move->departure != NULL)
         end_departure(keeper, "the VM was stopped or reset");
     if (move->arrival != NULL)
-        end_arrival(keeper, "the VM stopped while its state was being loaded");
+        end_arrival(keeper, CODE_START, "the VM stopped while its state was being loaded");
 }
 
 // --- arriving ------------------------------------------------------------------------------------
@@ -253,12 +261,12 @@ void keeper_move_receive(struct keeper *keeper)
         keeper_cut(keeper);
 }
 
-void keeper_move_refuse(struct keeper *keeper, const char *why)
+void keeper_move_refuse(struct keeper *keeper, const struct text *why)
 {
     struct arrival *arrival = keeper->move.arrival;
     if (arrival == NULL)
         return;
-    text_add(&arrival->why, "%s", why);
+    text_fail(&arrival->why, why->code, "%s", why->bytes);
     arrival_end(arrival);
 }
 
@@ -271,7 +279,7 @@ void keeper_move_hear_state(struct keeper *keeper)
     arrival_say(arrival, "runs");
     vm_lock_again(keeper->vm, &keeper->runner);
     arrival_say(arrival, "settled");
-    end_arrival(keeper, NULL);
+    end_arrival(keeper, CODE_NONE, NULL);
 }
 
 // --- leaving -------------------------------------------------------------------------------------
@@ -289,20 +297,23 @@ static int depart(struct keeper *keeper, const struct departure_wish *wish, cons
 {
     *why = keeper->is_held ? "the VM is paused because a disk is unavailable or out of space"
                            : keeper_devices_find_hindrance(keeper);
-    if (*why != NULL || (*why = keeper_nvram_find_hindrance(keeper)) != NULL)
-        return -EBUSY;
+    if (*why != NULL)
+        return keeper->is_held ? -CODE_VM_PAUSED : -CODE_BUSY;
+    *why = keeper_nvram_find_hindrance(keeper);
+    if (*why != NULL)
+        return -CODE_NVRAM;
     struct departure *departure =
         mmap(NULL, sizeof(*departure), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     *why = "this host is out of memory or processes";
     if (departure == MAP_FAILED)
-        return -ENOMEM;
+        return -CODE_HOST_RESOURCES;
     departure->wish = *wish;
     describe(keeper, &departure->manifest);
     pid_t mover = keeper->life.engine->depart(&keeper->life, departure, &keeper->exports);
     if (mover < 0) {
         keeper_order(keeper, ORDER_STAY, 0);
         munmap(departure, sizeof(*departure));
-        return -ENOMEM;
+        return -CODE_HOST_RESOURCES;
     }
     keeper->move.departure = departure;
     keeper->move.mover = mover;
@@ -366,7 +377,7 @@ int keeper_cancel(struct keeper *keeper, struct json_object **result, const char
     (void)result;
     *why = "no migration, save or snapshot of the VM is in progress";
     if (keeper->move.departure == NULL)
-        return -ESRCH;
+        return -CODE_NO_MOVE;
     stop_mover(&keeper->move, "cancelled");
     return 0;
 }

@@ -47,7 +47,7 @@ int keeper_cancel(struct keeper *keeper, struct json_object **result, const char
 // A life has begun for `move.arrival`. Waits until all is received, or nothing more comes.
 void keeper_move_receive(struct keeper *keeper);
 // In its place, if no VM process can begin: tells the source of a migration why.
-void keeper_move_refuse(struct keeper *keeper, const char *why);
+void keeper_move_refuse(struct keeper *keeper, const struct text *why);
 void keeper_move_hear_child(struct keeper *keeper);   // SIGCHLD
 void keeper_move_hear_state(struct keeper *keeper);   // REPORT_RUNS, REPORT_PAUSED
 void keeper_move_hear_trouble(struct keeper *keeper); // REPORT_DISK_GONE

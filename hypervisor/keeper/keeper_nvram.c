@@ -16,6 +16,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/nvram/nvram_file.h"
@@ -28,11 +29,12 @@ enum { SETTLE_US = 20000, RETRY_US = 999999, CAPTURE_TRIES = 1000, CAPTURE_REST_
 
 static void describe_error(const struct keeper_nvram *nvram, struct text *why)
 {
-    text_add(why, "cannot save %s to %s/%s: %s", nvram_file_title(nvram->kind),
-             nvram->keeper->vm->directory, nvram_file_name(nvram->kind),
-             nvram->error == ENOLCK   ? "this host does not hold the VM's lock"
-             : nvram->error == EAGAIN ? "the guest writes without a pause"
-                                      : path_beneath_error_text(-nvram->error));
+    text_fail(why, code_of_errno(nvram->error), "cannot save %s to %s/%s: %s",
+              nvram_file_title(nvram->kind), nvram->keeper->vm->directory,
+              nvram_file_name(nvram->kind),
+              nvram->error == ENOLCK   ? "this host does not hold the VM's lock"
+              : nvram->error == EAGAIN ? "the guest writes without a pause"
+                                       : path_beneath_error_text(-nvram->error));
 }
 
 // `error`: NULL, or why it is not saved.
@@ -56,7 +58,8 @@ static void report_failure(struct keeper_nvram *nvram, int error)
         vm_log("%s; retrying every second", why.bytes);
         announce(nvram, why.bytes);
     }
-    control_socket_settle(nvram->keeper->control, KEEPER_NVRAM_ANSWER, why.bytes);
+    control_socket_fail(nvram->keeper->control, KEEPER_NVRAM_ANSWER, code_or(&why, CODE_NVRAM),
+                        why.bytes);
 }
 
 static bool is_unsaved(const struct keeper_nvram *nvram)
@@ -82,7 +85,7 @@ static void report_success(struct keeper_nvram *nvram)
     }
     nvram->error = 0;
     if (is_flushed(nvram->keeper))
-        control_socket_settle(nvram->keeper->control, KEEPER_NVRAM_ANSWER, NULL);
+        control_socket_settle(nvram->keeper->control, KEEPER_NVRAM_ANSWER);
 }
 
 // --- saving --------------------------------------------------------------------------------------
@@ -222,7 +225,8 @@ static bool load(struct keeper *keeper, enum nvram_kind kind, struct text *why)
     int shared = nvram_create();
     *nvram = (struct keeper_nvram){keeper, kind, .memory = shared >= 0 ? nvram_map(shared) : NULL};
     if (nvram->memory == NULL) {
-        text_add(why, "cannot allocate memory for %s: %s", nvram_file_title(kind), strerror(errno));
+        text_fail(why, CODE_HOST_RESOURCES, "cannot allocate memory for %s: %s",
+                  nvram_file_title(kind), strerror(errno));
         return false;
     }
     vm->machine.files[nvram_file_slot(kind)] = shared;
@@ -231,8 +235,8 @@ static bool load(struct keeper *keeper, enum nvram_kind kind, struct text *why)
     CLEANUP_CLOSE int file = vm_open(vm, nvram_file_name(kind), O_RDONLY, 0);
     int result = file >= 0 ? nvram_file_read(file, nvram->memory) : file;
     if (result != 0 && result != -ENOENT)
-        text_add(why, "%s/%s: %s", vm->directory, nvram_file_name(kind),
-                 path_beneath_error_text(result));
+        text_fail(why, code_of_errno(result), "%s/%s: %s", vm->directory, nvram_file_name(kind),
+                  path_beneath_error_text(result));
     return result == 0 || result == -ENOENT;
 }
 

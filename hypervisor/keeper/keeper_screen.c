@@ -94,7 +94,7 @@ static int serve_vnc(const struct keeper_screen *screen, int connection)
     int helper = screen_helper_start(&screen->files, SCREEN_JOB_VNC, connection, NULL, &why);
     close(connection);
     if (helper < 0)
-        vm_log("%s", why.bytes);
+        vm_log_failure(&why);
     return helper;
 }
 
@@ -238,7 +238,7 @@ bool keeper_screen_open(struct keeper *keeper)
     screen->hold_timer = evtimer_new(keeper->base, release_held, screen);
     CHECK(screen->hold_timer != NULL);
     if (!screen_files_open(&screen->files, &why)) {
-        vm_log("%s", why.bytes);
+        vm_log_failure(&why);
         return false;
     }
     machine->files[MACHINE_FILE_SCREEN] = screen->files.frame;

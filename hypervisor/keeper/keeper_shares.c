@@ -6,6 +6,7 @@
 #include "base/cli/value_shares.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/vm_drives.h"
@@ -19,7 +20,7 @@ int keeper_shares_set(struct keeper *keeper, struct json_object *arguments, cons
     TEXT(ignored, 1);
     *why = keeper_devices_find_hindrance(keeper);
     if (*why != NULL)
-        return -EBUSY;
+        return -CODE_BUSY;
     *why = "expected the argument shares: " VALUE_SHARES_CHOICES;
     if (value == NULL || !vm_parse_disk_shares(hardware, value, &ignored))
         return -EINVAL;
@@ -30,5 +31,5 @@ int keeper_shares_set(struct keeper *keeper, struct json_object *arguments, cons
     hardware->disk_shares = before;
     disk_exports_set_shares(&keeper->exports, &ignored);
     *why = keeper->why;
-    return -EIO;
+    return -code_or(&problem, CODE_CHANGE);
 }

@@ -30,7 +30,7 @@ void keeper_tpm_renew(struct keeper *keeper)
 {
     TEXT(why, WHY_BYTES);
     if (!keeper_tpm_begin(keeper, &why))
-        vm_log("%s", why.bytes);
+        vm_log_failure(&why);
 }
 
 void keeper_tpm_end(struct keeper *keeper)
@@ -55,7 +55,7 @@ static bool restart(struct keeper *keeper)
         return false;
     if (swtpm_process_start(&keeper->tpm.process, &why))
         return true;
-    vm_log("%s", why.bytes);
+    vm_log_failure(&why);
     return false;
 }
 

@@ -13,6 +13,8 @@
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/uncoded.h"
 
 enum { AGENT_MARK = 0xff, AGENT_SYNC_MS = 5000, AGENT_WORK_MS = 60000 };
 
@@ -20,6 +22,7 @@ struct talk {
     int socket;
     FILE *answers;                           // the same
     const struct control_listener *listener; // NULL: events are of no interest
+    bool is_guest;                           // so its errors have no code of ours
 };
 
 // The member of the next message that has one of these names: events may come between. NULL: none
@@ -59,6 +62,15 @@ static bool send_request(int socket, const char *command, struct json_object *ar
     return is_sent;
 }
 
+static int code_of_error(const struct talk *talk, struct json_object *error)
+{
+    if (talk->is_guest)
+        return CODE_PROGRAM_FAILED;
+    if (!json_object_object_get_ex(error, "code", NULL))
+        return uncoded_find_code(json_text(error, "desc"), CODE_REFUSED);
+    return code_of_number(json_number(error, "code"), CODE_REFUSED);
+}
+
 static bool execute(const struct talk *talk, const char *command, struct json_object *arguments,
                     struct json_object **result, struct text *why)
 {
@@ -68,7 +80,7 @@ static bool execute(const struct talk *talk, const char *command, struct json_ob
         return false;
     struct json_object *answer = receive(talk, "return", "error", &is_done);
     if (!is_done && json_object_object_get_ex(answer, "desc", &description))
-        text_add(why, "%s", json_object_get_string(description));
+        text_fail(why, code_of_error(talk, answer), "%s", json_object_get_string(description));
     if (is_done && result != NULL)
         *result = json_object_get(answer);
     json_object_put(answer);
@@ -89,12 +101,12 @@ static bool greet_and_execute(const struct talk *talk, const char *command,
 static bool call(int socket, const struct control_listener *listener, const char *command,
                  struct json_object *arguments, struct json_object **result, struct text *why)
 {
-    const struct talk talk = {socket, fdopen(socket, "r"), listener};
+    const struct talk talk = {socket, fdopen(socket, "r"), listener, false};
     CHECK(talk.answers != NULL);
     bool is_done = greet_and_execute(&talk, command, arguments, result, why);
     fclose(talk.answers);
     if (!is_done && why->length == 0)
-        text_add(why, "the VM did not respond; check its state with `lunvm show`");
+        text_fail(why, CODE_VM_SILENT, "the VM did not respond; check its state with `lunvm show`");
     return is_done;
 }
 
@@ -141,7 +153,7 @@ static bool find_agent(const struct talk *talk)
 
 bool agent_call(int socket, const char *command, struct json_object **result, struct text *why)
 {
-    const struct talk talk = {socket, fdopen(socket, "r"), NULL};
+    const struct talk talk = {socket, fdopen(socket, "r"), NULL, true};
     CHECK(talk.answers != NULL);
     control_limit_wait(socket, AGENT_SYNC_MS);
     bool is_there = find_agent(&talk);
@@ -149,8 +161,9 @@ bool agent_call(int socket, const char *command, struct json_object **result, st
     bool is_done = is_there && execute(&talk, command, NULL, result, why);
     fclose(talk.answers);
     if (!is_done && why->length == 0)
-        text_add(why, is_there ? "the guest agent did not respond in time"
-                               : "the guest agent does not respond; check that qemu-guest-agent is "
-                                 "running in the guest");
+        text_fail(why, CODE_GUEST_SILENT,
+                  is_there ? "the guest agent did not respond in time"
+                           : "the guest agent does not respond; check that qemu-guest-agent is "
+                             "running in the guest");
     return is_done;
 }

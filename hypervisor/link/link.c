@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/nodes.h"
 
 // --- TCP -----------------------------------------------------------------------------------------
@@ -41,16 +42,16 @@ static int open_socket(const struct node *node, bool listens, struct text *why)
     int error = getaddrinfo(node->address, LINK_PORT,
                             &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &address);
     if (error != 0) {
-        text_add(why, "%s: %s", node->address, gai_strerror(error));
+        text_fail(why, CODE_HOST_SILENT, "%s: %s", node->address, gai_strerror(error));
         return -1;
     }
     int file = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     bool is_open = file >= 0 && use_address(file, address, listens);
     if (!is_open)
-        text_add(why,
-                 "%s, port " LINK_PORT ": %s (check whether `lunvm listen` is%s running there)",
-                 node->name, strerror(errno == EINPROGRESS ? ETIMEDOUT : errno),
-                 listens ? " already" : "");
+        text_fail(why, CODE_HOST_SILENT,
+                  "%s, port " LINK_PORT ": %s (check whether `lunvm listen` is%s running there)",
+                  node->name, strerror(errno == EINPROGRESS ? ETIMEDOUT : errno),
+                  listens ? " already" : "");
     if (!is_open && file >= 0)
         close(file);
     freeaddrinfo(address);
@@ -127,10 +128,11 @@ static bool shake_hands(struct section_stream *stream, int (*shake)(SSL *tls))
     explicit_bzero(key, sizeof(key));
     if (result == 1 && SSL_session_reused(tls) == 1)
         return true;
-    return section_stream_fail(stream, SSL_get_error(tls, result) == SSL_ERROR_SSL
-                                           ? "TLS handshake failed: the peer is not lunvm, or its "
-                                             "corosync key differs from this host's"
-                                           : "the peer did not authenticate with the corosync key");
+    return section_stream_refuse(stream, CODE_HOST_SILENT,
+                                 SSL_get_error(tls, result) == SSL_ERROR_SSL
+                                     ? "TLS handshake failed: the peer is not lunvm, or its "
+                                       "corosync key differs from this host's"
+                                     : "the peer did not authenticate with the corosync key");
 }
 
 // --- both ends -----------------------------------------------------------------------------------
@@ -153,7 +155,8 @@ static bool connect_to(struct section_stream *stream, const char *node, bool may
     section_stream_open(stream, -1, node, why);
     const struct node *found = nodes_read(&nodes, why) ? nodes_find(&nodes, node, why) : NULL;
     if (found == NULL || (found == &nodes.each[nodes.own] && !may_be_own))
-        return section_stream_fail(stream, "the VM is already running on that node");
+        return section_stream_refuse(stream, CODE_VM_RUNNING,
+                                     "the VM is already running on that node");
     stream->file = open_socket(found, false, why);
     return stream->file >= 0 && shake_hands(stream, SSL_connect);
 }

@@ -9,14 +9,15 @@
 #include "base/host/corosync_map.h"
 #include "base/host/node_name.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 #define NOT_RUNNING "cannot read the node list: corosync is not running on this host"
 
 static void explain_unreachable(cs_error_t error, struct text *why)
 {
-    text_add(why, "%s",
-             error == CS_ERR_ACCESS ? "cannot ask corosync: permission denied: run as root"
-                                    : NOT_RUNNING);
+    text_fail(why, error == CS_ERR_ACCESS ? CODE_PERMISSION : CODE_NO_CLUSTER, "%s",
+              error == CS_ERR_ACCESS ? "cannot ask corosync: permission denied: run as root"
+                                     : NOT_RUNNING);
 }
 
 // The address of the node's first link.
@@ -80,7 +81,7 @@ const struct node *nodes_find(const struct nodes *nodes, const char *name, struc
         if (strcmp(nodes->each[i].name, name) == 0)
             return &nodes->each[i];
     }
-    text_add(why, "%s: no such node; the cluster has", name);
+    text_fail(why, CODE_NO_HOST, "%s: no such node; the cluster has", name);
     for (unsigned i = 0; i < nodes->count; i++)
         text_add(why, " %s", nodes->each[i].name);
     return NULL;

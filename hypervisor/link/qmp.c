@@ -87,10 +87,11 @@ struct json_object *qmp_return(struct json_object *result, struct json_object *i
     return with_id(wrap("return", result), id);
 }
 
-struct json_object *qmp_error(const char *class, const char *why, struct json_object *id)
+struct json_object *qmp_error(const char *class, int code, const char *why, struct json_object *id)
 {
     struct json_object *error = wrap("class", json_object_new_string(class));
     json_add_text(error, "desc", why);
+    json_add_signed(error, "code", code);
     return with_id(wrap("error", error), id);
 }
 

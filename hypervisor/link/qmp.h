@@ -10,7 +10,7 @@
 //   <- {"event": "STOP", "timestamp": {"seconds": 1766408461, "microseconds": 52013}}
 //   <- {"return": {}, "id": 7}
 //   -> {"execute": "swim"}
-//   <- {"error": {"class": "CommandNotFound", "desc": "there is no command swim"}}
+//   <- {"error": {"class": "CommandNotFound", "desc": "there is no command swim", "code": 2119}}
 //
 // Objects follow each other, with or without white space; ours end with a line.
 #pragma once
@@ -38,5 +38,5 @@ void qmp_request_deinit(struct qmp_request *request);
 // reference.
 struct json_object *qmp_greeting(void);
 struct json_object *qmp_return(struct json_object *result, struct json_object *id);
-struct json_object *qmp_error(const char *class, const char *why, struct json_object *id);
+struct json_object *qmp_error(const char *class, int code, const char *why, struct json_object *id);
 struct json_object *qmp_event(const char *name, struct json_object *data, struct timespec when);

@@ -11,6 +11,7 @@
 #include "base/crc32c.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 enum { HEAD_BYTES = sizeof(struct section_head_wire) };
 
@@ -52,15 +53,31 @@ void section_stream_close(struct section_stream *stream)
     stream->file = -1;
 }
 
+__attribute__((format(printf, 3, 0))) static void
+describe_failure(struct section_stream *stream, int code, const char *format, va_list arguments)
+{
+    if (stream->why->length > 0)
+        return;
+    text_set_code(stream->why, code);
+    if (*stream->name != '\0')
+        text_add(stream->why, "%s: ", stream->name);
+    text_add_arguments(stream->why, format, arguments);
+}
+
 bool section_stream_fail(struct section_stream *stream, const char *format, ...)
 {
     va_list arguments;
-    if (stream->why->length > 0)
-        return false;
-    if (*stream->name != '\0')
-        text_add(stream->why, "%s: ", stream->name);
     va_start(arguments, format);
-    text_add_arguments(stream->why, format, arguments);
+    describe_failure(stream, CODE_NONE, format, arguments);
+    va_end(arguments);
+    return false;
+}
+
+bool section_stream_refuse(struct section_stream *stream, int code, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    describe_failure(stream, code, format, arguments);
     va_end(arguments);
     return false;
 }
@@ -87,8 +104,10 @@ static bool put(struct section_stream *stream, const struct section_head_wire *h
     while (left > 0) {
         ssize_t count = TEMP_FAILURE_RETRY(stream->write(stream, next, left));
         if (count <= 0)
-            return section_stream_fail(stream, "%s, while writing section \"%s\"",
-                                       trouble_of(count), head->name);
+            return section_stream_refuse(
+                stream,
+                count < 0 && (errno == ENOSPC || errno == EDQUOT) ? CODE_VOLUME_FULL : CODE_STREAM,
+                "%s, while writing section \"%s\"", trouble_of(count), head->name);
         next += count;
         left -= (size_t)count;
     }
@@ -121,8 +140,14 @@ bool section_put_number(struct section_stream *stream, const char *name, uint64_
 
 void section_put_error(struct section_stream *stream)
 {
-    if (stream->bytes != NULL)
-        section_put(stream, "error", stream->why->bytes, stream->why->length);
+    const struct text *why = stream->why;
+    const le32_t code = le32_make((uint32_t)why->code);
+    if (stream->bytes == NULL)
+        return;
+    CHECK(why->length + 1 + sizeof(code) <= SECTION_BYTES_MAX);
+    memcpy(stream->bytes, why->bytes, why->length + 1);
+    memcpy(stream->bytes + why->length + 1, &code, sizeof(code));
+    section_put(stream, "error", stream->bytes, why->length + 1 + sizeof(code));
 }
 
 // --- getting -------------------------------------------------------------------------------------
@@ -131,8 +156,9 @@ void section_put_error(struct section_stream *stream)
 static bool refuse(struct section_stream *stream, const char *what, const char *where)
 {
     if (stream->head.name[0] == '\0')
-        return section_stream_fail(stream, "%s, before the first section", what);
-    return section_stream_fail(stream, "%s, %s section \"%s\"", what, where, stream->head.name);
+        return section_stream_refuse(stream, CODE_STREAM, "%s, before the first section", what);
+    return section_stream_refuse(stream, CODE_STREAM, "%s, %s section \"%s\"", what, where,
+                                 stream->head.name);
 }
 
 static bool read_all(struct section_stream *stream, void *bytes, size_t length, const char *where)
@@ -147,6 +173,16 @@ static bool read_all(struct section_stream *stream, void *bytes, size_t length, 
     return true;
 }
 
+static int code_of_error(const struct section_stream *stream)
+{
+    size_t offset = strlen((const char *)stream->bytes) + 1;
+    le32_t code;
+    if (stream->length < offset + sizeof(code))
+        return CODE_NONE;
+    memcpy(&code, stream->bytes + offset, sizeof(code));
+    return code_of_number(le32_get(code), CODE_NONE);
+}
+
 bool section_get(struct section_stream *stream)
 {
     struct section_head_wire head;
@@ -157,15 +193,17 @@ bool section_get(struct section_stream *stream)
         return refuse(stream, "the data is damaged", "after");
     stream->head = head;
     stream->length = le32_get(head.length);
-    if (le32_get(head.version) > SECTION_VERSION)
+    if (le32_get(head.version) > SECTION_VERSION) {
+        text_set_code(stream->why, CODE_OTHER_RELEASE);
         return refuse(stream, "written by a newer lunvm (upgrade lunvm on this host)", "in");
+    }
     if (!read_all(stream, stream->bytes, stream->length, "in"))
         return false;
     stream->bytes[stream->length] = '\0';
     if (le32_get(head.checksum) != crc32c(0, stream->bytes, stream->length))
         return refuse(stream, "the data is damaged", "in");
     return !section_is(stream, "error") ||
-           section_stream_fail(stream, "%s", (const char *)stream->bytes);
+           section_stream_refuse(stream, code_of_error(stream), "%s", (const char *)stream->bytes);
 }
 
 bool section_is(const struct section_stream *stream, const char *name)
@@ -176,8 +214,9 @@ bool section_is(const struct section_stream *stream, const char *name)
 bool section_require(struct section_stream *stream, const char *name)
 {
     return section_is(stream, name) ||
-           section_stream_fail(stream, "found section \"%s\" where \"%s\" was expected",
-                               stream->head.name, name);
+           section_stream_refuse(stream, CODE_STREAM,
+                                 "found section \"%s\" where \"%s\" was expected",
+                                 stream->head.name, name);
 }
 
 bool section_expect(struct section_stream *stream, const char *name)

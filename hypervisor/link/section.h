@@ -5,7 +5,8 @@
 //   │ name, 16 │ version │ length │ checksum of the bytes │ of the 28 before │ bytes ...
 //
 // A head can be read, and trusted, before anything that it speaks of. Whoever cannot go on says a
-// section "error" with one sentence.
+// section "error": one sentence, a 0, and its error code as le32. Release 8e960478 and earlier
+// ones send only the sentence, and read only up to the 0.
 #pragma once
 
 #include <stdbool.h>
@@ -50,6 +51,10 @@ void section_stream_close(struct section_stream *stream); // again, or of zeroes
 // Puts the sentence into `why`, behind the stream's name. False.
 bool section_stream_fail(struct section_stream *stream, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+// The same, with an error code.
+bool section_stream_refuse(struct section_stream *stream, int code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 
 // `bytes` may be the stream's own, of which there are SECTION_BYTES_MAX.
 bool section_put(struct section_stream *stream, const char *name, const void *bytes, size_t length);

@@ -7,6 +7,7 @@
 #include "base/host/node_name.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/far_line.h"
 #include "hypervisor/vm/vm.h"
 
@@ -17,12 +18,13 @@ int vm_connect(const struct vm *vm, const char *name, struct text *why)
     vm_find_runner(vm, &runner);
     vm_run_path(vm, name, path);
     if (runner.error != 0) {
-        text_add(why, "%s: cannot determine whether the VM is running: %s", vm->name,
-                 path_beneath_error_text(-runner.error));
+        text_fail(why, CODE_VOLUME_UNAVAILABLE,
+                  "%s: cannot determine whether the VM is running: %s", vm->name,
+                  path_beneath_error_text(-runner.error));
         return -1;
     }
     if (!runner.is_running) {
-        text_add(why, "%s: the VM is not running", vm->name);
+        text_fail(why, CODE_VM_OFF, "%s: the VM is not running", vm->name);
         return -1;
     }
     // Not with a keeper of this node that waits for the machine, or has seen it off.
@@ -34,12 +36,13 @@ int vm_connect(const struct vm *vm, const char *name, struct text *why)
     if (socket >= 0)
         return socket;
     if (socket == -EHOSTUNREACH && geteuid() != 0) { // both its socket and corosync are root's
-        text_add(why, "%s: permission denied: run as root to control the VM", vm->name);
+        text_fail(why, CODE_PERMISSION, "%s: permission denied: run as root to control the VM",
+                  vm->name);
         return -1;
     }
-    text_add(why, "%s: the VM is running on %s, which %s", vm->name, runner.node,
-             socket == -EHOSTUNREACH
-                 ? "cannot be reached because corosync is not running on this host"
-                 : "does not respond");
+    text_fail(why, CODE_HOST_SILENT, "%s: the VM is running on %s, which %s", vm->name, runner.node,
+              socket == -EHOSTUNREACH
+                  ? "cannot be reached because corosync is not running on this host"
+                  : "does not respond");
     return -1;
 }

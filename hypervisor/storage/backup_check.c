@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/backup_stage.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "vhd/host/file_posix.h"
@@ -61,10 +62,10 @@ static bool has_parents(const struct vm *vm, const char *snapshot, const char *n
         vhd_image_close(image);
     if (result == 0 || !opener.has_looked_for_parent)
         return true;
-    text_add(why,
-             "the backup would lack a parent of the differencing image %s: `lunvm move-storage "
-             "--format` converts it to an image without parents",
-             name);
+    text_fail(why, CODE_DISK_OUTSIDE,
+              "the backup would lack a parent of the differencing image %s: `lunvm move-storage "
+              "--format` converts it to an image without parents",
+              name);
     return false;
 }
 
@@ -76,8 +77,9 @@ static bool includes_disk(const struct vm *described, const char *snapshot, cons
         name += 2;
     if (backup_includes(name))
         return has_parents(described, snapshot, name, why);
-    text_add(why, "the backup would lack the disk %s: hidden files and subdirectories are left out",
-             disk);
+    text_fail(why, CODE_DISK_OUTSIDE,
+              "the backup would lack the disk %s: hidden files and subdirectories are left out",
+              disk);
     return false;
 }
 
@@ -88,8 +90,9 @@ static bool names_disks_relatively(const struct vm *described, struct text *why)
     for (unsigned i = 0; i < described->disk_count; i++) {
         const char *name = json_object_get_string(json_object_array_get_idx(disks, i));
         if (*name == '/') {
-            text_add(why, "the snapshot's " VM_DESCRIPTION " names the disk %s by an absolute path",
-                     name);
+            text_fail(why, CODE_DISK_OUTSIDE,
+                      "the snapshot's " VM_DESCRIPTION " names the disk %s by an absolute path",
+                      name);
             return false;
         }
     }
@@ -165,15 +168,15 @@ bool backup_check_unpacked(const char *directory, enum backup_place place, struc
     const char *missing = find_missing(&vm);
     bool is_complete = missing == NULL;
     if (!is_complete && place != BACKUP_UNPACKED)
-        text_add(why,
-                 "the backup does not contain %s, so nothing was changed; `lunvm unpack "
-                 "--in-place` unpacks its other files",
-                 missing);
+        text_fail(why, CODE_DISK_OUTSIDE,
+                  "the backup does not contain %s, so nothing was changed; `lunvm unpack "
+                  "--in-place` unpacks its other files",
+                  missing);
     else if (!is_complete)
-        text_add(why,
-                 "the backup does not contain %s; its other files are unpacked, and `lunvm define "
-                 "%s %s/%s` makes a VM that uses this path",
-                 missing, vm.directory, vm.directory, description);
+        text_fail(why, CODE_DISK_OUTSIDE,
+                  "the backup does not contain %s; its other files are unpacked, and `lunvm define "
+                  "%s %s/%s` makes a VM that uses this path",
+                  missing, vm.directory, vm.directory, description);
     vm_unload(&vm);
     return is_complete;
 }

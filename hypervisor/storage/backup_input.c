@@ -10,6 +10,7 @@
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "fs/protocol/file_identity.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/backup.h"
 
 // gzip, xz, zstd or bzip2. A pipe cannot be looked at, and counts as not compressed.
@@ -33,7 +34,7 @@ bool backup_input_open(struct backup_input *input, const char *path, struct text
     *input = (struct backup_input){0};
     int file = is_file ? path_named_open(path, O_RDONLY, 0) : STDIN_FILENO;
     if (file < 0) {
-        text_add(why, "%s: %s", path, path_beneath_error_text(file));
+        text_fail(why, code_of_errno(file), "%s: %s", path, path_beneath_error_text(file));
         return false;
     }
     section_stream_open(from, file, is_file ? path : "the backup", why);

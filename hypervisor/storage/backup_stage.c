@@ -15,6 +15,7 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/machine_files.h"
 
 static bool has_entry(int folder, const char *name)
@@ -229,7 +230,7 @@ bool backup_stage_open(struct backup_stage *stage, const char *directory, struct
         if (is_open && is_at(stage->folder, stage->directory) &&
             !name_lock_acquire(&stage->lock, stage->directory, &of_lock) &&
             stage->lock.file == -EAGAIN) {
-            text_add(why, "%s: another command is changing this VM", directory);
+            text_fail(why, CODE_BUSY, "%s: another command is changing this VM", directory);
             unlock(stage);
             return false;
         }
@@ -238,7 +239,7 @@ bool backup_stage_open(struct backup_stage *stage, const char *directory, struct
         discard(stage);
         return true;
     }
-    text_add(why, "%s: %s", directory, path_beneath_error_text(-errno));
+    text_fail(why, code_of_errno(errno), "%s: %s", directory, path_beneath_error_text(-errno));
     unlock(stage);
     return false;
 }

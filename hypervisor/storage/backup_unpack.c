@@ -15,6 +15,7 @@
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/storage/backup_check.h"
 #include "hypervisor/storage/backup_stage.h"
@@ -37,10 +38,11 @@ struct unpacking {
 static bool fail(const struct unpacking *u)
 {
     bool lacks_space = u->is_staged && (errno == ENOSPC || errno == EDQUOT);
-    return section_stream_fail(u->from, "%s: %s%s", u->directory, path_beneath_error_text(-errno),
-                               lacks_space ? "; free some space, or use --in-place, which needs no "
-                                             "second copy but cannot be undone"
-                                           : "");
+    return section_stream_refuse(
+        u->from, code_of_errno(errno), "%s: %s%s", u->directory, path_beneath_error_text(-errno),
+        lacks_space ? "; free some space, or use --in-place, which needs no "
+                      "second copy but cannot be undone"
+                    : "");
 }
 
 static bool is_restoring(const struct unpacking *u)
@@ -108,7 +110,7 @@ static bool begin(struct unpacking *u)
         return section_stream_fail(u->from, "%s has been used as a VM; unpack into a new directory",
                                    u->directory);
     if (*since == '\0' && !is_new && !goes_on)
-        return section_stream_fail(u->from, "%s already exists", u->directory);
+        return section_stream_refuse(u->from, CODE_EXISTS, "%s already exists", u->directory);
     char held[PATH_MAX];
     backup_link_read(u->folder, BACKUP_HOLDS, held);
     if (!backup_input_follows(u->input, held) ||

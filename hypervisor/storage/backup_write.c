@@ -15,6 +15,7 @@
 #include "base/host/progress.h"
 #include "base/text.h"
 #include "fs/protocol/file_identity.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/storage/backup_check.h"
 #include "hypervisor/vm/catalog/snapshot.h"
@@ -32,7 +33,7 @@ struct writing {
 
 static bool fail(const struct writing *w)
 {
-    text_add(w->to->why, "%s: %s", w->path, path_beneath_error_text(-errno));
+    text_fail(w->to->why, code_of_errno(errno), "%s: %s", w->path, path_beneath_error_text(-errno));
     return false;
 }
 

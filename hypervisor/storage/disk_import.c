@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/disk_store.h"
 #include "hypervisor/storage/qemu_convert.h"
 #include "hypervisor/vm/machine_files.h"
@@ -50,7 +51,8 @@ static int open_source(struct job *job, struct vhd_file **file)
 
 static int refuse_content(const struct job *job, const struct vhd_probe *probe, const char *advice)
 {
-    text_add(job->why, "it cannot be converted: it contains %s; %s", probe->description, advice);
+    text_fail(job->why, CODE_IMAGE, "it cannot be converted: it contains %s; %s",
+              probe->description, advice);
     return -EINVAL;
 }
 
@@ -325,11 +327,13 @@ static int run(struct job *job)
 static bool conclude(const struct job *job, int result)
 {
     if (result < 0)
-        text_add(job->import->why, "%s: %s", job->path,
-                 job->why->length > 0 ? job->why->bytes
-                 : result == -EBUSY   ? "the disk is in use; stop the VM that runs on it"
-                 : result == -EPERM   ? error_text(result)
-                                      : vhd_opener_error_text(result));
+        text_fail(job->import->why,
+                  code_or(job->why, result == -EBUSY ? CODE_FILE_IN_USE : code_of_errno(result)),
+                  "%s: %s", job->path,
+                  job->why->length > 0 ? job->why->bytes
+                  : result == -EBUSY   ? "the disk is in use; stop the VM that runs on it"
+                  : result == -EPERM   ? error_text(result)
+                                       : vhd_opener_error_text(result));
     return result == 0;
 }
 
@@ -353,7 +357,7 @@ bool disk_import(const struct disk_import *import, const char *path, struct disk
     CLEANUP_CLOSE int allowed =
         import->allowed == NULL ? -1 : open(import->allowed, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (import->allowed != NULL && allowed < 0) {
-        text_add(import->why, "%s: %s", import->allowed, strerror(errno));
+        text_fail(import->why, code_of_errno(errno), "%s: %s", import->allowed, strerror(errno));
         return false;
     }
     vhd_posix_opener_init(&opener, VHD_POSIX_CONFINED);

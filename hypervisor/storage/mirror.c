@@ -18,6 +18,7 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "fs/protocol/file_identity.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/image_changes.h"
 #include "hypervisor/vm/program.h"
 #include "vhd/edit/create.h"
@@ -69,10 +70,10 @@ static void name_files(struct round *r, const struct mirror *mirror)
 static bool check(const struct round *r, const char *path, int result)
 {
     if (result != 0)
-        text_add(r->mirror->why, "%s: %s", path,
-                 result == -ENOLINK || result == -ELOOP || result == -EMLINK
-                     ? path_beneath_error_text(result)
-                     : error_text(result));
+        text_fail(r->mirror->why, code_of_errno(result), "%s: %s", path,
+                  result == -ENOLINK || result == -ELOOP || result == -EMLINK
+                      ? path_beneath_error_text(result)
+                      : error_text(result));
     return result == 0;
 }
 
@@ -205,8 +206,8 @@ static bool open_and_copy(struct round *r)
     if (source.size_bytes == target.size_bytes && source.sector_bytes == target.sector_bytes &&
         (r->map.shared == NULL || r->map.shared->disk_bytes == source.size_bytes))
         return copy(r, source.size_bytes);
-    text_add(r->mirror->why, "%s would differ from the guest's disk in size or sector size",
-             r->mirror->target);
+    text_fail(r->mirror->why, CODE_IMAGE,
+              "%s would differ from the guest's disk in size or sector size", r->mirror->target);
     mirror_clear(r->mirror); // it may have been resized
     return false;
 }

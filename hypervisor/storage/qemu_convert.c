@@ -22,6 +22,7 @@
 #include "base/host/clock.h"
 #include "base/host/progress.h"
 #include "base/json.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/program.h"
 
 enum {
@@ -162,10 +163,10 @@ static int fail(const struct run *run)
         return -errno;
     said[strcspn(said, "\n")] = '\0';
     const char *quoted = strstr(said, "}': ");
-    text_add(run->source->why, "it cannot be converted: %s",
-             quoted != NULL  ? quoted + strlen("}': ")
-             : *said != '\0' ? said
-                             : "qemu-img has failed");
+    text_fail(run->source->why, CODE_IMAGE, "it cannot be converted: %s",
+              quoted != NULL  ? quoted + strlen("}': ")
+              : *said != '\0' ? said
+                              : "qemu-img has failed");
     return -EIO;
 }
 
@@ -231,6 +232,6 @@ int qemu_convert(struct qemu_source *source, int target)
     const struct vhd_file *changed = qemu_source_find_changed(source);
     if (changed == NULL)
         return fsync(target) == 0 ? 0 : -errno;
-    text_add(source->why, "%s was changed during the import", changed->name);
+    text_fail(source->why, CODE_FILE_IN_USE, "%s was changed during the import", changed->name);
     return -ESTALE;
 }

@@ -12,6 +12,7 @@
 #include "base/host/descriptors.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/vmdk_descriptor.h"
 #include "vhd/edit/source.h"
 
@@ -82,8 +83,8 @@ int qemu_source_reference(struct qemu_source *source, const struct qemu_layer *l
     if (result == 0)
         keep(source, *file);
     else
-        text_add(source->why, "the %s of %s, %s, cannot be opened: %s", role, layer->file->name,
-                 path, vhd_opener_error_text(result));
+        text_fail(source->why, CODE_IMAGE, "the %s of %s, %s, cannot be opened: %s", role,
+                  layer->file->name, path, vhd_opener_error_text(result));
     return result;
 }
 
@@ -98,8 +99,8 @@ void qemu_layer_add_extent(struct qemu_layer *layer, const struct vhd_file *file
 int qemu_source_damaged(struct qemu_source *source, const struct qemu_layer *layer,
                         const char *what)
 {
-    text_add(source->why, "%s is damaged or incomplete: %s",
-             layer == source->layers ? "the image" : layer->file->name, what);
+    text_fail(source->why, CODE_IMAGE, "%s is damaged or incomplete: %s",
+              layer == source->layers ? "the image" : layer->file->name, what);
     return -ERROR_IMAGE_HEADER;
 }
 
@@ -192,8 +193,9 @@ static int check_vhd(struct qemu_source *source, const struct qemu_layer *layer)
         return qemu_source_damaged(source, layer, error_text(result));
     if (information.kind != VHD_DIFFERENCING)
         return 0;
-    text_add(source->why, "the backing file %s has a parent of its own; merge it with lunvhd first",
-             layer->file->name);
+    text_fail(source->why, CODE_IMAGE,
+              "the backing file %s has a parent of its own; merge it with lunvhd first",
+              layer->file->name);
     return -ERROR_IMAGE_FEATURE;
 }
 
@@ -221,8 +223,9 @@ static int add_layer(struct qemu_source *source, struct vhd_file *file, enum vhd
     for (unsigned i = 0; i < source->layer_count; i++) {
         if (i + 1 == VHD_CHAIN_MAX ||
             memcmp(source->layers[i].file->identity, file->identity, sizeof(file->identity)) == 0) {
-            text_add(source->why, "its backing files form a loop, or there are more than %d",
-                     VHD_CHAIN_MAX - 1);
+            text_fail(source->why, CODE_IMAGE,
+                      "its backing files form a loop, or there are more than %d",
+                      VHD_CHAIN_MAX - 1);
             return -ERROR_IMAGE_CHAIN;
         }
     }
@@ -257,8 +260,9 @@ static int add_backing(struct qemu_source *source, const struct qemu_layer *laye
                                        : probe.content == named);
     if (source->may_reference || (is_known && *recorded == '\0' && named == VHD_CONTENT_RAW))
         return add_layer(source, file, probe.content);
-    text_add(source->why, "the backing file %s is not of the expected format: it contains %s",
-             file->name, probe.description);
+    text_fail(source->why, CODE_IMAGE,
+              "the backing file %s is not of the expected format: it contains %s", file->name,
+              probe.description);
     return -ERROR_IMAGE_FORMAT;
 }
 

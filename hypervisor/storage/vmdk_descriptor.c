@@ -13,6 +13,7 @@
 #include "base/endian.h"
 #include "base/error.h"
 #include "base/memory.h"
+#include "hypervisor/errors/codes.h"
 
 enum { SECTOR_BYTES = 512, TEXT_BYTES_MAX = 1 << 20 };
 #define NO_PARENT   UINT32_MAX
@@ -134,10 +135,10 @@ static int add_extent(struct qemu_source *source, struct qemu_layer *layer, char
     struct vhd_file *file;
     TEXT(what, PATH_MAX + 64);
     if (!parse_extent(line, &extent) || (!is_flat(&extent) && !is_sparse(&extent))) {
-        text_add(source->why,
-                 "%s has an invalid extent, or one of an unsupported type (ZERO, raw "
-                 "device mapping)",
-                 layer->file->name);
+        text_fail(source->why, CODE_IMAGE,
+                  "%s has an invalid extent, or one of an unsupported type (ZERO, raw "
+                  "device mapping)",
+                  layer->file->name);
         return -ERROR_IMAGE_FEATURE;
     }
     int result = qemu_source_reference(source, layer, "extent", extent.path, &file);

@@ -99,6 +99,7 @@ static const struct cli_program program = {
                  "Exit status: 0 success, 1 failure, 2 usage error.",
              .subcommands = subcommands},
     .usage_exit_code = TOOL_EXIT_USAGE,
+    .usage_suffix = CODE_SUFFIX_USAGE,
     .released_options = released_options,
 };
 
@@ -129,6 +130,5 @@ int main(int argc, char **argv)
     } else if (status == TOOL_EXIT_USAGE && wants_outcome(call.command, argc, argv)) {
         tool_outcome_keep();
     }
-    status = tool_outcome_end(status);
-    return status == TOOL_EXIT_OK && !cli_flush_output("lunvm") ? TOOL_EXIT_FAILURE : status;
+    return tool_outcome_end(status);
 }

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/tool/tool_options.h"
 #include "hypervisor/vm/vm.h"
 
@@ -28,13 +29,17 @@ int tool_become_helper(const char *helper, const struct cli_call *call);
 
 // tool_outcome.c. A sentence each, on standard error or output.
 void tool_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
-// Returns TOOL_EXIT_USAGE.
+// On standard error and among the errors of --json, but without a code: the command continues.
+void tool_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
+// With CODE_USAGE. Returns TOOL_EXIT_USAGE.
 int tool_refuse(const char *format, ...) __attribute__((format(printf, 1, 2)));
 // Returns TOOL_EXIT_FAILURE.
-int tool_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+int tool_fail(int code, const char *format, ...) __attribute__((format(printf, 2, 3)));
+// The same with the sentence of `why`, and with its code if it has one.
+int tool_fail_why(int fallback, const struct text *why);
 
 // --json of a verb that has nothing else to show: the sentences are kept, and printed with the exit
-// status, which is returned.
+// status. That is returned, or a failure if standard output could not be written.
 void tool_outcome_keep(void);
 int tool_outcome_end(int status);
 // Adds a member to that result, and takes `value` over. False without --json.

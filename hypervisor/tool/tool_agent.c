@@ -17,9 +17,9 @@ static struct json_object *ask(const struct vm *vm, const char *command)
     TEXT(why, 1024);
     int socket = vm_connect(vm, "agent", &why);
     if (socket < 0)
-        tool_fail("%s", why.bytes);
+        tool_fail_why(CODE_FAILED, &why);
     else if (!agent_call(socket, command, &answer, &why))
-        tool_fail("%s: %s", vm->name, why.bytes);
+        tool_fail(code_or(&why, CODE_FAILED), "%s: %s", vm->name, why.bytes);
     return answer;
 }
 

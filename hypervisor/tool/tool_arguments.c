@@ -19,7 +19,7 @@ static int resolve(const char **argument, const char *near, char directory[PATH_
 {
     TEXT(why, 3 * PATH_MAX);
     if (!vm_name_resolve(*argument, near, directory, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_CHANGE, &why);
     *argument = directory;
     return 0;
 }

@@ -177,7 +177,7 @@ static bool unplug(const struct vm *vm, const char *id, const char *wish, bool i
     json_add_flag(arguments, "force", is_forced);
     bool is_done = ask(vm, "device_del", arguments, &problem);
     if (!is_done)
-        text_add(why, "%s: %s", wish, problem.bytes);
+        text_fail(why, problem.code, "%s: %s", wish, problem.bytes);
     return is_done;
 }
 
@@ -212,12 +212,13 @@ static int attach(struct vm *vm, const struct tool_options *options)
         (options->disk_count == 0 || strchr(cli_value(options->call, "disk-bus"), ',') != NULL))
         return tool_refuse("--disk-bus is virtio or ahci here, and applies to the disks of --disk");
     if (options->disk_count > 0 && wants_ahci(vm, options) && is_running(vm))
-        return tool_fail("%s: an AHCI disk cannot be attached while the VM runs; stop the VM, or "
+        return tool_fail(CODE_VM_RUNNING,
+                         "%s: an AHCI disk cannot be attached while the VM runs; stop the VM, or "
                          "add --disk-bus virtio",
                          vm->name);
     bool is_done =
         is_running(vm) ? attach_running(vm, options, &why) : attach_resting(vm, options, &why);
-    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_CHANGE, &why);
 }
 
 static int detach(struct vm *vm, const struct tool_options *options)
@@ -225,7 +226,7 @@ static int detach(struct vm *vm, const struct tool_options *options)
     TEXT(why, 2 * PATH_MAX + 300);
     bool is_done =
         is_running(vm) ? detach_running(vm, options, &why) : detach_resting(vm, options, &why);
-    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_CHANGE, &why);
 }
 
 static int run_attach(const struct cli_call *call)

@@ -27,9 +27,9 @@ static bool write_to(int file, const struct vm *vm, const struct tool_options *o
 {
     struct section_stream to;
     section_stream_open(&to, file, "the backup", why);
-    bool is_done =
-        backup_write(vm, options->second, options->since, &to) &&
-        (fsync(to.file) == 0 || errno == EINVAL || section_stream_fail(&to, "%s", strerror(errno)));
+    bool is_done = backup_write(vm, options->second, options->since, &to) &&
+                   (fsync(to.file) == 0 || errno == EINVAL ||
+                    section_stream_refuse(&to, code_of_errno(errno), "%s", strerror(errno)));
     section_stream_close(&to);
     return is_done;
 }
@@ -37,8 +37,8 @@ static bool write_to(int file, const struct vm *vm, const struct tool_options *o
 static int refuse_output(const char *path, int error)
 {
     if (error == EEXIST)
-        return tool_fail("%s already exists; remove it, or choose another name", path);
-    return tool_fail("%s: %s", path, path_beneath_error_text(-error));
+        return tool_fail(CODE_EXISTS, "%s already exists; remove it, or choose another name", path);
+    return tool_fail(code_of_errno(error), "%s: %s", path, path_beneath_error_text(-error));
 }
 
 static int write_file(const char *path, const struct vm *vm, const struct tool_options *options)
@@ -55,7 +55,7 @@ static int write_file(const char *path, const struct vm *vm, const struct tool_o
     new_file_close(&file);
     if (is_done)
         return TOOL_EXIT_OK;
-    return why.length > 0 ? tool_fail("%s", why.bytes) : refuse_output(path, error);
+    return why.length > 0 ? tool_fail_why(CODE_BACKUP, &why) : refuse_output(path, error);
 }
 
 // -1 if there is no such snapshot, and 0 if its birth time is unknown.
@@ -99,7 +99,8 @@ static int write_out(struct vm *vm, const struct tool_options *options)
     if (isatty(STDOUT_FILENO))
         return tool_refuse(
             "standard output is a terminal: redirect the backup to a file or a pipe");
-    return write_to(STDOUT_FILENO, vm, options, &why) ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return write_to(STDOUT_FILENO, vm, options, &why) ? TOOL_EXIT_OK
+                                                      : tool_fail_why(CODE_BACKUP, &why);
 }
 
 static int run_backup(const struct cli_call *call)
@@ -131,7 +132,7 @@ static int run_unpack(const struct cli_call *call)
               backup_unpack(&input, options.target,
                             cli_has(call, "in-place") ? BACKUP_IN_PLACE : BACKUP_ATOMIC);
     backup_input_close(&input);
-    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_BACKUP, &why);
 }
 
 // The length of the name in "NAME INODE.BIRTH".
@@ -168,7 +169,7 @@ static int run_verify(const struct cli_call *call)
     if (is_good)
         report_chain(&chain, "verified");
     backup_chain_close(&chain);
-    return is_good ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return is_good ? TOOL_EXIT_OK : tool_fail_why(CODE_BACKUP, &why);
 }
 
 static bool restore_into(void *chain, const char *partial, struct text *why)
@@ -182,7 +183,8 @@ static bool check_is_new(const char *directory, struct text *why)
     struct stat found;
     if (lstat(directory, &found) != 0)
         return true;
-    text_add(why, "%s already exists; choose another name, or delete that VM first", directory);
+    text_fail(why, CODE_EXISTS, "%s already exists; choose another name, or delete that VM first",
+              directory);
     return false;
 }
 
@@ -212,7 +214,7 @@ int tool_restore_backup(const struct cli_call *call)
         report_chain(&chain, "restored");
     }
     backup_chain_close(&chain);
-    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_BACKUP, &why);
 }
 
 // --- command line --------------------------------------------------------------------------------

@@ -91,13 +91,14 @@ static int run_balance(const struct cli_call *call)
     if (status >= 0)
         return status;
     if (!memory_pool_set(options.pool_bytes, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HOST_STEP, &why);
     vm_log_begin();
     vm_log("the memory pool for VMs on this node is %" PRIu64 " MiB", memory_pool_bytes() >> 20);
     for (bool was_short = false;; sleep(LOOK_EVERY_S)) {
         uint64_t missing = look();
         if (missing > 0 && !was_short)
-            tool_fail("the VMs need %" PRIu64
+            tool_fail(CODE_NO_MEMORY,
+                      "the VMs need %" PRIu64
                       " MiB more than this node's pool, so the host may swap; migrate or stop a VM",
                       missing >> 20);
         was_short = missing > 0;

@@ -80,15 +80,16 @@ static int change(struct vm *vm, const struct tool_options *options)
         return tool_refuse("give either a CD image or --eject");
     vm_find_runner(vm, &runner);
     if (!runner.is_running && !vm_take(vm, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_CHANGE, &why);
     if (!vm->machine.cdrom.is_present)
-        return tool_fail("%s: the VM has no CD-ROM drive; while it is off, add one with `lunvm set "
+        return tool_fail(CODE_NO_DEVICE,
+                         "%s: the VM has no CD-ROM drive; while it is off, add one with `lunvm set "
                          "%s --cdrom FILE`",
                          vm->name, vm->name);
     bool is_done = tool_insert_medium(vm, options->second, &why) &&
                    (runner.is_running ? change_running(vm, options->is_forced, &why)
                                       : vm_save(vm, vm->directory, &why));
-    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_CHANGE, &why);
 }
 
 static int run_cdrom(const struct cli_call *call)

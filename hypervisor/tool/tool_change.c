@@ -68,7 +68,8 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
         vm->on_host_shutdown = options->on_host_shutdown;
     if (tool_is_given(options, "initrd") && !tool_is_given(options, "kernel") &&
         machine->boot.kernel == NULL) {
-        text_add(why, "%s: an initrd needs a kernel, and this VM has none", vm->name);
+        text_fail(why, CODE_SETTING, "%s: an initrd needs a kernel, and this VM has none",
+                  vm->name);
         return false;
     }
     if (tool_is_given(options, "cdrom") && !tool_insert_medium(vm, wanted->cdrom.file, why))
@@ -111,12 +112,13 @@ static int tell_supervisor(const struct vm *vm, const char *command, const char 
     TEXT(why, PATH_MAX + 200);
     int socket = vm_connect(vm, "control", &why);
     if (socket < 0)
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_CHANGE, &why);
     struct json_object *arguments = json_object_new_object();
     json_add_text(arguments, name, value);
     bool is_done = control_call(socket, command, arguments, NULL, &why);
     json_object_put(arguments);
-    return is_done ? TOOL_EXIT_OK : tool_fail("%s: %s", vm->name, why.bytes);
+    return is_done ? TOOL_EXIT_OK
+                   : tool_fail(code_or(&why, CODE_CHANGE), "%s: %s", vm->name, why.bytes);
 }
 
 static int set_running(const struct vm *vm, const struct tool_options *options)
@@ -136,14 +138,14 @@ static int set_stopped(struct vm *vm, const struct tool_options *options,
 {
     TEXT(why, PATH_MAX + 200);
     if (!vm_take(vm, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_CHANGE, &why);
     if (!alter_memory(vm, options, &why) || !alter_hardware(vm, options, &why))
         return tool_refuse("%s", why.bytes);
     bool is_done = tool_cloud_init_change(cloud_init, vm, &why) &&
                    alter_settings(vm, options, &why) && tool_firmware_change(vm, options, &why) &&
                    vm_save(vm, vm->directory, &why);
     if (!is_done)
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_CHANGE, &why);
     tool_cloud_init_finish(cloud_init, vm);
     tool_warn_of_saved_state(vm);
     return TOOL_EXIT_OK;

@@ -28,7 +28,7 @@ static bool share(const char *from, const char *to, struct text *why)
     TEXT(said, PATH_MAX); // its warning about MAC addresses does not apply: the clone gets new ones
     bool is_done = program_run_quietly(arguments, &said);
     if (!is_done)
-        text_add(why, "%s: cannot be cloned: %s", from, said.bytes);
+        text_fail(why, said.code, "%s: cannot be cloned: %s", from, said.bytes);
     return is_done;
 }
 
@@ -59,7 +59,8 @@ static bool make_private(const struct vm *clone, const char *name, struct text *
     CLEANUP_CLOSE int file = vm_open(clone, name, O_RDONLY, 0);
     if (file >= 0 && fchmod(file, 0600) == 0)
         return true;
-    text_add(why, "%s/%s: %s", clone->directory, name, path_beneath_error_text(-errno));
+    text_fail(why, code_of_errno(errno), "%s/%s: %s", clone->directory, name,
+              path_beneath_error_text(-errno));
     return false;
 }
 
@@ -147,11 +148,12 @@ static int link_to(struct linked_original *original, const char *target, struct 
 {
     static struct vm clone;
     if (!vm_load(&clone, target, why))
-        return tool_fail("%s", why->bytes);
+        return tool_fail_why(CODE_STORAGE, why);
     bool is_made = vm_take(&clone, why) && linked_clone_make(original, &clone);
     vm_unload(&clone);
     return is_made ? TOOL_EXIT_OK
-                   : tool_fail("%s; %s was created with the disks only", why->bytes, target);
+                   : tool_fail(code_or(why, CODE_STORAGE), "%s; %s was created with the disks only",
+                               why->bytes, target);
 }
 
 static int clone_linked(struct vm *vm, const char *target)
@@ -160,13 +162,14 @@ static int clone_linked(struct vm *vm, const char *target)
     TEXT(why, PATH_MAX + 300);
     if (!vm_is_saved(vm))
         return tool_fail(
+            CODE_VM_NOT_SAVED,
             "%s: a linked clone needs a saved VM; run `lunvm save` while the VM is running",
             vm->name);
     if (!engine_can(engine_of(&vm->machine), ENGINE_LINKED_CLONES, &why))
-        return tool_fail("%s: %s", vm->name, why.bytes);
+        return tool_fail(code_or(&why, CODE_STORAGE), "%s: %s", vm->name, why.bytes);
     int status = vm_take_in_turn(vm, &why) && linked_original_open(&original, vm, &why)
                      ? tool_make_machine(target, fill, &(struct wish){.vm = vm, .is_linked = true})
-                     : tool_fail("%s", why.bytes);
+                     : tool_fail_why(CODE_STORAGE, &why);
     if (status == TOOL_EXIT_OK)
         status = link_to(&original, target, &why);
     linked_original_close(&original);
@@ -184,7 +187,7 @@ static int clone_with(struct vm *vm, const struct tool_options *options,
         return clone_linked(vm, options->second);
     tool_firmware_flush(vm);
     return vm_find_outside_disk(vm) != NULL && !vm_take_in_turn(vm, &why)
-               ? tool_fail("%s", why.bytes)
+               ? tool_fail_why(CODE_STORAGE, &why)
                : tool_make_machine(options->second, fill,
                                    &(struct wish){vm, false, options->second, cloud_init});
 }

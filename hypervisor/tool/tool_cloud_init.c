@@ -134,10 +134,10 @@ static bool take_data(struct tool_cloud_init *wish, const char *file, struct tex
     wish->changes_data = true;
     if (data.bytes == NULL || is_user_data(&data))
         return true;
-    text_add(why,
-             "%s: cloud-init would ignore this file; its first line must be #cloud-config, or #! "
-             "for a script",
-             file);
+    text_fail(why, CODE_CLOUD_INIT,
+              "%s: cloud-init would ignore this file; its first line must be #cloud-config, or #! "
+              "for a script",
+              file);
     return false;
 }
 
@@ -186,7 +186,7 @@ static bool take(struct tool_cloud_init *wish, const struct cli_given *given, st
         return take_list(wish->changes, option->name, word, why);
     const char *advice = take_word(wish, option, word);
     if (advice != NULL)
-        text_add(why, "invalid --%s '%.80s': use %s", option->name, word, advice);
+        text_fail(why, CODE_CLOUD_INIT, "invalid --%s '%.80s': use %s", option->name, word, advice);
     return advice == NULL;
 }
 
@@ -204,7 +204,8 @@ bool tool_cloud_init_parse(struct tool_cloud_init *wish, const struct cli_call *
     }
     if (is_valid && wish->is_off &&
         (wish->changes_data || json_object_object_length(wish->changes) > 0)) {
-        text_add(why, "--cloud-init off cannot be combined with the options of cloud-init");
+        text_fail(why, CODE_CLOUD_INIT,
+                  "--cloud-init off cannot be combined with the options of cloud-init");
         is_valid = false;
     }
     if (!is_valid)
@@ -262,8 +263,8 @@ static bool write_seed(struct vm *vm, const char *directory, struct json_object 
 {
     int index = seed_find_disk(vm);
     if (index < 0 && vm->disk_count == MACHINE_DISKS_MAX) {
-        text_add(why, "a VM can have at most %d disks, including the cloud-init seed",
-                 MACHINE_DISKS_MAX);
+        text_fail(why, CODE_LIMIT, "a VM can have at most %d disks, including the cloud-init seed",
+                  MACHINE_DISKS_MAX);
         return false;
     }
     if (!seed_write(directory, settings, data, why))
@@ -355,8 +356,9 @@ bool tool_cloud_init_change(const struct tool_cloud_init *wish, struct vm *vm, s
     if (wish->changes == NULL)
         return true;
     if (vm_is_saved(vm)) {
-        text_add(why, "%s: the seed is a disk of the saved state; restore and stop the VM first",
-                 vm->name);
+        text_fail(why, CODE_VM_SAVED,
+                  "%s: the seed is a disk of the saved state; restore and stop the VM first",
+                  vm->name);
         return false;
     }
     int index = seed_find_disk(vm);

@@ -56,7 +56,7 @@ static int open_console(struct vm *vm, const struct tool_options *options)
     (void)options;
     int line = vm_connect(vm, "console", &why);
     if (line < 0)
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_SCREEN, &why);
     if (terminal_is_one())
         fputs("lunvm: press Ctrl-] to disconnect\n", stderr);
     terminal_begin();

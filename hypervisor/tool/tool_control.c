@@ -10,10 +10,10 @@ static int ask(const struct vm *vm, const char *command)
     TEXT(why, 1024);
     int socket = vm_connect(vm, "control", &why);
     if (socket < 0)
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_FAILED, &why);
     return control_call(socket, command, NULL, NULL, &why)
                ? TOOL_EXIT_OK
-               : tool_fail("%s: %s", vm->name, why.bytes);
+               : tool_fail(code_or(&why, CODE_FAILED), "%s: %s", vm->name, why.bytes);
 }
 
 static int pause_it(struct vm *vm, const struct tool_options *options)

@@ -41,8 +41,9 @@ static bool count_vcpus(struct machine_options *machine, struct topology before,
     unsigned count = or_else(hardware->sockets, 1) * or_else(hardware->cores, before.cores) *
                      or_else(hardware->threads, 1);
     if (count > MACHINE_VCPUS_MAX) {
-        text_add(why, "sockets x cores x threads is %u, but a VM can have at most %d vCPUs", count,
-                 MACHINE_VCPUS_MAX);
+        text_fail(why, CODE_SETTING,
+                  "sockets x cores x threads is %u, but a VM can have at most %d vCPUs", count,
+                  MACHINE_VCPUS_MAX);
         return false;
     }
     machine->vcpu_count = count;
@@ -260,10 +261,10 @@ static bool suits_all_nodes(const struct survey *survey, const struct cpu_featur
             text_add(&gaps, " a CPU of the vendor %s", host->vendor);
         else if (cpu_features_reach(&node->features, baseline, &gaps))
             continue;
-        text_add(why,
-                 "%s cannot be the default: node %s lacks%s; if that node has left the cluster, "
-                 "remove its record with --forget",
-                 cpu_baseline_names[baseline], node->name, gaps.bytes);
+        text_fail(why, CODE_CPU,
+                  "%s cannot be the default: node %s lacks%s; if that node has left the cluster, "
+                  "remove its record with --forget",
+                  cpu_baseline_names[baseline], node->name, gaps.bytes);
         return false;
     }
     return true;
@@ -287,9 +288,10 @@ static bool find_only_volume(char volume[PATH_MAX], struct text *why)
     if (volumes.count == 1)
         text_copy(volume, PATH_MAX, volumes.each[0]);
     else if (volumes.count == 0)
-        text_add(why, "no lunfs volume is mounted on this node");
+        text_fail(why, CODE_NO_VOLUME, "no lunfs volume is mounted on this node");
     else
-        text_add(why, "several volumes are mounted; name one, such as %s", volumes.each[0]);
+        text_fail(why, CODE_AMBIGUOUS, "several volumes are mounted; name one, such as %s",
+                  volumes.each[0]);
     return volumes.count == 1;
 }
 
@@ -299,9 +301,9 @@ static bool find_volume(const char *given, char volume[PATH_MAX], struct text *w
     if (given == NULL)
         return find_only_volume(volume, why);
     if (path_named_resolve(given, R_OK, path) != 0)
-        text_add(why, "%s: %s", given, path_beneath_error_text(-errno));
+        text_fail(why, code_of_errno(errno), "%s: %s", given, path_beneath_error_text(-errno));
     else if (!cpu_volume_of(path, volume))
-        text_add(why, "%s is not on a lunfs volume", given);
+        text_fail(why, CODE_NO_VOLUME, "%s is not on a lunfs volume", given);
     return why->length == 0;
 }
 
@@ -333,7 +335,7 @@ static int run_cpu(const struct cli_call *call)
     if (!survey_nodes(call, &survey, &why) ||
         !(name != NULL ? set_default(&survey, wanted.cpu, &why)
                        : cpu_volume_read_default(survey.volume, &survey.standard, &why)))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HOST_STEP, &why);
     note_unrecorded(&survey.nodes);
     if (cli_has(call, "json"))
         print_json(&survey);

@@ -52,8 +52,9 @@ static bool choose_firmware(struct vm *vm, struct text *why)
     boot->firmware = DISK_FIRMWARE_UEFI;
     if (access(boot->firmware, F_OK) == 0)
         return true;
-    text_add(why, "%s: the disk boots with UEFI, but %s is missing; install the package ovmf",
-             vm->disks[0], boot->firmware);
+    text_fail(why, CODE_PROGRAM_MISSING,
+              "%s: the disk boots with UEFI, but %s is missing; install the package ovmf",
+              vm->disks[0], boot->firmware);
     return false;
 }
 
@@ -118,7 +119,7 @@ static bool fill(void *context, const char *partial, struct text *why)
     vm->on_disk_loss = (enum vm_loss)making->options.on_disk_loss;
     vm->on_host_shutdown = making->options.on_host_shutdown;
     if (path_named_mkdir(partial, 0755) != 0) {
-        text_add(why, "%s: %s", partial, strerror(errno));
+        text_fail(why, code_of_errno(errno), "%s: %s", partial, strerror(errno));
         return false;
     }
     if (!take_in(partial, &boot->kernel, "kernel", why) ||
@@ -171,7 +172,7 @@ static bool check_image_size(const struct tool_options *options, struct text *wh
     const char *size = cli_value(options->call, "image-size");
     uint64_t bytes;
     if (size != NULL && options->image == NULL)
-        text_add(why, "--image-size needs --image; --disk SIZE adds an empty disk");
+        text_fail(why, CODE_SETTING, "--image-size needs --image; --disk SIZE adds an empty disk");
     return size == NULL ||
            (options->image != NULL && value_parse_new_size(size, &rule, 0, &bytes, why));
 }

@@ -29,10 +29,11 @@ static bool has_file(const struct vm *vm, const char *path, struct text *why)
     if (path == NULL)
         return true;
     if (stat(path, &found) != 0 || stat(vm->directory, &directory) != 0)
-        text_add(why, "%s: %s", path, strerror(errno));
+        text_fail(why, code_of_errno(errno), "%s: %s", path, strerror(errno));
     else if (found.st_dev != directory.st_dev && !S_ISBLK(found.st_mode))
-        text_add(why, "%s: the file is not on the same volume as %s; copy it there", path,
-                 vm->directory);
+        text_fail(why, CODE_NO_VOLUME,
+                  "%s: the file is not on the same volume as %s; copy it there", path,
+                  vm->directory);
     return why->length == 0;
 }
 
@@ -126,7 +127,8 @@ static int run_define(const struct cli_call *call)
     int status = tool_parse(call, &options);
     if (status >= 0)
         return status;
-    return define(options.target, options.second, &why) ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return define(options.target, options.second, &why) ? TOOL_EXIT_OK
+                                                        : tool_fail_why(CODE_CHANGE, &why);
 }
 
 // --- edit ----------------------------------------------------------------------------------------
@@ -162,8 +164,8 @@ static bool is_as_it_was(struct vm *vm, struct json_object *before, struct text 
     bool is_same = json_object_equal(before, now) == 1;
     json_object_put(now);
     if (!is_same)
-        text_add(why, "%s: another command changed the VM while it was being edited",
-                 vm->directory);
+        text_fail(why, CODE_BUSY, "%s: another command changed the VM while it was being edited",
+                  vm->directory);
     return is_same;
 }
 
@@ -174,17 +176,19 @@ static int edit(struct vm *vm, const struct tool_options *options)
     TEXT(why, PATH_MAX + 300);
     (void)options;
     if (write_copy(vm, path) != 0)
-        return tool_fail("%s: %s", path, strerror(errno));
+        return tool_fail(code_of_errno(errno), "%s: %s", path, strerror(errno));
     struct json_object *before = vm_describe(vm);
     bool is_done = run_editor(path);
     if (!is_done)
-        text_add(&why, "the editor failed; set VISUAL or EDITOR to choose another");
+        text_fail(&why, CODE_PROGRAM_FAILED,
+                  "the editor failed; set VISUAL or EDITOR to choose another");
     CLEANUP_CLOSE int input = is_done ? vm_open_input(path, &why) : -1;
     is_done = input >= 0 && vm_take(vm, &why) && is_as_it_was(vm, before, &why) &&
               replace(vm->directory, input, path, vm, &why);
     json_object_put(before);
     if (!is_done)
-        return tool_fail("%s\nlunvm: your changes are kept in %s", why.bytes, path);
+        return tool_fail(code_or(&why, CODE_CHANGE), "%s\nlunvm: your changes are kept in %s",
+                         why.bytes, path);
     unlink(path);
     return TOOL_EXIT_OK;
 }

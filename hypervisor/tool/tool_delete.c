@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/escape.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/tool/tool_protected.h"
@@ -92,19 +93,20 @@ static int delete_vm(struct vm *vm, const struct tool_options *options)
     bool asks = should_ask(vm, options);
     if ((asks && !vm_uses_check_unshared(vm, &why)) ||
         (!tool_is_given(options, "no-ha") && !protection_open(&protection, vm, &why)))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_CHANGE, &why);
     if (asks && !is_confirmed(vm))
-        return tool_fail("%s was not deleted", vm->name);
+        return tool_fail(CODE_CANCELLED, "%s was not deleted", vm->name);
     if (!vm_take(vm, &why) || !vm_uses_check_unshared(vm, &why) ||
         !disk_exports_prove_idle(vm, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_CHANGE, &why);
     const char *written = disk_find_written(vm);
     if (written != NULL)
-        return tool_fail("%s: another program, such as QEMU, has this disk open for writing",
+        return tool_fail(CODE_FILE_IN_USE,
+                         "%s: another program, such as QEMU, has this disk open for writing",
                          written);
     card_pool_release(vm);
     if (!machine_directory_remove(vm->directory, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_CHANGE, &why);
     tool_protected_follow(&protection, vm->directory, NULL);
     return TOOL_EXIT_OK;
 }
@@ -120,7 +122,7 @@ static int run_delete(const struct cli_call *call)
         return tool_on_target(&options, delete_vm);
     bool is_done = vm_uses_check_none(&(struct vm_uses_query){.path = options.target}, &why) &&
                    vm_remains_remove(options.target, &why);
-    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_CHANGE, &why);
 }
 
 // --- command line --------------------------------------------------------------------------------

@@ -7,6 +7,7 @@
 #include "base/host/stop_request.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/catalog/vm_names.h"
@@ -39,11 +40,12 @@ static bool look_at(struct drain *drain, struct vm *vm, const char *directory)
         return false;
     unsigned node = nodes_find_host(&drain->nodes, runner.node);
     if (node == NODES_MAX)
-        text_add(&why, "%s is running on %s, which is not a node name in corosync's configuration",
-                 vm->name, runner.node);
+        text_fail(&why, CODE_NO_HOST,
+                  "%s is running on %s, which is not a node name in corosync's configuration",
+                  vm->name, runner.node);
     if (node == NODES_MAX || !vm_load(vm, directory, &why)) {
         drain->is_unsure = true;
-        tool_fail("%s", why.bytes);
+        tool_fail_why(CODE_MOVE, &why);
         return false;
     }
     drain->memory_bytes[node] += vm->machine.memory_bytes;
@@ -110,8 +112,9 @@ static int send_all_off(struct drain *drain)
     }
     free(drain->leavers);
     if (staying > 0)
-        return tool_fail("%zu of %zu VM%s could not be migrated off %s", staying, drain->count,
-                         drain->count == 1 ? "" : "s", drain->options.second);
+        return tool_fail(CODE_HOST_NOT_EMPTY, "%zu of %zu VM%s could not be migrated off %s",
+                         staying, drain->count, drain->count == 1 ? "" : "s",
+                         drain->options.second);
     return drain->is_unsure ? TOOL_EXIT_FAILURE : TOOL_EXIT_OK;
 }
 
@@ -127,10 +130,10 @@ static int run_drain(const struct cli_call *call)
                                   ? nodes_find(&drain.nodes, drain.options.second, &why)
                                   : NULL;
     if (node == NULL)
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_MOVE, &why);
     drain.node = (unsigned)(node - drain.nodes.each);
     if (!vm_names_list(drain.options.target, &machines, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_MOVE, &why);
     stop_request_init(&drain.stop);
     find_leavers(&drain, &machines);
     return send_all_off(&drain);

@@ -26,7 +26,8 @@ static bool reset_tpm(const struct vm *vm, struct text *why)
     CLEANUP_CLOSE int directory = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
     int result = directory >= 0 ? nvram_file_write(directory, VM_TPM_STATE, NULL, 0) : directory;
     if (result != 0)
-        text_add(why, "%s/" VM_TPM_STATE ": %s", vm->directory, path_beneath_error_text(result));
+        text_fail(why, code_of_errno(result), "%s/" VM_TPM_STATE ": %s", vm->directory,
+                  path_beneath_error_text(result));
     return result == 0;
 }
 
@@ -36,10 +37,10 @@ bool tool_firmware_change(const struct vm *vm, const struct tool_options *option
     bool resets_uefi = tool_is_given(options, "reset-uefi");
     bool resets_tpm = tool_is_given(options, "reset-tpm");
     if ((resets_uefi || resets_tpm) && vm_is_saved(vm)) {
-        text_add(why,
-                 "%s: the VM is saved, and its guest still uses what would be reset; restore "
-                 "it and shut it down first",
-                 vm->name);
+        text_fail(why, CODE_VM_SAVED,
+                  "%s: the VM is saved, and its guest still uses what would be reset; restore "
+                  "it and shut it down first",
+                  vm->name);
         return false;
     }
     return (uefi == HARDWARE_UEFI_OFF ||
@@ -56,7 +57,7 @@ static bool load_default_variables(struct machine_options *machine, struct text 
         variables != NULL ? open(UEFI_HOST_VARIABLES, O_RDONLY | O_CLOEXEC) : -1;
     int result = file >= 0 ? nvram_file_read(file, variables) : -errno;
     if (result != 0)
-        text_add(why, UEFI_HOST_VARIABLES ": %s", strerror(-result));
+        text_fail(why, code_of_errno(result), UEFI_HOST_VARIABLES ": %s", strerror(-result));
     bool is_loaded = result == 0 && uefi_check_variables(variables, UEFI_HOST_VARIABLES, why) &&
                      uefi_apply_secure_boot(variables, machine->hardware.uefi, why);
     machine->files[MACHINE_FILE_VARIABLES] = shared;
@@ -67,7 +68,8 @@ static bool load_default_variables(struct machine_options *machine, struct text 
 bool tool_firmware_prepare_run(struct machine_options *machine, struct text *why)
 {
     if (machine->hardware.has_tpm) {
-        text_add(why, "--tpm needs a VM with a directory; use `lunvm create` and `lunvm start`");
+        text_fail(why, CODE_UNSUPPORTED,
+                  "--tpm needs a VM with a directory; use `lunvm create` and `lunvm start`");
         return false;
     }
     if (machine->hardware.uefi == HARDWARE_UEFI_OFF)

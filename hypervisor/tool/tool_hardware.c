@@ -74,7 +74,8 @@ bool tool_apply_settings(const struct cli_call *call, struct hardware *hardware,
         TEXT(expected, VALUE_WHY_BYTES);
         if (setting == NULL || vm_setting_parse(setting, hardware, given->value, &expected))
             continue;
-        text_add(why, "invalid --%s '%.60s': %s", setting->option, given->value, expected.bytes);
+        text_fail(why, CODE_SETTING, "invalid --%s '%.60s': %s", setting->option, given->value,
+                  expected.bytes);
         return false;
     }
     return true;

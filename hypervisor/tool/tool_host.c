@@ -31,7 +31,7 @@ static int parse(const struct cli_call *call, struct tool_options *options, uint
     if (timeout != NULL && !value_parse_duration(timeout, &rule, timeout_ms, &why))
         return tool_refuse("%s", why.bytes);
     if (geteuid() != 0)
-        return tool_fail("permission denied: run as root");
+        return tool_fail(CODE_PERMISSION, "permission denied: run as root");
     return tool_parse(call, options);
 }
 
@@ -44,7 +44,7 @@ static void warn_of_absent_hosts(void)
     nodes_read(&nodes, &ignored);
     for (unsigned i = 0; i < nodes.count; i++) {
         if ((members.online >> i & 1) == 0)
-            tool_fail("warning: %s is down or cut off, and was left out", nodes.each[i].name);
+            tool_warn("warning: %s is down or cut off, and was left out", nodes.each[i].name);
     }
 }
 
@@ -57,7 +57,8 @@ static int run_everywhere(const char *const *steps, uint64_t timeout_ms, const c
     text_add(&timeout, "%llums", (unsigned long long)timeout_ms);
     for (const char *const *step = steps; *step != NULL; step++) {
         if (!host_step_run_everywhere(*step, timeout.bytes, &why))
-            return tool_fail("%s%s", why.bytes, step == steps ? "; nothing was changed" : "");
+            return tool_fail(code_or(&why, CODE_HOST_STEP), "%s%s", why.bytes,
+                             step == steps ? "; nothing was changed" : "");
     }
     warn_of_absent_hosts();
     tool_say("%s", outcome);

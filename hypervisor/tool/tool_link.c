@@ -30,7 +30,7 @@ static int set_link(struct vm *vm, const struct tool_options *options)
     bool is_done = runner.is_running
                        ? set_running(vm, options->second, is_up, &why)
                        : vm_take(vm, &why) && vm_set_link(vm, options->second, is_up, &why) >= 0;
-    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_CHANGE, &why);
 }
 
 static int run_link(const struct cli_call *call)

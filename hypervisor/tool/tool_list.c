@@ -205,7 +205,7 @@ static struct json_object *describe_part(const void *context, size_t first, size
     return rows;
 }
 
-// The rows, or an object with the member "error".
+// The rows, or an object with the members "error" and "code".
 static struct json_object *describe_folder(const void *folder)
 {
     CLEANUP_PATHS struct paths machines = {.count = 0};
@@ -213,6 +213,7 @@ static struct json_object *describe_folder(const void *folder)
     if (!vm_names_list(folder, &machines, &why)) {
         struct json_object *failure = json_object_new_object();
         json_add_text(failure, "error", why.bytes);
+        json_add_signed(failure, "code", why.code);
         return failure;
     }
     struct listing listing = {
@@ -230,7 +231,7 @@ static struct json_object *describe_all(const char *folder, struct text *why)
         return troubled_list(folder, why->bytes, describe, describe_unknown);
     if (!json_object_object_get_ex(rows, "error", &error))
         return rows;
-    text_add(why, "%s", json_object_get_string(error));
+    text_fail(why, (int)json_signed(rows, "code"), "%s", json_object_get_string(error));
     json_object_put(rows);
     return NULL;
 }
@@ -327,7 +328,7 @@ static int run_list(const struct cli_call *call)
         return status;
     struct json_object *rows = describe_all(options.target, &why);
     if (rows == NULL)
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_FAILED, &why);
     bool has_rates = !cli_has(call, "no-rates") && why.length == 0; // measuring could hang
     if (has_rates)
         measure(rows);

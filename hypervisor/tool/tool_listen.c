@@ -29,7 +29,8 @@ static bool is_open(struct text *why)
 {
     if (!host_shutdown_has_begun())
         return true;
-    text_add(why, "the destination is shutting down; if it is not, run `lunvm host-start` there");
+    text_fail(why, CODE_HOST_CLOSED,
+              "the destination is shutting down; if it is not, run `lunvm host-start` there");
     return false;
 }
 
@@ -60,7 +61,7 @@ static int receive(int socket, const struct sockaddr *address, socklen_t length)
         !is_open(&arrival.why) || !maintenance_admits(&vm, &arrival.why) ||
         !memory_pool_admit(&vm, &arrival.why)) {
         arrival_end(&arrival);
-        return tool_fail("%s", arrival.why.bytes);
+        return tool_fail_why(CODE_HOST_STEP, &arrival.why);
     }
     int status = tool_launch(&vm, &arrival);
     if (status == TOOL_EXIT_OK)
@@ -126,7 +127,7 @@ static int run_listen(const struct cli_call *call)
         return status;
     int listener = link_listen(&why);
     if (listener < 0)
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HOST_STEP, &why);
     bool is_recording = record_cpu(listener);
     pid_t watcher = watch_ha(listener), ended;
     vm_log_begin();

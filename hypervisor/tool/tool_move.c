@@ -11,6 +11,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/program.h"
@@ -74,7 +75,7 @@ static bool follow(struct watch *watch, const char *command, struct json_object 
                                                  &(struct control_listener){hear, watch}, &trouble);
     progress_clear(&watch->progress);
     if (trouble.length > 0)
-        text_add(why, "%s: %s", watch->vm->name, trouble.bytes);
+        text_fail(why, trouble.code, "%s: %s", watch->vm->name, trouble.bytes);
     return is_done;
 }
 
@@ -136,7 +137,7 @@ int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
         record_migration(&watch, name, is_done ? NULL : why.bytes);
     json_object_put(watch.last);
     json_object_put(arguments);
-    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_MOVE, &why);
 }
 
 uint64_t tool_measure(const struct vm *vm)

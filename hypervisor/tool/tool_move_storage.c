@@ -59,8 +59,9 @@ static bool converge(struct moving *moving, struct mirror *mirror)
     } while (mirror->copied_bytes > LITTLE_BYTES && mirror->copied_bytes < before / 10 * 9);
     if (mirror->copied_bytes <= STILL_BEARABLE_BYTES || moving->options->is_forced)
         return true;
-    text_add(mirror->why, "the guest writes as fast as its disk is copied; use --force to suspend "
-                          "its I/O for the remaining ");
+    text_fail(mirror->why, CODE_TOO_BUSY,
+              "the guest writes as fast as its disk is copied; use --force to suspend "
+              "its I/O for the remaining ");
     text_add_size(mirror->why, mirror->copied_bytes);
     return false;
 }
@@ -113,21 +114,24 @@ static int move_disk(struct moving *moving, unsigned index)
     if (strcmp(source.bytes, target.bytes) == 0)
         return TOOL_EXIT_OK;
     if (access(target.bytes, F_OK) == 0)
-        return tool_fail("%s already exists; remove it, or choose another directory", target.bytes);
+        return tool_fail(CODE_EXISTS, "%s already exists; remove it, or choose another directory",
+                         target.bytes);
     if (vm_access_check(moving->vm, source.bytes, &why) == VM_ACCESS_DENIED)
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_STORAGE, &why);
     if (tool_is_given(moving->options, "abandon")) {
         mirror_clear(&mirror);
         return TOOL_EXIT_OK;
     }
     if (!disk_serials_inherit(moving->vm, source.bytes, target.bytes, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_STORAGE, &why);
     if (mount_type_is_foreign(source.bytes) && !prepare_foreign(moving, &mirror))
         return tool_fail(
+            CODE_NO_VOLUME,
             "%s is not on a lunfs volume; run this command on %s, where the VM is running",
             source.bytes, moving->runner.node);
     if (!converge(moving, &mirror) || !switch_over(moving->vm, index, &mirror))
         return tool_fail(
+            code_or(&why, CODE_STORAGE),
             "%s; repeat the command to continue, or add --abandon to discard the partial copy",
             why.bytes);
     mirror_clear(&mirror);
@@ -144,23 +148,26 @@ static int move_disks(struct vm *vm, const struct tool_options *options)
     struct moving moving = {.progress = {report}, .vm = vm, .options = options};
     TEXT(why, PATH_MAX + 200);
     if (path_named_resolve(options->second, R_OK | W_OK, moving.folder) != 0)
-        return tool_fail("%s: %s", options->second, path_beneath_error_text(-errno));
+        return tool_fail(code_of_errno(errno), "%s: %s", options->second,
+                         path_beneath_error_text(-errno));
     vm_find_runner(vm, &moving.runner);
     if (!disk_exports_can_serve(moving.folder, &why) ||
         (!moving.runner.is_running && !vm_take(vm, &why)))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_STORAGE, &why);
     if (vm_is_saved(vm))
-        return tool_fail("%s: cannot move the disks of a saved VM; run `lunvm restore` first",
+        return tool_fail(CODE_VM_SAVED,
+                         "%s: cannot move the disks of a saved VM; run `lunvm restore` first",
                          vm->name);
     if (!moving.runner.is_running && !disk_exports_prove_idle(vm, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_STORAGE, &why);
     progress_init(&moving.bar);
     stop_request_init(&moving.stop);
     int status = TOOL_EXIT_OK;
     unsigned count = options->disk_count > 0 ? options->disk_count : vm->disk_count;
     for (unsigned i = 0; i < count && status == TOOL_EXIT_OK; i++) {
         int index = options->disk_count > 0 ? vm_select_disk(vm, options->disks[i], &why) : (int)i;
-        status = index >= 0 ? move_disk(&moving, (unsigned)index) : tool_fail("%s", why.bytes);
+        status =
+            index >= 0 ? move_disk(&moving, (unsigned)index) : tool_fail_why(CODE_STORAGE, &why);
     }
     return status;
 }

@@ -16,7 +16,8 @@
 
 static bool refuse_choice(const struct cli_given *given, const char *choices, struct text *why)
 {
-    text_add(why, "invalid --%s '%.60s': use %s", given->option->name, given->value, choices);
+    text_fail(why, CODE_SETTING, "invalid --%s '%.60s': use %s", given->option->name, given->value,
+              choices);
     return false;
 }
 
@@ -37,7 +38,7 @@ static bool is_none(const char *value)
 static bool has_room(unsigned count, unsigned max, const char *things, struct text *why)
 {
     if (count >= max)
-        text_add(why, "a VM can have at most %u %s", max, things);
+        text_fail(why, CODE_LIMIT, "a VM can have at most %u %s", max, things);
     return count < max;
 }
 
@@ -113,7 +114,8 @@ static bool take_card(struct machine_options *machine, char *value, struct text 
         return false;
     if (!memory_is_zero(card->mac, sizeof(card->mac)) || tool_choose_mac(card->mac))
         return true;
-    text_add(why, "cannot choose a MAC address: the host provides no random numbers");
+    text_fail(why, CODE_HOST_RESOURCES,
+              "cannot choose a MAC address: the host provides no random numbers");
     return false;
 }
 

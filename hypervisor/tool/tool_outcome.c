@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a verb says of how it went: sentences, or {"status": 1, "notes": [], "errors": ["..."]}.
+// What a verb says of how it went: sentences, or {"status": 1, "notes": [], "errors": ["..."],
+// "codes": [2100], "code": 2100}. "codes" comes with the first error, and "code" with a failure.
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -13,6 +14,7 @@
 #include "hypervisor/vm/log/vm_log.h"
 
 static struct json_object *outcome; // NULL: people read it
+static int first_code;
 
 void tool_outcome_keep(void)
 {
@@ -33,12 +35,31 @@ int tool_outcome_end(int status)
 {
     if (outcome != NULL) {
         json_object_set_int(json_object_object_get(outcome, "status"), status);
+        if (status != TOOL_EXIT_OK)
+            json_add_signed(outcome, "code",
+                            first_code != CODE_NONE     ? first_code
+                            : status == TOOL_EXIT_USAGE ? CODE_USAGE
+                                                        : CODE_FAILED);
         cli_json_print_line(outcome);
     }
-    return status;
+    return status == TOOL_EXIT_OK && !cli_flush_output_with("lunvm", CODE_SUFFIX_OUTPUT)
+               ? TOOL_EXIT_FAILURE
+               : status;
 }
 
-static void tell(bool is_error, const char *format, va_list arguments)
+// "codes" has one element for each of "errors": null for a warning.
+static void keep_error(int code, const char *sentence)
+{
+    if (first_code == CODE_NONE)
+        first_code = code;
+    if (!json_object_object_get_ex(outcome, "codes", NULL))
+        json_object_object_add(outcome, "codes", json_object_new_array());
+    json_append_text(json_object_object_get(outcome, "errors"), sentence);
+    json_object_array_add(json_object_object_get(outcome, "codes"),
+                          code != CODE_NONE ? json_object_new_int(code) : NULL);
+}
+
+static void tell(bool is_error, int code, const char *format, va_list arguments)
 {
     CLEANUP_FREE char *sentence = NULL;
     va_list again;
@@ -47,12 +68,17 @@ static void tell(bool is_error, const char *format, va_list arguments)
     va_end(again);
     if (is_error)
         command_event_note_error(sentence);
-    if (outcome != NULL)
-        json_append_text(json_object_object_get(outcome, is_error ? "errors" : "notes"), sentence);
+    if (outcome != NULL && is_error)
+        keep_error(code, sentence);
+    else if (outcome != NULL)
+        json_append_text(json_object_object_get(outcome, "notes"), sentence);
+    TEXT(suffix, sizeof(CODE_SUFFIX_USAGE));
+    if (code != CODE_NONE)
+        text_add(&suffix, CODE_SUFFIX, code);
     CLEANUP_FREE char *line = NULL;
-    CHECK(asprintf(&line, "%s%s\n", is_error ? "lunvm: " : "", format) >= 0);
+    CHECK(asprintf(&line, "%s%s%s\n", is_error ? "lunvm: " : "", format, suffix.bytes) >= 0);
     if (is_error && vm_log_has_begun())
-        vm_log("%s", sentence);
+        vm_log("%s%s", sentence, suffix.bytes);
     else if (is_error || outcome == NULL)
         escape_vfprintf(is_error ? stderr : stdout, line, arguments);
 }
@@ -61,24 +87,38 @@ void tool_say(const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    tell(false, format, arguments);
+    tell(false, CODE_NONE, format, arguments);
     va_end(arguments);
 }
 
-int tool_fail(const char *format, ...)
+void tool_warn(const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    tell(true, format, arguments);
+    tell(true, CODE_NONE, format, arguments);
+    va_end(arguments);
+}
+
+int tool_fail(int code, const char *format, ...)
+{
+    va_list arguments;
+    CHECK(code != CODE_NONE);
+    va_start(arguments, format);
+    tell(true, code, format, arguments);
     va_end(arguments);
     return TOOL_EXIT_FAILURE;
+}
+
+int tool_fail_why(int fallback, const struct text *why)
+{
+    return tool_fail(code_or(why, fallback), "%s", why->bytes);
 }
 
 int tool_refuse(const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    tell(true, format, arguments);
+    tell(true, CODE_USAGE, format, arguments);
     va_end(arguments);
     return TOOL_EXIT_USAGE;
 }

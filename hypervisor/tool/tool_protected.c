@@ -7,6 +7,7 @@
 #include "base/host/stop_request.h"
 #include "base/plural.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/host_request.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/ha_update.h"
@@ -25,7 +26,7 @@ const struct cli_option tool_no_ha_options[] = {
 // The VM is as the user wanted it, so this is no failure of the command.
 static void warn(const char *name, const struct text *why)
 {
-    tool_fail("warning: %s: %s", name, why->bytes);
+    tool_warn("warning: %s: %s", name, why->bytes);
 }
 
 // --- start ---------------------------------------------------------------------------------------
@@ -50,10 +51,10 @@ static bool is_admitted(struct start *start, int host, struct text *why)
     bool holds = admission_check(model, tolerance, &problem);
     model->vms[start->index].host = MODEL_NOWHERE;
     if (!holds && why->length == 0)
-        text_add(why,
-                 "the cluster would no longer tolerate %d failed host%s: %s. Stop another VM, or "
-                 "lower `lunvm ha enable --tolerate`",
-                 tolerance, plural_s((uint64_t)tolerance), problem.bytes);
+        text_fail(why, CODE_ADMISSION,
+                  "the cluster would no longer tolerate %d failed host%s: %s. Stop another VM, or "
+                  "lower `lunvm ha enable --tolerate`",
+                  tolerance, plural_s((uint64_t)tolerance), problem.bytes);
     return holds;
 }
 
@@ -91,11 +92,13 @@ static int choose_host(struct start *start, struct text *why)
     if (stays)
         host = is_admitted(start, own, why) ? own : MODEL_NOWHERE;
     else if (!start->may_choose || (!start->is_anywhere && start->protection.resource == NULL))
-        text_add(why, "%s; use another host%s", objection.bytes,
-                 start->may_choose ? ", or --any" : "");
+        text_fail(why, CODE_RULE, "%s; use another host%s", objection.bytes,
+                  start->may_choose ? ", or --any" : "");
     for (uint64_t tried = 0; !stays && (tried != 0 || why->length == 0);
          tried |= model_host_bit(host)) {
         host = layout_choose_host(&layout, start->index, tried, tried == 0 ? why : &ignored);
+        if (host == MODEL_NOWHERE)
+            text_set_code(why, CODE_RULE);
         if (host == MODEL_NOWHERE || is_admitted(start, host, why))
             break;
     }
@@ -144,15 +147,15 @@ static int place_and_launch(struct start *start, tool_work *launch, int *host)
     TEXT(why, WHY_BYTES);
     start->inventory = inventory_read(&start->protection.cib, &wish, &why);
     if (start->inventory == NULL)
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     start->index = inventory_find_vm(start->inventory, vm->directory);
     int running_on = start->inventory->model.vms[start->index].host;
     if (running_on != MODEL_NOWHERE)
-        return tool_fail("%s: the VM is running on %s", vm->directory,
+        return tool_fail(CODE_VM_RUNNING, "%s: the VM is running on %s", vm->directory,
                          start->inventory->model.hosts[running_on].name);
     *host = start->host_name != NULL ? check_named_host(start, &why) : choose_host(start, &why);
     if (*host == MODEL_NOWHERE)
-        return tool_fail("cannot start %s: %s", vm->name, why.bytes);
+        return tool_fail(code_or(&why, CODE_HA), "cannot start %s: %s", vm->name, why.bytes);
     if (*host == (int)start->inventory->nodes.own)
         return launch(vm, start->options);
     text_init(&why, why_bytes, sizeof(why_bytes));
@@ -163,7 +166,7 @@ static int place_and_launch(struct start *start, tool_work *launch, int *host)
                                        .is_forced = start->options->is_forced};
     return host_request_start(start->inventory->model.hosts[*host].name, &request, &why)
                ? TOOL_EXIT_OK
-               : tool_fail("%s", why.bytes);
+               : tool_fail_why(CODE_HA, &why);
 }
 
 // Pacemaker may only have been waiting for its failures to expire.
@@ -201,7 +204,7 @@ static int start_placed(struct start *start, tool_work *launch)
     protection_close(protection);
     if (has_pacemaker && (!protection_open(protection, start->vm, &why) ||
                           !protection_claim(protection, start->vm, &why)))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     protect(start);
     int status = place_and_launch(start, launch, &host);
     if (status != TOOL_EXIT_OK)
@@ -228,7 +231,7 @@ int tool_protected_start(struct vm *vm, const struct tool_options *options, tool
     if (start.is_anywhere && start.host_name != NULL)
         return tool_refuse("give either --any or --on, not both");
     if (!tool_is_given(options, "no-ha") && !protection_open(&start.protection, vm, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     if (!start.is_anywhere && start.host_name == NULL && start.protection.resource == NULL &&
         !resources_are_enabled(&start.protection.cib)) {
         protection_close(&start.protection);
@@ -253,7 +256,7 @@ int tool_protected_stop(struct vm *vm, const struct tool_options *options, tool_
     struct vm_runner runner;
     TEXT(why, WHY_BYTES);
     if (!tool_is_given(options, "no-ha") && !protection_open(&protection, vm, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     if (protection.resource == NULL)
         return stop(vm, options);
     vm_find_runner(vm, &runner);
@@ -266,7 +269,7 @@ int tool_protected_stop(struct vm *vm, const struct tool_options *options, tool_
     if (status != TOOL_EXIT_OK)
         return status;
     if (!ha_update_off(cib_get(protection.resource, CIB_PARAMETERS, "directory"), "user", &why))
-        return tool_fail("%s may be restarted: %s", vm->name, why.bytes);
+        return tool_fail(code_or(&why, CODE_HA), "%s may be restarted: %s", vm->name, why.bytes);
     bool has_caught_up = protection_await(protection.resource, NULL, &why);
     vm_find_runner(vm, &runner);
     if (cancels_restart && runner.is_running) // the restart was under way
@@ -286,10 +289,11 @@ static int migrate_one(struct inventory *inventory, const struct cib *cib, size_
     static struct vm vm;
     TEXT(why, WHY_BYTES);
     if (!vm_load(&vm, inventory->directories.each[index], &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     if (inventory->resources[index] == NULL && cib->root == NULL && run_record_is_protected(&vm)) {
         vm_unload(&vm);
-        return tool_fail("%s is protected by high availability, but Pacemaker is not running on "
+        return tool_fail(CODE_NO_PACEMAKER,
+                         "%s is protected by high availability, but Pacemaker is not running on "
                          "this host; use another host",
                          inventory->model.vms[index].name);
     }
@@ -369,29 +373,29 @@ int tool_protected_migrate(const struct vm *vm, const char *host,
     struct layout layout;
     TEXT(why, WHY_BYTES);
     if (!tool_is_given(options, "no-ha") && !protection_open(&protection, vm, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     if (protection.resource == NULL)
         return tool_move_to(vm, TOOL_TO_NODE, host, options, stop);
     CLEANUP_INVENTORY struct inventory *inventory =
         inventory_read(&protection.cib, &(struct inventory_wish){.directory = vm->directory}, &why);
     int target = inventory != NULL ? inventory_find_host(inventory, host, &why) : MODEL_NOWHERE;
     if (target == MODEL_NOWHERE)
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     size_t index = inventory_find_vm(inventory, vm->directory);
     int from = inventory->model.vms[index].host;
     if (from == MODEL_NOWHERE || from == target)
-        return tool_fail("%s: the VM is %s", vm->name,
-                         from == target ? "already running on that node" : "not running");
+        return tool_fail(from == target ? CODE_VM_RUNNING : CODE_VM_OFF, "%s: the VM is %s",
+                         vm->name, from == target ? "already running on that node" : "not running");
     layout_init(&layout, &inventory->model);
     bool is_allowed = layout_admits(&layout, index, target, &why);
     layout_deinit(&layout);
     if (!is_allowed)
-        return tool_fail("cannot migrate %s: %s", vm->name, why.bytes);
+        return tool_fail(code_or(&why, CODE_HA), "cannot migrate %s: %s", vm->name, why.bytes);
     int tolerance = resources_get_tolerance(&protection.cib);
     bool has_tolerated = admission_check(&inventory->model, tolerance, &why);
     int status = tool_migrate_group(inventory, &protection.cib, index, target, options, stop);
     if (has_tolerated && !admission_check(&inventory->model, tolerance, &why))
-        tool_fail("warning: the cluster no longer tolerates %d failed host%s: %s", tolerance,
+        tool_warn("warning: the cluster no longer tolerates %d failed host%s: %s", tolerance,
                   plural_s((uint64_t)tolerance), why.bytes);
     return status;
 }

@@ -11,6 +11,7 @@
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/card_pool.h"
@@ -141,20 +142,21 @@ static int rename_vm(struct vm *vm, const struct tool_options *options)
     TEXT(target, 2 * PATH_MAX);
     TEXT(why, WHY_BYTES);
     if (*options->call->operands[1] == '\0')
-        return tool_fail("%s: the new name is empty", vm->name);
+        return tool_fail(CODE_SETTING, "%s: the new name is empty", vm->name);
     vm_find_runner(vm, &runner);
     if (runner.is_running && runner.error == 0)
-        return tool_fail("%s: the VM is running on %s; stop or save it before you rename it",
+        return tool_fail(CODE_VM_RUNNING,
+                         "%s: the VM is running on %s; stop or save it before you rename it",
                          vm->name, runner.node);
     if (!tool_is_given(options, "no-ha") && !protection_open(&protection, vm, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_CHANGE, &why);
     choose_target(vm, options, &target);
     if (!prepare(vm, &why) || !name_lock_acquire(&lock, target.bytes, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_CHANGE, &why);
     bool is_moved = move_directory(vm, target.bytes, &why);
     name_lock_release(&lock);
     if (!is_moved)
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_CHANGE, &why);
     claim_addresses(target.bytes);
     tool_protected_follow(&protection, vm->directory, realpath(target.bytes, renamed));
     return TOOL_EXIT_OK;

@@ -24,7 +24,8 @@
 static bool resize_running(const struct vm *vm, const char *file, uint64_t bytes, struct text *why)
 {
     if (disk_is_image(file)) {
-        text_add(why, "%s: a VHD or VHDX disk can be resized only while the VM is off", file);
+        text_fail(why, CODE_VM_RUNNING,
+                  "%s: a VHD or VHDX disk can be resized only while the VM is off", file);
         return false;
     }
     int socket = vm_connect(vm, "control", why);
@@ -47,9 +48,9 @@ static bool resize_resting(const char *file, uint64_t bytes, struct text *why)
     if (disk_is_image(file) ? program_run(arguments)
                             : raw >= 0 && ftruncate(raw, (off_t)bytes) == 0)
         return true;
-    text_add(why, "%s: %s", file,
-             disk_is_image(file) ? "the image could not be resized"
-                                 : path_beneath_error_text(-errno));
+    text_fail(why, disk_is_image(file) ? CODE_STORAGE : code_of_errno(errno), "%s: %s", file,
+              disk_is_image(file) ? "the image could not be resized"
+                                  : path_beneath_error_text(-errno));
     return false;
 }
 
@@ -62,7 +63,7 @@ static bool parse_new_size(const char *file, bool is_device, const char *size, u
         return value_parse_size(size, &rule, bytes, why);
     int result = disk_capacity(file, &rule.min);
     if (result != 0)
-        text_add(why, "%s: %s", file, error_text(result));
+        text_fail(why, code_of_errno(result), "%s: %s", file, error_text(result));
     return result == 0 && value_parse_new_size(size, &rule, rule.min, bytes, why);
 }
 
@@ -86,11 +87,12 @@ static bool grow(struct vm *vm, const char *wish, const char *size, struct text 
     if (index < 0)
         return false;
     if (!runner.is_running && vm_is_saved(vm)) {
-        text_add(why, "%s: the VM is saved; restore it before you resize a disk", vm->name);
+        text_fail(why, CODE_VM_SAVED, "%s: the VM is saved; restore it before you resize a disk",
+                  vm->name);
         return false;
     }
     if (stat(vm->disks[index], &found) != 0) {
-        text_add(why, "%s: %s", wish, path_beneath_error_text(-errno));
+        text_fail(why, code_of_errno(errno), "%s: %s", wish, path_beneath_error_text(-errno));
         return false;
     }
     text_copy(file, sizeof(file), vm->disks[index]);
@@ -113,7 +115,7 @@ static int resize(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 300);
     return grow(vm, options->second, options->third, &why) ? TOOL_EXIT_OK
-                                                           : tool_fail("%s", why.bytes);
+                                                           : tool_fail_why(CODE_STORAGE, &why);
 }
 
 static int run_resize(const struct cli_call *call)

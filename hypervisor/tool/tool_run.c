@@ -30,7 +30,8 @@ static int live_once(struct machine_options *machine)
     while (life.process > 0 && waitpid(life.process, &waited, 0) < 0 && errno == EINTR)
         continue;
     int status = life.process > 0 ? engine->status(&life, waited)
-                                  : tool_fail("cannot start the VM process: %s", strerror(errno));
+                                  : tool_fail(CODE_HOST_RESOURCES,
+                                              "cannot start the VM process: %s", strerror(errno));
     life.process = -1;
     engine_end(&life, NULL);
     return status;
@@ -46,7 +47,7 @@ static int run_run(const struct cli_call *call)
         return status;
     TEXT(problem, VM_PATH_BYTES);
     if (!tool_firmware_prepare_run(&options.machine, &problem))
-        return tool_fail("%s", problem.bytes);
+        return tool_fail_why(CODE_START, &problem);
     if (options.machine.cdrom.file != NULL)
         return tool_refuse("a CD image is served from a VM's volume; use `lunvm create --cdrom`");
     memcpy(options.machine.disks, options.disks, sizeof(options.disks));

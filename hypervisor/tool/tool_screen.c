@@ -34,7 +34,7 @@ static bool open_session(struct session *session, const struct vm *vm, struct te
         return false;
     session->frame = screen_frame_map(session->files.frame, true);
     if (session->frame == NULL) {
-        text_add(why, "cannot map the screen's memory: %s", strerror(errno));
+        text_fail(why, CODE_HOST_RESOURCES, "cannot map the screen's memory: %s", strerror(errno));
         return false;
     }
     return tool_check_screen(vm, why) && screen_link_open(&session->link, vm, why) &&
@@ -51,10 +51,10 @@ static void close_session(struct session *session)
 bool tool_check_screen(const struct vm *vm, struct text *why)
 {
     if (vm->machine.hardware.display == HARDWARE_DISPLAY_NONE)
-        text_add(why,
-                 "%s: the VM has no screen; use `lunvm console`, or stop the VM and add one with "
-                 "`lunvm set --display vga`",
-                 vm->name);
+        text_fail(why, CODE_NO_DEVICE,
+                  "%s: the VM has no screen; use `lunvm console`, or stop the VM and add one with "
+                  "`lunvm set --display vga`",
+                  vm->name);
     return vm->machine.hardware.display != HARDWARE_DISPLAY_NONE;
 }
 
@@ -68,7 +68,7 @@ static bool draw(const struct vm *vm, int image, struct text *why)
                      : -1;
     bool is_drawn = helper >= 0 && screen_helper_wait(helper);
     if (helper >= 0 && !is_drawn)
-        text_add(why, "%s: lunvm-vnc failed to draw the screen", vm->name);
+        text_fail(why, CODE_SCREEN, "%s: lunvm-vnc failed to draw the screen", vm->name);
     close_session(&session);
     return is_drawn;
 }
@@ -101,18 +101,18 @@ static int take_screenshot(struct vm *vm, const struct tool_options *options)
     CLEANUP_FREE char *replaced = prints ? NULL : realpath(path, NULL);
     if (replaced != NULL && !mount_type_is_foreign(replaced) &&
         !vm_uses_check_none(&(struct vm_uses_query){.path = replaced}, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_SCREEN, &why);
     CLEANUP_CLOSE int image = memfd_create("screenshot", MFD_CLOEXEC);
     if (image < 0)
-        return tool_fail("cannot create the image: %s", strerror(errno));
+        return tool_fail(CODE_HOST_RESOURCES, "cannot create the image: %s", strerror(errno));
     if (!draw(vm, image, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_SCREEN, &why);
     CLEANUP_CLOSE int output =
         prints ? dup(STDOUT_FILENO) : path_named_open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
     if (output < 0)
-        return tool_fail("%s: %s", path, path_beneath_error_text(output));
+        return tool_fail(code_of_errno(output), "%s: %s", path, path_beneath_error_text(output));
     if (!copy_image(image, output))
-        return tool_fail("%s: %s", path, strerror(errno));
+        return tool_fail(code_of_errno(errno), "%s: %s", path, strerror(errno));
     if (options->second == NULL)
         tool_say("Saved the screen as %s.", path);
     return TOOL_EXIT_OK;
@@ -189,9 +189,10 @@ static int send_keys(struct vm *vm, const struct tool_options *options)
     if (status != TOOL_EXIT_OK)
         return status;
     if (!open_session(&session, vm, &why))
-        status = tool_fail("%s", why.bytes);
+        status = tool_fail_why(CODE_SCREEN, &why);
     else if (!send_all(&session, call, delay_ms))
-        status = tool_fail("%s: some keys may not have arrived: %s", vm->name, why.bytes);
+        status = tool_fail(code_or(&why, CODE_SCREEN), "%s: some keys may not have arrived: %s",
+                           vm->name, why.bytes);
     close_session(&session);
     return status;
 }

@@ -10,6 +10,7 @@
 #include "base/host/stop_request.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/moving/saved_state.h"
 #include "hypervisor/tool/tool_firmware.h"
@@ -43,13 +44,14 @@ static int create_frozen(const struct vm *vm, const char *name)
         is_frozen = tell_agent(agent, "guest-fsfreeze-freeze", NULL, &of_agent);
     bool is_made = snapshot_create(vm, name, &why);
     if (!is_made)
-        tool_fail("%s", why.bytes);
+        tool_fail_why(CODE_SNAPSHOT, &why);
     else if (is_frozen)
         tool_say("%s: created snapshot %s with the guest's file systems frozen", vm->name, name);
     else
         tool_say("%s: created snapshot %s (crash-consistent): %s", vm->name, name, of_agent.bytes);
     if (freezes && !tell_agent(agent, "guest-fsfreeze-thaw", NULL, &of_agent))
-        return tool_fail("%s: the guest's file systems may still be frozen; run `lunvm thaw`",
+        return tool_fail(CODE_STILL_FROZEN,
+                         "%s: the guest's file systems may still be frozen; run `lunvm thaw`",
                          vm->name);
     return is_made ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
@@ -61,7 +63,7 @@ static int create(struct vm *vm, const struct tool_options *options)
     TEXT(why, WHY_BYTES);
     stop_request_init(&stop);
     if (!snapshot_prepare(vm, options->second, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_SNAPSHOT, &why);
     if (tool_is_given(options, "memory"))
         return tool_move_to(vm, TOOL_TO_SNAPSHOT, options->second, options, &stop);
     tool_firmware_flush(vm);
@@ -69,7 +71,7 @@ static int create(struct vm *vm, const struct tool_options *options)
     if (runner.is_running)
         return create_frozen(vm, options->second);
     if (!snapshot_create(vm, options->second, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_SNAPSHOT, &why);
     tool_say("%s: created snapshot %s%s", vm->name, options->second,
              vm_is_saved(vm) ? " (crash-consistent)" : "");
     return TOOL_EXIT_OK;
@@ -96,7 +98,7 @@ static int list(struct vm *vm, const struct tool_options *options)
     const char *const arguments[] = {"lunfs", "snapshot", "list", vm->directory, "--json", NULL};
     struct json_object *rows = program_ask(arguments);
     if (rows == NULL)
-        return TOOL_EXIT_FAILURE;
+        return tool_fail(CODE_PROGRAM_FAILED, "%s: cannot list its snapshots", vm->name);
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
         const char *name = json_text_or(row, "name", NULL);
@@ -129,16 +131,17 @@ static int revert(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, WHY_BYTES);
     if (!vm_take(vm, &why) || !snapshot_check_revert(vm, options->second, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_SNAPSHOT, &why);
     saved_state_release_detached(vm);
     if (!snapshot_revert(vm, options->second, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_SNAPSHOT, &why);
     if (!eject_missing_medium(vm, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_SNAPSHOT, &why);
     if (!snapshot_has(vm, options->second, SNAPSHOT_STATE) ||
         tool_protected_start(vm, options, continue_snapshot, false) == TOOL_EXIT_OK)
         return TOOL_EXIT_OK;
     return tool_fail(
+        CODE_SNAPSHOT,
         "%s: the disks were reverted, but the guest did not continue; remove the cause "
         "and revert again, or boot it with `lunvm start`",
         vm->name);
@@ -147,7 +150,8 @@ static int revert(struct vm *vm, const struct tool_options *options)
 static int remove_one(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, WHY_BYTES);
-    return snapshot_delete(vm, options->second, &why) ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return snapshot_delete(vm, options->second, &why) ? TOOL_EXIT_OK
+                                                      : tool_fail_why(CODE_SNAPSHOT, &why);
 }
 
 static int run_snapshot_create(const struct cli_call *call)

@@ -10,6 +10,7 @@
 #include "base/host/progress.h"
 #include "base/text.h"
 #include "hypervisor/engine/engine.h"
+#include "hypervisor/errors/relay.h"
 #include "hypervisor/keeper/keeper.h"
 #include "hypervisor/link/moving/arrival.h"
 #include "hypervisor/link/moving/saved_state.h"
@@ -27,6 +28,8 @@
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
+
+enum { LOG_BYTES = 4096 }; // how much of a failed start's log is shown
 
 // What the keeper says goes to a file that outlives this terminal.
 static int open_log(const struct vm *vm)
@@ -52,15 +55,30 @@ _Noreturn static void keep(struct vm *vm, struct arrival *arrival, int log, int 
     keeper_run(vm, arrival, started);
 }
 
-static void show(int log)
+// The code of the first line that has one.
+static int find_cause(const char *bytes)
 {
-    char bytes[4096] = "", *rest = bytes, *line;
+    char copy[LOG_BYTES];
+    int code = CODE_NONE;
+    text_copy(copy, sizeof(copy), bytes);
+    for (char *rest = copy; rest != NULL && code == CODE_NONE;)
+        code = relay_take_code(strsep(&rest, "\n"));
+    return code != CODE_NONE ? code : CODE_START;
+}
+
+// Returns the code of the cause, which is also given to the lines that have none.
+static int show(int log)
+{
+    char bytes[LOG_BYTES] = "", *rest = bytes, *line;
     if (pread(log, bytes, sizeof(bytes) - 1, 0) < 0)
-        return;
+        return CODE_START;
+    int cause = find_cause(bytes);
     while ((line = strsep(&rest, "\n")) != NULL) {
+        int code = relay_take_code(line);
         if (*line != '\0')
-            tool_fail("%s", vm_log_text_of(line));
+            tool_fail(code != CODE_NONE ? code : cause, "%s", vm_log_text_of(line));
     }
+    return cause;
 }
 
 int tool_launch(struct vm *vm, struct arrival *arrival)
@@ -68,11 +86,12 @@ int tool_launch(struct vm *vm, struct arrival *arrival)
     int pair[2], log = open_log(vm);
     char byte;
     if (log < 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
-        return tool_fail("/run/lunvm: %s", strerror(errno));
+        return tool_fail(CODE_HOST_RESOURCES, "/run/lunvm: %s", strerror(errno));
     fflush(NULL);
     pid_t child = fork();
     if (child < 0)
-        return tool_fail("cannot start the VM supervisor: %s", strerror(errno));
+        return tool_fail(CODE_HOST_RESOURCES, "cannot start the VM supervisor: %s",
+                         strerror(errno));
     if (child == 0)
         keep(vm, arrival, log, pair[1]);
     close(pair[1]);
@@ -80,8 +99,7 @@ int tool_launch(struct vm *vm, struct arrival *arrival)
         arrival_end(arrival);
     if (read(pair[0], &byte, 1) == 1)
         return TOOL_EXIT_OK;
-    show(log);
-    return tool_fail("%s: the VM failed to start", vm->name);
+    return tool_fail(show(log), "%s: the VM failed to start", vm->name);
 }
 
 // A fail-over gives a replica its files by a revert. After a kill, some of them may be missing.
@@ -90,8 +108,9 @@ static bool check_no_revert(const struct vm *vm, struct text *why)
     CLEANUP_CLOSE int revert =
         vm_open(vm, MACHINE_SNAPSHOTS "/.reverting", O_PATH | O_DIRECTORY, 0);
     if (revert >= 0)
-        text_add(why, "%s: a fail-over or a revert to a snapshot was interrupted; repeat it",
-                 vm->directory);
+        text_fail(why, CODE_VM_INCOMPLETE,
+                  "%s: a fail-over or a revert to a snapshot was interrupted; repeat it",
+                  vm->directory);
     return revert < 0;
 }
 
@@ -119,20 +138,21 @@ static int take_and_start(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
     if (!vm_take(vm, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_START, &why);
     if (options->is_forced)
         saved_state_release_detached(vm);
     if (!settle(vm, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_START, &why);
     if (vm_is_saved(vm) && !options->is_forced)
-        return tool_fail("%s: the VM is saved; continue it with `lunvm restore`, or discard the "
+        return tool_fail(CODE_VM_SAVED,
+                         "%s: the VM is saved; continue it with `lunvm restore`, or discard the "
                          "saved state and boot it with `lunvm start --force`",
                          vm->name);
     if (!vm_remove_file(vm, VM_STATE) || !vm_remove_file(vm, VM_SPOOL))
-        return tool_fail("%s: %s", vm->directory, strerror(errno));
+        return tool_fail(code_of_errno(errno), "%s: %s", vm->directory, strerror(errno));
     record_lost_run(vm);
     stale_claims_ask_last_host(vm);
-    return vm_mark_running(vm, &why) ? tool_launch(vm, NULL) : tool_fail("%s", why.bytes);
+    return vm_mark_running(vm, &why) ? tool_launch(vm, NULL) : tool_fail_why(CODE_START, &why);
 }
 
 int tool_go_on(struct vm *vm, const char *snapshot, const struct tool_options *options)
@@ -142,20 +162,21 @@ int tool_go_on(struct vm *vm, const char *snapshot, const struct tool_options *o
     static struct arrival arrival;
     TEXT(why, PATH_MAX + 200);
     if (!settle(vm, &why) || !vm_mark_running(vm, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_START, &why);
     if (arrival_open(&arrival, vm, &wish) && engine_of(&vm->machine)->can_receive(&arrival, vm))
         return tool_launch(vm, &arrival);
     arrival_end(&arrival);
-    return tool_fail("%s", arrival.why.bytes);
+    return tool_fail_why(CODE_START, &arrival.why);
 }
 
 static int take_and_restore(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
     if (!vm_take(vm, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_START, &why);
     if (!vm_is_saved(vm))
-        return tool_fail("%s: the VM has no saved state; boot it with `lunvm start`", vm->name);
+        return tool_fail(CODE_VM_NOT_SAVED,
+                         "%s: the VM has no saved state; boot it with `lunvm start`", vm->name);
     return tool_go_on(vm, NULL, options);
 }
 
@@ -169,7 +190,7 @@ static int start(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, 2 * PATH_MAX);
     if (!options->is_forced && !cli_has(options->call, "no-ha") && !vm_uses_check_start(vm, &why))
-        return tool_fail("%s; or start it with --force", why.bytes);
+        return tool_fail(code_or(&why, CODE_START), "%s; or start it with --force", why.bytes);
     return tool_protected_start(vm, options, take_and_start, true);
 }
 

@@ -11,6 +11,7 @@
 #include "base/host/clock.h"
 #include "base/host/paths.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/tool/tool_protected.h"
@@ -35,7 +36,7 @@ static bool ask(const struct vm *vm, const char *command, struct text *why)
     control_limit_wait(socket, ANSWER_MS);
     if (control_call(socket, command, NULL, NULL, &refusal))
         return true;
-    text_add(why, "%s: %s", vm->name, refusal.bytes);
+    text_fail(why, refusal.code, "%s: %s", vm->name, refusal.bytes);
     return false;
 }
 
@@ -97,11 +98,12 @@ static bool shut_down(const struct vm *vm, uint64_t timeout_ms, struct text *why
     if (waiting.shown_s != 0 && isatty(STDERR_FILENO))
         (void)fputs("\r\033[K", stderr);
     if (!is_off)
-        text_add(why,
-                 "%s: the guest has not shut down within %g s and is still running; it may ignore "
-                 "the power button. Shut it down from inside, wait longer with --timeout, or power "
-                 "it off with --force",
-                 vm->name, (double)timeout_ms / MS_PER_S);
+        text_fail(
+            why, CODE_GUEST_SILENT,
+            "%s: the guest has not shut down within %g s and is still running; it may ignore "
+            "the power button. Shut it down from inside, wait longer with --timeout, or power "
+            "it off with --force",
+            vm->name, (double)timeout_ms / MS_PER_S);
     return is_off;
 }
 
@@ -115,7 +117,7 @@ static int power_off(const struct vm *vm)
     TEXT(why, WHY_BYTES);
     vm_find_runner(vm, &runner);
     if (!ask(vm, "quit", &why) && !(runner.is_running && wait_until_off(&waiting, &runner)))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_FAILED, &why);
     vm_wait(vm);
     return TOOL_EXIT_OK;
 }
@@ -140,7 +142,7 @@ static int stop(struct vm *vm, const struct tool_options *options)
     if (shut_down(vm, timeout_ms, &why))
         return TOOL_EXIT_OK;
     if (!options->is_forced)
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_FAILED, &why);
     int status = power_off(vm);
     if (status == TOOL_EXIT_OK)
         tool_say("%s did not shut down and was powered off.", vm->name);
@@ -167,14 +169,17 @@ static int power_off_here(const struct cli_call *call)
         if (!local_vm_is_named(folders.each[i], name))
             continue;
         if (found != NULL)
-            return tool_fail("%s: the name is ambiguous; give the VM's absolute path", name);
+            return tool_fail(CODE_AMBIGUOUS,
+                             "%s: the name is ambiguous; give the VM's absolute path", name);
         found = folders.each[i];
     }
     if (found == NULL)
-        return tool_fail("%s: %s", name,
+        return tool_fail(geteuid() == 0 ? CODE_NO_VM : CODE_PERMISSION, "%s: %s", name,
                          geteuid() == 0 ? "no VM with this name or absolute path runs on this host"
                                         : "permission denied: run as root to control the VM");
-    return local_vm_power_off(found, &why) ? TOOL_EXIT_OK : tool_fail("%s: %s", name, why.bytes);
+    return local_vm_power_off(found, &why)
+               ? TOOL_EXIT_OK
+               : tool_fail(code_or(&why, CODE_FAILED), "%s: %s", name, why.bytes);
 }
 
 static int run_stop(const struct cli_call *call)

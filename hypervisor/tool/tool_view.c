@@ -62,7 +62,8 @@ static bool listen_at_port(struct place *place, uint16_t port, struct text *why)
     if (listener < 0 || setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 ||
         bind(listener, (struct sockaddr *)&address, length) != 0 || listen(listener, 4) != 0 ||
         getsockname(listener, (struct sockaddr *)&address, &length) != 0) {
-        text_add(why, "cannot listen on 127.0.0.1, port %u: %s", port, strerror(errno));
+        text_fail(why, CODE_SCREEN, "cannot listen on 127.0.0.1, port %u: %s", port,
+                  strerror(errno));
         return false;
     }
     place->port = ntohs(address.sin_port);
@@ -74,13 +75,13 @@ static bool listen_at_path(struct place *place, const char *path, struct text *w
 {
     struct stat status;
     if (lstat(path, &status) == 0 && (!S_ISSOCK(status.st_mode) || local_socket_is_bound(path))) {
-        text_add(why, "%s: %s", path,
-                 S_ISSOCK(status.st_mode) ? "the socket is in use" : "exists and is not a socket");
+        text_fail(why, CODE_SCREEN, "%s: %s", path,
+                  S_ISSOCK(status.st_mode) ? "the socket is in use" : "exists and is not a socket");
         return false;
     }
     place->listener = local_socket_listen(path, 4);
     if (place->listener < 0)
-        text_add(why, "%s: %s", path, strerror(-place->listener));
+        text_fail(why, CODE_SCREEN, "%s: %s", path, strerror(-place->listener));
     else
         text_copy(place->path, sizeof(place->path), path);
     return place->listener >= 0;
@@ -206,13 +207,15 @@ static int serve(const struct vm *vm, const struct place *place, const struct vi
     fflush(stdout);
     CLEANUP_CHILD struct child child = {.ended = -1};
     if (viewer != NULL && !start_viewer(&child, viewer, place))
-        return TOOL_EXIT_FAILURE;
+        return tool_fail(CODE_PROGRAM_MISSING,
+                         "the viewer has not started; to connect by hand, add --no-viewer");
     const struct view_server_config config = {
         vm, place->listener, place->port != 0 ? place->password : NULL, {signals, child.ended}};
     bool is_done = view_server_run(&config, &why);
     if (viewer != NULL && !end_viewer(&child, signals) && is_done)
-        return tool_fail("%s failed; to connect by hand, add --no-viewer", viewer->program);
-    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+        return tool_fail(CODE_SCREEN, "%s failed; to connect by hand, add --no-viewer",
+                         viewer->program);
+    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_SCREEN, &why);
 }
 
 static int view(struct vm *vm, const struct tool_options *options)
@@ -234,7 +237,7 @@ static int view(struct vm *vm, const struct tool_options *options)
         (has_port                  ? listen_at_port(&place, (uint16_t)port, &why)
          : cli_has(call, "socket") ? listen_at_path(&place, cli_value(call, "socket"), &why)
                                    : listen_at_default(&place, vm, &why));
-    int status = listens ? serve(vm, &place, viewer, signals) : tool_fail("%s", why.bytes);
+    int status = listens ? serve(vm, &place, viewer, signals) : tool_fail_why(CODE_SCREEN, &why);
     if (place.path[0] != '\0')
         unlink(place.path);
     cleanup_close_descriptor(&place.listener);

@@ -29,7 +29,7 @@ int tool_on_target(const struct tool_options *options,
     TEXT(why, PATH_MAX + 200);
     backup_stage_recover(options->target);
     if (!vm_load(&vm, options->target, &why))
-        return tool_fail("%s%s", why.bytes,
+        return tool_fail(code_or(&why, CODE_FAILED), "%s%s", why.bytes,
                          vm_remains_exist(options->target)
                              ? "; the VM is incomplete: if the command that was creating it was "
                                "interrupted, remove it with `lunvm delete`"
@@ -98,7 +98,7 @@ int tool_make_machine(const char *target,
     TEXT(why, PATH_MAX + 300);
     TEXT(ignored, PATH_MAX + 300);
     if (!machine_directory_make(target, fill, context, &why) || !vm_load(&vm, target, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_FAILED, &why);
     command_event_note_vm(vm.directory);
     bool is_done = vm_check_devices(&vm, &why) && card_pool_claim(&vm, &why);
     if (!is_done)
@@ -106,7 +106,7 @@ int tool_make_machine(const char *target,
     else
         tool_warn_if_hidden(&vm);
     vm_unload(&vm);
-    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_FAILED, &why);
 }
 
 void tool_warn_of_saved_state(const struct vm *vm)
@@ -158,5 +158,5 @@ int tool_become_helper(const char *helper, const struct cli_call *call)
     int error = errno;
     if (cli_has(call, "json"))
         tool_outcome_keep();
-    return tool_fail("cannot run %s: %s", helper, strerror(error));
+    return tool_fail(CODE_PROGRAM_MISSING, "cannot run %s: %s", helper, strerror(error));
 }

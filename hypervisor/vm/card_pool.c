@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/vm.h"
 
 struct pool {
@@ -147,11 +148,11 @@ static bool claim(const struct pool *pool, const struct vm *vm, const uint8_t ma
     card_add_mac(&name, mac);
     read_owner(pool, name.bytes, &owner);
     if (owner.inode != vm->inode && is_in_use(&owner, mac))
-        text_add(why, "%s: this MAC address is already used by a NIC of %s", name.bytes,
-                 owner.path);
+        text_fail(why, CODE_MAC_IN_USE, "%s: this MAC address is already used by a NIC of %s",
+                  name.bytes, owner.path);
     else if (!write_owner(pool, name.bytes, vm))
-        text_add(why, "%s/.lunvm/cards/%s: %s", pool->volume, name.bytes,
-                 path_beneath_error_text(-errno));
+        text_fail(why, code_of_errno(errno), "%s/.lunvm/cards/%s: %s", pool->volume, name.bytes,
+                  path_beneath_error_text(-errno));
     return why->length == 0;
 }
 
@@ -173,12 +174,14 @@ bool card_pool_claim(const struct vm *vm, struct text *why)
     if (machine->card_count == 0)
         return true;
     if (!open_pool(&pool, vm)) {
-        text_add(why, "%s/.lunvm/cards: %s", pool.volume, path_beneath_error_text(-errno));
+        text_fail(why, code_of_errno(errno), "%s/.lunvm/cards: %s", pool.volume,
+                  path_beneath_error_text(-errno));
         return false;
     }
     for (unsigned i = 0; i < machine->card_count && why->length == 0; i++) {
         if (is_twice(machine, i))
-            text_add(why, "%s: two of its NICs have the same MAC address", vm->directory);
+            text_fail(why, CODE_MAC_IN_USE, "%s: two of its NICs have the same MAC address",
+                      vm->directory);
         else
             claim(&pool, vm, machine->cards[i].mac, why);
     }

@@ -12,6 +12,8 @@
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/uncoded.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/log/vm_log.h"
@@ -74,7 +76,8 @@ static bool ask_lunfs(const char *disk, const char *const *arguments, struct tex
     TEXT(problem, 500);
     bool is_done = program_run_quietly(arguments, &problem);
     if (!is_done)
-        text_add(why, "%s%s: %s", why->length > 0 ? "; " : "", disk, problem.bytes);
+        text_fail(why, code_or(&problem, CODE_EXPORT), "%s%s: %s", why->length > 0 ? "; " : "",
+                  disk, problem.bytes);
     return is_done;
 }
 
@@ -88,12 +91,13 @@ bool disk_exports_suspend(const struct disk_exports *exports, unsigned index, st
 
 static void explain_owner(const char *disk, int64_t node_id, struct text *why)
 {
-    text_add(why,
-             "%s: the disk is in use: node %lld exports it. Stop the VM that uses it, or run "
-             "`lunfs export delete FILE` on that node. If lunfsd has died there and that VM is off "
-             "for good, release the disk from this node with `lunfs export create --force FILE`, "
-             "then `lunfs export delete FILE`",
-             disk, (long long)node_id);
+    text_fail(
+        why, CODE_DISK_OWNED,
+        "%s: the disk is in use: node %lld exports it. Stop the VM that uses it, or run "
+        "`lunfs export delete FILE` on that node. If lunfsd has died there and that VM is off "
+        "for good, release the disk from this node with `lunfs export create --force FILE`, "
+        "then `lunfs export delete FILE`",
+        disk, (long long)node_id);
 }
 
 static int64_t find_owner(const char *file);
@@ -105,12 +109,12 @@ static bool serve(const char *disk, const char *const *arguments, struct text *w
     TEXT(problem, PATH_MAX + 500);
     if (ask_lunfs(disk, arguments, &problem))
         return true;
-    int64_t owner = strstr(problem.bytes, " --force") != NULL ? find_owner(disk) : 0;
+    int64_t owner = uncoded_says_disk_is_owned(problem.bytes) ? find_owner(disk) : 0;
     text_add(why, "%s", why->length > 0 ? "; " : "");
     if (owner != 0)
         explain_owner(disk, owner, why);
     else
-        text_add(why, "%s", problem.bytes);
+        text_fail(why, problem.code, "%s", problem.bytes);
     return false;
 }
 
@@ -180,9 +184,10 @@ bool disk_exports_can_serve(const char *path, struct text *why)
     bool is_foreign = mount_type_is_foreign(path);
     bool can = is_writable && !is_foreign && has_daemon(path);
     if (is_denied || (!can && is_writable && !is_foreign && geteuid() != 0))
-        text_add(why, "%s: permission denied: run as root", path);
+        text_fail(why, CODE_PERMISSION, "%s: permission denied: run as root", path);
     else if (!can)
-        text_add(why, "%s is not on a lunfs volume that is mounted read-write on this node", path);
+        text_fail(why, CODE_NO_VOLUME,
+                  "%s is not on a lunfs volume that is mounted read-write on this node", path);
     return can;
 }
 
@@ -248,11 +253,11 @@ uint64_t disk_exports_find_claim(const char *file)
 }
 
 // `cause` is why the disk could not be exported, which is not what the user has asked for.
-static void explain_busy(const char *disk, const char *cause, struct text *why)
+static void explain_busy(const char *disk, const struct text *cause, struct text *why)
 {
     int64_t node_id = find_owner(disk);
     if (node_id == 0)
-        text_add(why, "%s", cause);
+        text_fail(why, cause->code, "%s", cause->bytes);
     else
         explain_owner(disk, node_id, why);
 }
@@ -284,7 +289,7 @@ bool disk_exports_prove_idle(struct vm *vm, struct text *why)
         const char *claimed = access(foreign.stand_in, F_OK) == 0 ? foreign.stand_in : vm->disks[i];
         TEXT(cause, PATH_MAX + 600);
         if (disk_exports_find_claim(claimed) != 0 && !take_and_leave(vm, i, &cause)) {
-            explain_busy(vm->disks[i], cause.bytes, why);
+            explain_busy(vm->disks[i], &cause, why);
             return false;
         }
     }

@@ -16,6 +16,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/program.h"
 
@@ -59,7 +60,8 @@ static bool store(const struct vm *vm, struct json_object *record, struct text *
     const struct draft_content content = {text, (size_t)length, 0644, .temporary = next.bytes};
     if (folder >= 0 && draft_replace(folder, VM_SERIALS, &content) == 0)
         return true;
-    text_add(why, "%s/" VM_SERIALS ": %s", vm->directory, path_beneath_error_text(-errno));
+    text_fail(why, code_of_errno(errno), "%s/" VM_SERIALS ": %s", vm->directory,
+              path_beneath_error_text(-errno));
     return false;
 }
 

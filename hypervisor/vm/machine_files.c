@@ -20,12 +20,13 @@
 #include "base/host/draft.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/name_lock.h"
 #include "hypervisor/vm/signal_cleanup.h"
 
 static bool fail(struct text *why, const char *path)
 {
-    text_add(why, "%s: %s", path, path_beneath_error_text(-errno));
+    text_fail(why, code_of_errno(errno), "%s: %s", path, path_beneath_error_text(-errno));
     return false;
 }
 
@@ -250,7 +251,7 @@ bool machine_disk_check_type(const char *path, struct text *why)
         return fail(why, path);
     bool is_disk = S_ISREG(found.st_mode) || S_ISBLK(found.st_mode);
     if (!is_disk)
-        text_add(why, "%s: a disk must be a file or a block device", path);
+        text_fail(why, CODE_IMAGE, "%s: a disk must be a file or a block device", path);
     return is_disk;
 }
 
@@ -276,7 +277,7 @@ bool machine_disk_interpret(const char *directory, const char *wish, uint64_t *b
         return true;
     if (errno != ENOENT || strspn(wish, "0123456789+-") == 0 || strchr(wish, '/') != NULL)
         return fail(why, wish);
-    text_add(why, "%s, and no file has that name", problem.bytes);
+    text_fail(why, problem.code, "%s, and no file has that name", problem.bytes);
     return false;
 }
 
@@ -289,14 +290,15 @@ bool machine_disk_make(const char *directory, const char *wish, char name[PATH_M
     if (*name != '\0')
         return machine_disk_check_type(name, why);
     if (bytes < DISK_BYTES_MIN) {
-        text_add(why, "invalid disk size '%s': must be at least 1 MiB (example: 40G)", wish);
+        text_fail(why, CODE_SETTING,
+                  "invalid disk size '%s': must be at least 1 MiB (example: 40G)", wish);
         return false;
     }
     CLEANUP_CLOSE int file = create_numbered(directory, name);
     if (file >= 0 && ftruncate(file, (off_t)bytes) == 0)
         return true;
-    text_add(why, "cannot create the disk %s/%s of size %s: %s", directory, name, wish,
-             path_beneath_error_text(-errno));
+    text_fail(why, code_of_errno(errno), "cannot create the disk %s/%s of size %s: %s", directory,
+              name, wish, path_beneath_error_text(-errno));
     if (file >= 0)
         machine_disk_unmake(directory, name);
     return false;

@@ -8,6 +8,7 @@
 
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 enum { TRIES = 50, REST_US = 10000 };
 
@@ -49,9 +50,10 @@ bool name_lock_acquire(struct name_lock *lock, const char *directory, struct tex
     }
     if (lock->file >= 0)
         return true;
-    text_add(why, "%s: %s", directory,
-             lock->file == -EAGAIN ? "another command is creating or deleting this VM"
-                                   : path_beneath_error_text(lock->file));
+    text_fail(why, lock->file == -EAGAIN ? CODE_BUSY : code_of_errno(lock->file), "%s: %s",
+              directory,
+              lock->file == -EAGAIN ? "another command is creating or deleting this VM"
+                                    : path_beneath_error_text(lock->file));
     if (lock->parent >= 0)
         close(lock->parent);
     return false;

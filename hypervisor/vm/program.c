@@ -5,6 +5,8 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/uncoded.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 bool program_start(struct child *child, const char *const *arguments,
@@ -35,6 +37,6 @@ bool program_run_quietly(const char *const *arguments, struct text *why)
         said[--length] = '\0';
     for (char *end = said; (end = strchr(end, '\n')) != NULL;)
         *end = ' ';
-    text_add(why, "%s", said);
+    text_fail(why, child.status != 0 ? uncoded_find_code(said, CODE_NONE) : CODE_NONE, "%s", said);
     return child.status == 0;
 }

@@ -18,6 +18,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_glance.h"
 #include "hypervisor/vm/vm_nics.h"
@@ -305,17 +306,17 @@ static void take_setting(struct vm *vm, const char *name, struct json_object *va
     const struct vm_setting *setting = vm_setting_of_member(name);
     TEXT(expected, VALUE_WHY_BYTES);
     if (setting == NULL)
-        text_add(why, "%s: unknown member", name);
+        text_fail(why, CODE_DESCRIPTION, "%s: unknown member", name);
     else if (!vm_setting_read(setting, &vm->machine.hardware, value, &expected))
-        text_add(why, "invalid %s %.100s: %s", name,
-                 json_object_to_json_string_ext(value, JSON_C_TO_STRING_NOSLASHESCAPE),
-                 expected.bytes);
+        text_fail(why, CODE_DESCRIPTION, "invalid %s %.100s: %s", name,
+                  json_object_to_json_string_ext(value, JSON_C_TO_STRING_NOSLASHESCAPE),
+                  expected.bytes);
 }
 
 static bool take_members(struct vm *vm, struct text *why)
 {
     if (!json_object_is_type(vm->json, json_type_object)) {
-        text_add(why, "not a JSON object");
+        text_fail(why, CODE_DESCRIPTION, "not a JSON object");
         return false;
     }
     json_object_object_foreach(vm->json, name, value)
@@ -324,15 +325,15 @@ static bool take_members(struct vm *vm, struct text *why)
         if (member == NULL)
             take_setting(vm, name, value, why);
         else if (!member->read(vm, value))
-            text_add(why, "%s %s, not %.150s", name, member->rule,
-                     json_object_to_json_string_ext(value, JSON_C_TO_STRING_NOSLASHESCAPE));
+            text_fail(why, CODE_DESCRIPTION, "%s %s, not %.150s", name, member->rule,
+                      json_object_to_json_string_ext(value, JSON_C_TO_STRING_NOSLASHESCAPE));
         if (why->length > 0)
             return false;
     }
     for (size_t i = 0; i < MEMBERS; i++) {
         if (!members[i].is_needed || json_object_object_get_ex(vm->json, members[i].name, NULL))
             continue;
-        text_add(why, "%s is missing", members[i].name);
+        text_fail(why, CODE_DESCRIPTION, "%s is missing", members[i].name);
         return false;
     }
     return true;
@@ -344,9 +345,9 @@ static bool parse(struct vm *vm, const char *bytes, size_t count, struct text *w
     vm->json = parsed.value;
     if (parsed.error == json_tokener_success)
         return take_members(vm, why);
-    text_add(why, "line %u: %s", parsed.line,
-             parsed.error == json_tokener_continue ? "unexpected end of file"
-                                                   : json_tokener_error_desc(parsed.error));
+    text_fail(why, CODE_DESCRIPTION, "line %u: %s", parsed.line,
+              parsed.error == json_tokener_continue ? "unexpected end of file"
+                                                    : json_tokener_error_desc(parsed.error));
     return false;
 }
 
@@ -371,10 +372,11 @@ static bool read_description(struct vm *vm, int file, const char *path, struct t
     size_t count = read_all(file, bytes);
     bool is_read = count > 0 && parse(vm, bytes, count, &problem);
     if (!is_read) {
-        text_add(why, "%s: %s", path,
-                 count > 0    ? problem.bytes
-                 : errno != 0 ? path_beneath_error_text(-errno)
-                              : "the file is empty");
+        text_fail(why, count <= 0 && errno != 0 ? code_of_errno(errno) : CODE_DESCRIPTION, "%s: %s",
+                  path,
+                  count > 0    ? problem.bytes
+                  : errno != 0 ? path_beneath_error_text(-errno)
+                               : "the file is empty");
         vm_unload(vm);
     }
     return is_read;
@@ -398,7 +400,7 @@ static int find_folder(struct vm *vm, const char *directory, struct text *why)
                      ? path_beneath_open(named, ".", O_PATH | O_DIRECTORY, 0)
                      : -1;
     if (folder < 0 || fstat(folder, &found) != 0) {
-        text_add(why, "%s: %s", directory, path_beneath_error_text(-errno));
+        text_fail(why, code_of_errno(errno), "%s: %s", directory, path_beneath_error_text(-errno));
         cleanup_close_descriptor(&folder);
         return -1;
     }
@@ -450,7 +452,7 @@ int vm_open_input(const char *file, struct text *why)
     if (input == -ENXIO)
         input = buffer_stream(file);
     if (input < 0)
-        text_add(why, "%s: %s", file, path_beneath_error_text(-errno));
+        text_fail(why, code_of_errno(errno), "%s: %s", file, path_beneath_error_text(-errno));
     return input >= 0 ? input : -1;
 }
 
@@ -469,7 +471,7 @@ static bool load_found(struct vm *vm, const char *name, struct text *why)
     vm_path(vm, name, path);
     CLEANUP_CLOSE int file = vm_open(vm, name, O_RDONLY, 0);
     if (file == -ENOENT) {
-        text_add(why, "%s: not a VM: the directory has no vm.json", vm->directory);
+        text_fail(why, CODE_NO_VM, "%s: not a VM: the directory has no vm.json", vm->directory);
         return false;
     }
     note_origin(vm, file);

@@ -13,6 +13,7 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/vm_original.h"
 
 // Followed by a checksum of the path. The value is the path.
@@ -112,8 +113,8 @@ static bool record_grant(const struct vm *vm, const char *path, struct text *why
     CLEANUP_CLOSE int directory = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
     if (directory >= 0 && add_grant(directory, path))
         return true;
-    text_add(why, "%s: cannot record that the VM may use %s: %s", vm->directory, path,
-             path_beneath_error_text(-errno));
+    text_fail(why, code_of_errno(errno), "%s: cannot record that the VM may use %s: %s",
+              vm->directory, path, path_beneath_error_text(-errno));
     return false;
 }
 
@@ -201,13 +202,13 @@ static enum vm_access check_users_path(const struct vm *vm, const char *path, st
     if ((file == -EXDEV || file == -ELOOP) && is_users_own(vm, directory, path))
         return VM_ACCESS_USERS;
     if (file == -EXDEV)
-        text_add(why,
-                 "%s: refused: it is outside the VM's directory, and a user other than root can "
-                 "change this VM; to allow it, name its absolute path with `lunvm attach` or "
-                 "`lunvm define`",
-                 path);
+        text_fail(why, CODE_ACCESS,
+                  "%s: refused: it is outside the VM's directory, and a user other than root can "
+                  "change this VM; to allow it, name its absolute path with `lunvm attach` or "
+                  "`lunvm define`",
+                  path);
     else
-        text_add(why, "%s: refused: %s", path, path_beneath_error_text(file));
+        text_fail(why, CODE_ACCESS, "%s: refused: %s", path, path_beneath_error_text(file));
     return VM_ACCESS_DENIED;
 }
 
@@ -226,10 +227,10 @@ bool vm_access_check_bridge(const struct vm *vm, const struct card_options *card
     CLEANUP_CLOSE int directory = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
     if (has_grant(directory, network_of(card).name))
         return true;
-    text_add(why,
-             "%s: refused: a user other than root can change this VM; to allow this network, name "
-             "it with `lunvm attach` or `lunvm define`",
-             network_of(card).name);
+    text_fail(why, CODE_ACCESS,
+              "%s: refused: a user other than root can change this VM; to allow this network, name "
+              "it with `lunvm attach` or `lunvm define`",
+              network_of(card).name);
     return false;
 }
 

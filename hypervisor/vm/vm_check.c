@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/topology.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_drives.h"
@@ -16,8 +17,9 @@ bool vm_check_tap_name(const char *name, struct text *why)
 {
     bool is_valid = *name != '\0' && strlen(name) < IFNAMSIZ && strpbrk(name, "/: \t\n") == NULL;
     if (!is_valid)
-        text_add(why, "invalid tap device name '%s': use 1 to 15 bytes without '/', ':' or spaces",
-                 name);
+        text_fail(why, CODE_SETTING,
+                  "invalid tap device name '%s': use 1 to 15 bytes without '/', ':' or spaces",
+                  name);
     return is_valid;
 }
 
@@ -26,8 +28,9 @@ bool vm_check_mac(const uint8_t mac[CARD_MAC_BYTES], struct text *why)
     static const uint8_t zero[CARD_MAC_BYTES];
     bool is_valid = memcmp(mac, zero, sizeof(zero)) != 0;
     if (!is_valid)
-        text_add(why, "invalid MAC address '00:00:00:00:00:00': it must not be all zeros (example: "
-                      "02:12:34:56:78:9a)");
+        text_fail(why, CODE_SETTING,
+                  "invalid MAC address '00:00:00:00:00:00': it must not be all zeros (example: "
+                  "02:12:34:56:78:9a)");
     return is_valid;
 }
 
@@ -43,7 +46,7 @@ static bool check_fits(const char *name, uint64_t bytes, const char *bound_name,
 {
     if (bound_bytes == 0 || bytes <= bound_bytes)
         return true;
-    text_add(why, "%s (", name);
+    text_fail(why, CODE_SETTING, "%s (", name);
     text_add_size(why, bytes);
     text_add(why, ") is larger than %s (", bound_name);
     text_add_size(why, bound_bytes);
@@ -74,7 +77,8 @@ bool vm_check_memory(struct vm_memory_sizes now, struct vm_memory_sizes before, 
 bool vm_check_hardware(const struct machine_options *machine, struct text *why)
 {
     if (machine->hardware.uefi != HARDWARE_UEFI_OFF && machine->boot.kernel != NULL) {
-        text_add(why, "a VM boots either with --uefi or directly into a --kernel, not both");
+        text_fail(why, CODE_SETTING,
+                  "a VM boots either with --uefi or directly into a --kernel, not both");
         return false;
     }
     for (unsigned i = 0; i < machine->card_count; i++) {
@@ -82,7 +86,7 @@ bool vm_check_hardware(const struct machine_options *machine, struct text *why)
             return false;
     }
     if (machine->cdrom.is_present && !hardware_has_level(&machine->hardware, 2)) {
-        text_add(why, "a CD-ROM drive needs hardware level 2; add --hardware 2");
+        text_fail(why, CODE_UNSUPPORTED, "a CD-ROM drive needs hardware level 2; add --hardware 2");
         return false;
     }
     return vm_settings_check_level(&machine->hardware, why) &&
@@ -97,7 +101,7 @@ bool vm_check_disk_name(const struct vm *vm, const char *path, struct text *why)
     const char *name = vm_inside(vm, path);
     for (size_t i = 0; name != NULL && i < sizeof(reserved) / sizeof(reserved[0]); i++) {
         if (strcmp(name, reserved[i]) == 0) {
-            text_add(why, "%s cannot be a disk: lunvm uses this file itself", path);
+            text_fail(why, CODE_SETTING, "%s cannot be a disk: lunvm uses this file itself", path);
             return false;
         }
     }
@@ -119,7 +123,7 @@ static bool check_disk(const struct vm *vm, unsigned index, struct text *why)
     const char *disk = vm->disks[index];
     for (unsigned i = 0; i < index; i++) {
         if (is_same_disk(vm->disks[i], disk)) {
-            text_add(why, "%s: the VM would have this disk twice", disk);
+            text_fail(why, CODE_SETTING, "%s: the VM would have this disk twice", disk);
             return false;
         }
     }
@@ -142,7 +146,8 @@ static bool check_boot_file(const char *path, struct text *why)
     struct stat found;
     bool is_valid = path == NULL || (stat(path, &found) == 0 && S_ISREG(found.st_mode));
     if (!is_valid)
-        text_add(why, "%s: a kernel, initrd or firmware must be a regular file", path);
+        text_fail(why, CODE_BOOT_FILE, "%s: a kernel, initrd or firmware must be a regular file",
+                  path);
     return is_valid;
 }
 
@@ -150,12 +155,13 @@ bool vm_check_description(const struct vm *vm, struct text *why)
 {
     const struct boot_options *boot = &vm->machine.boot;
     if (boot->kernel == NULL && boot->initrd != NULL) {
-        text_add(why, "the description has an initrd but no kernel");
+        text_fail(why, CODE_SETTING, "the description has an initrd but no kernel");
         return false;
     }
     if (boot->kernel == NULL && boot->firmware == NULL && vm->disk_count == 0 &&
         !vm->machine.cdrom.is_present) {
-        text_add(why, "the description has nothing to boot: name a kernel, firmware or a disk");
+        text_fail(why, CODE_SETTING,
+                  "the description has nothing to boot: name a kernel, firmware or a disk");
         return false;
     }
     for (unsigned i = 0; i < vm->machine.card_count; i++) {

@@ -12,6 +12,7 @@
 #include "base/host/draft.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/machine_clock.h"
 
 enum { FILE_BYTES_MAX = 256 };
@@ -55,6 +56,7 @@ bool vm_clock_store(const struct vm *vm, int64_t offset, struct text *why)
     CLEANUP_CLOSE int folder = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
     if (folder >= 0 && replace(folder, &contents))
         return true;
-    text_add(why, "%s/" VM_CLOCK ": %s", vm->directory, path_beneath_error_text(-errno));
+    text_fail(why, code_of_errno(errno), "%s/" VM_CLOCK ": %s", vm->directory,
+              path_beneath_error_text(-errno));
     return false;
 }

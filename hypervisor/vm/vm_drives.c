@@ -17,6 +17,7 @@
 #include "base/crc32c.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_access.h"
 
@@ -58,8 +59,9 @@ bool vm_parse_disk_bus(struct hardware *hardware, const char *value, struct text
     for (unsigned i = 0; value != NULL; i++) {
         int bus = take_item(&value, buses);
         if (bus < 0 || i == MACHINE_DISKS_MAX) {
-            text_add(why, "use virtio or ahci, or one of them for each of up to 16 disks (example: "
-                          "ahci,virtio)");
+            text_fail(why, CODE_SETTING,
+                      "use virtio or ahci, or one of them for each of up to 16 disks (example: "
+                      "ahci,virtio)");
             return false;
         }
         vm_set_disk_bus(hardware, i, bus != 0);
@@ -82,7 +84,7 @@ bool vm_parse_physical_sector(struct hardware *hardware, const char *value, stru
 {
     uint64_t bytes;
     if (!value_parse_size(value, NULL, &bytes, NULL) || (bytes != 512 && bytes != 4096)) {
-        text_add(why, "use 4096 or 512");
+        text_fail(why, CODE_SETTING, "use 4096 or 512");
         return false;
     }
     hardware->has_small_sectors = bytes == 512;
@@ -101,7 +103,8 @@ bool vm_parse_boot_order(struct hardware *hardware, const char *value, struct te
     int first = take_item(&value, devices);
     int second = value != NULL ? take_item(&value, devices) : first + 1;
     if (first < 0 || second < 0 || first % 2 == second % 2 || value != NULL) {
-        text_add(why, "use disk,cdrom or cdrom,disk; a VM cannot boot from the network");
+        text_fail(why, CODE_SETTING,
+                  "use disk,cdrom or cdrom,disk; a VM cannot boot from the network");
         return false;
     }
     hardware->boots_cdrom_first = (unsigned)first % 2;
@@ -164,25 +167,25 @@ bool vm_medium_check(const char *path, struct text *why)
     int error = is_open ? 0 : errno;
     const char *compression = is_open ? find_compression(file) : NULL;
     if (error == ENXIO || error == EISDIR || (is_open && !S_ISREG(found.st_mode)))
-        text_add(why, "%s: a CD image must be a regular file", path);
+        text_fail(why, CODE_IMAGE, "%s: a CD image must be a regular file", path);
     else if (!is_open)
-        text_add(why, "%s: %s", path, path_beneath_error_text(-error));
+        text_fail(why, code_of_errno(error), "%s: %s", path, path_beneath_error_text(-error));
     else if (found.st_size == 0)
-        text_add(why, "%s: the CD image is empty", path);
+        text_fail(why, CODE_IMAGE, "%s: the CD image is empty", path);
     else if (compression != NULL)
-        text_add(why, "%s: the file is compressed with %s; unpack the CD image first", path,
-                 compression);
+        text_fail(why, CODE_IMAGE, "%s: the file is compressed with %s; unpack the CD image first",
+                  path, compression);
     else if ((uint64_t)found.st_size < find_stated_bytes(file))
-        text_add(why,
-                 "%s: the CD image is incomplete: it has %" PRIu64 " of %" PRIu64
-                 " bytes; download "
-                 "it again, or pad it with `truncate` to use it as it is",
-                 path, (uint64_t)found.st_size, find_stated_bytes(file));
+        text_fail(why, CODE_IMAGE,
+                  "%s: the CD image is incomplete: it has %" PRIu64 " of %" PRIu64
+                  " bytes; download "
+                  "it again, or pad it with `truncate` to use it as it is",
+                  path, (uint64_t)found.st_size, find_stated_bytes(file));
     else if (found.st_size % ATAPI_BLOCK_BYTES != 0)
-        text_add(why,
-                 "%s: not a CD image, or an incomplete one: its size (%" PRIu64 " bytes) is not a "
-                 "multiple of 2048; if it is complete, pad it with `truncate -s %%2048`",
-                 path, (uint64_t)found.st_size);
+        text_fail(why, CODE_IMAGE,
+                  "%s: not a CD image, or an incomplete one: its size (%" PRIu64 " bytes) is not a "
+                  "multiple of 2048; if it is complete, pad it with `truncate -s %%2048`",
+                  path, (uint64_t)found.st_size);
     else
         return true;
     return false;
@@ -264,7 +267,8 @@ bool vm_medium_take_in(const char *directory, const char *wish, char name[PATH_M
     struct stat image, folder;
     if (!find_image(directory, wish, path) || stat(path, &image) != 0 ||
         stat(directory, &folder) != 0) {
-        text_add(why, "CD image '%s': %s", wish, path_beneath_error_text(-errno));
+        text_fail(why, code_of_errno(errno), "CD image '%s': %s", wish,
+                  path_beneath_error_text(-errno));
         return false;
     }
     if (!vm_medium_check(path, why))

@@ -19,6 +19,7 @@
 #include "base/host/node_name.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_glance.h"
 
@@ -135,17 +136,18 @@ static bool refuse(const struct vm *vm, int error, struct text *why)
     if (file >= 0 && error == EAGAIN) {
         bool is_running = is_run_part_locked(file);
         read_runner(file, &holder);
-        text_add(
-            why,
+        text_fail(
+            why, is_running ? CODE_VM_RUNNING : CODE_BUSY,
             is_running
                 ? "%s: the VM is running on %s"
                 : "%s: another command is changing this VM, on %s; try again when it has finished",
             vm->directory, holder.node);
     } else if (error == ENOENT) {
-        text_add(why, "%s: another command has deleted or renamed this VM", vm->directory);
+        text_fail(why, CODE_BUSY, "%s: another command has deleted or renamed this VM",
+                  vm->directory);
     } else {
-        text_add(why, "%s: cannot lock the VM: " VM_LOCK ": %s", vm->directory,
-                 path_beneath_error_text(-error));
+        text_fail(why, code_of_errno(error), "%s: cannot lock the VM: " VM_LOCK ": %s",
+                  vm->directory, path_beneath_error_text(-error));
     }
     if (file >= 0)
         close(file);
@@ -172,7 +174,7 @@ static bool keep_locked(struct vm *vm, int file, struct text *why)
         vm->lock = file;
         return true;
     }
-    text_add(why, "%s/running: %s", vm->directory, strerror(errno));
+    text_fail(why, code_of_errno(errno), "%s/running: %s", vm->directory, strerror(errno));
     close(file);
     return false;
 }
@@ -229,7 +231,7 @@ bool vm_reload(struct vm *vm, struct text *why)
     vm_unload(vm);
     bool is_loaded = vm_load(vm, directory, why);
     if (is_loaded && vm->inode != inode) {
-        text_add(why, "%s: another command has replaced this VM; try again", directory);
+        text_fail(why, CODE_BUSY, "%s: another command has replaced this VM; try again", directory);
         vm_unload(vm);
         is_loaded = false;
     }
@@ -262,10 +264,10 @@ bool vm_lock_beside(struct vm *vm, const char *group, struct text *why)
     struct vm_runner runner;
     vm_find_runner(vm, &runner);
     if (!runner.is_running || strcmp(runner.group, group) != 0) {
-        text_add(why,
-                 "%s is a different VM on the destination; check that both hosts mount the same "
-                 "volume there",
-                 vm->directory);
+        text_fail(why, CODE_NO_VM,
+                  "%s is a different VM on the destination; check that both hosts mount the same "
+                  "volume there",
+                  vm->directory);
         return false;
     }
     vm->lock = lock(vm, F_OFD_SETLK, shared_whole);
@@ -279,7 +281,7 @@ bool vm_settle_here(struct vm *vm, struct text *why)
     if ((mkdir(VM_RUN, 0700) != 0 && errno != EEXIST) ||
         (mkdir(path, 0700) != 0 && errno != EEXIST) ||
         (vm->here = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
-        text_add(why, "%s: %s", path, strerror(errno));
+        text_fail(why, code_of_errno(errno), "%s: %s", path, strerror(errno));
         return false;
     }
     for (int i = 0; i < SETTLE_TRIES; i++) { // one that has just left may be ending still
@@ -287,8 +289,9 @@ bool vm_settle_here(struct vm *vm, struct text *why)
             return true;
         usleep(SETTLE_REST_US);
     }
-    text_add(why, "%s: the VM is still running on this node, although its volume was unavailable",
-             vm->directory);
+    text_fail(why, CODE_VM_RUNNING,
+              "%s: the VM is still running on this node, although its volume was unavailable",
+              vm->directory);
     return false;
 }
 

@@ -8,6 +8,7 @@
 #include "base/cli/value.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/hardware.h"
 #include "hypervisor/vm/vm_check.h"
 
@@ -32,15 +33,15 @@ static enum key find_key(const char *name, size_t length)
 
 static bool refuse_key(const char *name, struct text *why)
 {
-    text_add(why,
-             "unknown NIC setting '%.60s': use bridge, tap, vlan, model, mac, mtu, queues or link",
-             name);
+    text_fail(why, CODE_SETTING,
+              "unknown NIC setting '%.60s': use bridge, tap, vlan, model, mac, mtu, queues or link",
+              name);
     return false;
 }
 
 static bool refuse_value(enum key key, const char *value, const char *rule, struct text *why)
 {
-    text_add(why, "invalid %s '%.60s': use %s", keys[key], value, rule);
+    text_fail(why, CODE_SETTING, "invalid %s '%.60s': use %s", keys[key], value, rule);
     return false;
 }
 
@@ -105,18 +106,22 @@ static bool check(const struct card_options *card, struct text *why)
     enum { E1000_MTU_MAX = 16110 };
     bool has_bridge = card->bridge[0] != '\0';
     if (card->tap == NULL && !has_bridge)
-        text_add(why, "a NIC needs bridge=NAME, the name of a tap device, or 'user'");
+        text_fail(why, CODE_SETTING,
+                  "a NIC needs bridge=NAME, the name of a tap device, or 'user'");
     else if (card->tap != NULL && has_bridge)
-        text_add(why,
-                 "a NIC cannot have both bridge=%s and '%.60s': lunvm creates the tap device for a "
-                 "bridge",
-                 card->bridge, card->tap);
+        text_fail(
+            why, CODE_SETTING,
+            "a NIC cannot have both bridge=%s and '%.60s': lunvm creates the tap device for a "
+            "bridge",
+            card->bridge, card->tap);
     else if (card->vlan != 0 && !has_bridge)
-        text_add(why, "vlan=%u needs bridge=NAME", card->vlan);
+        text_fail(why, CODE_SETTING, "vlan=%u needs bridge=NAME", card->vlan);
     else if (card->model == CARD_E1000 && card->queues > 1)
-        text_add(why, "queues=%u needs model=virtio: an e1000 has one queue", card->queues);
+        text_fail(why, CODE_SETTING, "queues=%u needs model=virtio: an e1000 has one queue",
+                  card->queues);
     else if (card->model == CARD_E1000 && card->mtu > E1000_MTU_MAX)
-        text_add(why, "mtu=%u is too large for an e1000: use at most %d", card->mtu, E1000_MTU_MAX);
+        text_fail(why, CODE_SETTING, "mtu=%u is too large for an e1000: use at most %d", card->mtu,
+                  E1000_MTU_MAX);
     else
         return true;
     return false;
@@ -144,7 +149,7 @@ static bool parse_item(struct card_options *card, char *item, bool is_first, uns
     if (key == KEYS)
         key = is_first ? TAP : MAC;
     if ((*given >> key & 1) != 0) {
-        text_add(why, "the NIC setting %s is given twice", keys[key]);
+        text_fail(why, CODE_SETTING, "the NIC setting %s is given twice", keys[key]);
         return false;
     }
     *given |= 1u << key;
@@ -180,7 +185,7 @@ bool vm_nic_read(struct card_options *card, struct json_object *object, bool is_
 {
     *card = (struct card_options){.tap = NULL};
     if (!json_object_object_get_ex(object, keys[MAC], NULL)) {
-        text_add(why, "a NIC needs mac, its MAC address");
+        text_fail(why, CODE_SETTING, "a NIC needs mac, its MAC address");
         return false;
     }
     json_object_object_foreach(object, name, value)
@@ -241,9 +246,9 @@ bool vm_nic_check_level(const struct card_options *card, const struct hardware *
     vm_nic_add_settings(&settings, card);
     if (settings.length == 0 || hardware_has_level(hardware, 2))
         return true;
-    text_add(why,
-             "a NIC with %s needs hardware level 2; set it with --hardware 2 while the VM is off",
-             settings.bytes + strlen(", "));
+    text_fail(why, CODE_UNSUPPORTED,
+              "a NIC with %s needs hardware level 2; set it with --hardware 2 while the VM is off",
+              settings.bytes + strlen(", "));
     return false;
 }
 

@@ -12,6 +12,7 @@
 #include "base/host/program_answer.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 static bool is_disk(const struct vm *vm, const char *path)
 {
@@ -61,12 +62,13 @@ bool vm_original_check_untouched(const struct vm *vm, const char *path, struct t
     enum vm_original found =
         is_disk(vm, path) ? vm_original_find(vm->directory, path) : VM_ORIGINAL_NO;
     if (found == VM_ORIGINAL_UNKNOWN)
-        text_add(why, "%s: cannot tell whether the VM's volume is a copy of this disk's", path);
+        text_fail(why, CODE_ACCESS,
+                  "%s: cannot tell whether the VM's volume is a copy of this disk's", path);
     else if (found == VM_ORIGINAL_YES)
-        text_add(why,
-                 "%s: refused: the VM is on a copy of a volume, and this disk is on the original "
-                 "or on another copy; name the copy's own file with `lunvm edit`",
-                 path);
+        text_fail(why, CODE_ACCESS,
+                  "%s: refused: the VM is on a copy of a volume, and this disk is on the original "
+                  "or on another copy; name the copy's own file with `lunvm edit`",
+                  path);
     return found == VM_ORIGINAL_NO;
 }
 
@@ -80,8 +82,9 @@ bool vm_original_check_links(const char *named, const char *real, struct text *w
         if ((end < length && named[end] != '/') || lstat(way, &found) != 0 ||
             !S_ISLNK(found.st_mode) || vm_original_find(dirname(way), real) == VM_ORIGINAL_NO)
             continue;
-        text_add(why, "%s: refused: a link on a copy of a volume may lead to the original's VM, %s",
-                 named, real);
+        text_fail(why, CODE_ACCESS,
+                  "%s: refused: a link on a copy of a volume may lead to the original's VM, %s",
+                  named, real);
         return false;
     }
     return true;

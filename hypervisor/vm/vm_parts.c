@@ -6,6 +6,7 @@
 
 #include "base/cli/value.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/machine_files.h"
@@ -50,14 +51,14 @@ int vm_select_disk(const struct vm *vm, const char *wish, struct text *why)
         return index;
     index = guest_disk_index(wish);
     if (index >= 0 && !has_certain_guest_names(vm))
-        text_add(why,
-                 "%s: a running or saved guest may have given this name to any disk; give the "
-                 "disk's file name",
-                 wish);
+        text_fail(why, CODE_AMBIGUOUS,
+                  "%s: a running or saved guest may have given this name to any disk; give the "
+                  "disk's file name",
+                  wish);
     else if (index >= 0 && index < (int)vm->disk_count)
         return index;
     else
-        text_add(why, "%s: the VM has no such disk", wish);
+        text_fail(why, CODE_NO_DEVICE, "%s: the VM has no such disk", wish);
     for (unsigned i = 0; i < vm->disk_count; i++) {
         const char *name = vm_inside(vm, vm->disks[i]);
         text_add(why, "%s%s", i == 0 ? "; its disks are " : ", ",
@@ -70,9 +71,9 @@ bool vm_add_disk(struct vm *vm, const char *wish, bool *is_new, struct text *why
 {
     char name[PATH_MAX];
     if (vm->disk_count == MACHINE_DISKS_MAX)
-        text_add(why, "%s: a VM can have at most 16 disks", wish);
+        text_fail(why, CODE_LIMIT, "%s: a VM can have at most 16 disks", wish);
     else if (vm_find_disk(vm, wish) >= 0)
-        text_add(why, "%s: the VM already has this disk", wish);
+        text_fail(why, CODE_EXISTS, "%s: the VM already has this disk", wish);
     else if (machine_disk_make(vm->directory, wish, name, why)) {
         *is_new = strchr(name, '/') == NULL;
         if (*is_new)
@@ -111,10 +112,10 @@ int vm_find_card(const struct vm *vm, const char *wish, struct text *why)
     }
     if (count == 1)
         return index;
-    text_add(why,
-             count == 0 ? "%s: the VM has no such NIC"
-                        : "%s: the VM has several such NICs; give the MAC address of one",
-             wish);
+    text_fail(why, count == 0 ? CODE_NO_DEVICE : CODE_AMBIGUOUS,
+              count == 0 ? "%s: the VM has no such NIC"
+                         : "%s: the VM has several such NICs; give the MAC address of one",
+              wish);
     return -1;
 }
 
@@ -122,7 +123,7 @@ bool vm_add_card(struct vm *vm, const struct card_options *card, struct text *wh
 {
     struct machine_options *machine = &vm->machine;
     if (machine->card_count == MACHINE_CARDS_MAX) {
-        text_add(why, "%s: a VM can have at most 8 NICs", vm->name);
+        text_fail(why, CODE_LIMIT, "%s: a VM can have at most 8 NICs", vm->name);
         return false;
     }
     if ((card->tap != NULL && !vm_check_tap_name(card->tap, why)) ||

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 
@@ -102,7 +103,7 @@ static bool lock_unfinished(struct vm *vm, int folder, struct text *why)
                             ? flock(folder, LOCK_EX | LOCK_NB) == 0 && is_left_by_unpack(folder)
                             : is_left_by_define(folder);
     if (!is_abandoned)
-        text_add(why, "%s: another command is creating this VM", vm->directory);
+        text_fail(why, CODE_BUSY, "%s: another command is creating this VM", vm->directory);
     return is_abandoned;
 }
 

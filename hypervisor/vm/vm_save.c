@@ -10,6 +10,7 @@
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_nics.h"
@@ -143,6 +144,7 @@ bool vm_save(const struct vm *vm, const char *directory, struct text *why)
     if (is_saved)
         vm_access_update(vm, folder);
     else
-        text_add(why, "%s/" VM_DESCRIPTION ": %s", directory, path_beneath_error_text(-errno));
+        text_fail(why, code_of_errno(errno), "%s/" VM_DESCRIPTION ": %s", directory,
+                  path_beneath_error_text(-errno));
     return is_saved;
 }

@@ -8,6 +8,7 @@
 
 #include "base/cli/value.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 const struct vm_setting *vm_setting_of_member(const char *member)
 {
@@ -170,8 +171,8 @@ bool vm_settings_check_level(const struct hardware *hardware, struct text *why)
         TEXT(value, VM_SETTING_TEXT_BYTES);
         vm_setting_format(setting, hardware, &value);
         if (value.length > 0 && !hardware_has_level(hardware, setting->level)) {
-            text_add(why, "%s %.60s needs hardware level %u; add --hardware %u", setting->member,
-                     value.bytes, setting->level, setting->level);
+            text_fail(why, CODE_UNSUPPORTED, "%s %.60s needs hardware level %u; add --hardware %u",
+                      setting->member, value.bytes, setting->level, setting->level);
             return false;
         }
     }

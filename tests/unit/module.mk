@@ -761,7 +761,7 @@ tests/unit/test_moving_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_foreign_disk
 tests/unit/test_foreign_disk_SOURCES   := tests/unit/hypervisor/test_foreign_disk.c
-tests/unit/test_foreign_disk_LIBRARIES := hypervisor/storage hypervisor/vm fs vhd base
+tests/unit/test_foreign_disk_LIBRARIES := hypervisor/storage hypervisor/vm hypervisor/errors fs vhd base
 tests/unit/test_foreign_disk_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_control_socket

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/step.h"
 #include "hypervisor/vm/catalog/snapshot.h"
@@ -60,8 +61,8 @@ bool arrival_find_machine(struct arrival *arrival, struct vm *vm)
 static bool has_its_end(struct arrival *arrival)
 {
     return arrival->manifest.id == 0 || le64_get(arrival->places.state) != 0 ||
-           section_stream_fail(&arrival->from,
-                               "the file is truncated, or damaged in section \"places\"");
+           section_stream_refuse(&arrival->from, CODE_STREAM,
+                                 "the file is truncated, or damaged in section \"places\"");
 }
 
 bool arrival_open(struct arrival *arrival, const struct vm *vm, const struct arrival_wish *wish)

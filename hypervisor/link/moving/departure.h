@@ -47,4 +47,5 @@ struct departure {
     // For when the mover has ended.
     atomic_bool may_be_offered, may_have_gone, is_done;
     char why[PATH_MAX + 300];
+    int code; // of `why`
 };

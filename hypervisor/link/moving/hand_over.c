@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/control_client.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/step.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/log/vm_log.h"
@@ -24,11 +25,12 @@ bool hand_over_prepare(const struct disk_exports *exports, uint64_t *generations
         json_object_put(row);
         if (generations[i] != 0 && !waits && !exports->is_foreign[i])
             continue;
-        text_add(why, "%s: %s", exports->vm->disks[i],
-                 exports->is_foreign[i]
-                     ? "the disk is not on a lunfs volume; move it to one with `lunvm move-storage`"
-                 : waits ? "the guest is waiting for space on this disk; free some space first"
-                         : "the disk is not currently exported");
+        text_fail(
+            why, CODE_NO_VOLUME, "%s: %s", exports->vm->disks[i],
+            exports->is_foreign[i]
+                ? "the disk is not on a lunfs volume; move it to one with `lunvm move-storage`"
+            : waits ? "the guest is waiting for space on this disk; free some space first"
+                    : "the disk is not currently exported");
         return false;
     }
     return true;
@@ -143,7 +145,8 @@ bool hand_over_offer(struct hand_over *hand_over, struct text *why)
 {
     bool is_done = ask(hand_over, 0, hand_over->count) == HAND_OVER_OURS;
     if (!is_done)
-        text_add(why, "cannot hand the disks over; see the VM's log in /run/lunvm on its host");
+        text_fail(why, CODE_EXPORT,
+                  "cannot hand the disks over; see the VM's log in /run/lunvm on its host");
     return is_done;
 }
 

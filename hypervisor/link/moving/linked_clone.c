@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/hand_over.h"
 
 bool linked_original_open(struct linked_original *original, const struct vm *vm, struct text *why)
@@ -18,17 +19,19 @@ bool linked_original_open(struct linked_original *original, const struct vm *vm,
         !manifest_fits(&original->manifest, vm, why))
         return false;
     if (le64_get(original->places.state) == 0)
-        return section_stream_fail(
-            state,
+        return section_stream_refuse(
+            state, CODE_STREAM,
             "the saved state is damaged or from an older lunvm; restore the VM and save it again");
     if (vm->machine.vsock_cid != 0)
-        return section_stream_fail(state, "a VM with a vsock device (--vsock) cannot have linked "
-                                          "clones, because its context ID must be unique");
+        return section_stream_refuse(state, CODE_UNSUPPORTED,
+                                     "a VM with a vsock device (--vsock) cannot have linked "
+                                     "clones, because its context ID must be unique");
     for (unsigned i = 0; i < vm->disk_count; i++) {
         if (disk_exports_find_claim(vm->disks[i]) != original->manifest.generations[i])
-            return section_stream_fail(state,
-                                       "the VM's disks have been used since it was saved; boot it "
-                                       "with `lunvm start --force` and save it again");
+            return section_stream_refuse(
+                state, CODE_STATE_OUTDATED,
+                "the VM's disks have been used since it was saved; boot it "
+                "with `lunvm start --force` and save it again");
     }
     for (unsigned i = 0; i < vm->machine.card_count; i++)
         original->manifest.lost_slots |= 1u << original->manifest.slots.cards[i];
@@ -63,7 +66,7 @@ static bool share(int from, struct section_stream *to)
     ssize_t count;
     for (off_t at = 0; (count = copy_file_range(from, &at, to->file, NULL, 1 << 30, 0)) > 0;)
         continue;
-    return count == 0 || section_stream_fail(to, "%s", strerror(errno));
+    return count == 0 || section_stream_refuse(to, code_of_errno(errno), "%s", strerror(errno));
 }
 
 static bool put_own_head(struct section_stream *to, const struct manifest *manifest,

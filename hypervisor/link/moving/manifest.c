@@ -5,6 +5,7 @@
 
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/vm_settings.h"
 
 // Each member is named once, for both directions.
@@ -82,7 +83,8 @@ bool manifest_take(struct manifest *manifest, struct section_stream *from)
     manifest->description = json_object_get(json_object_object_get(p.object, "description"));
     json_object_put(p.object);
     return manifest->description != NULL ||
-           section_stream_fail(from, "the stream does not contain a valid VM description");
+           section_stream_refuse(from, CODE_STREAM,
+                                 "the stream does not contain a valid VM description");
 }
 
 void manifest_deinit(struct manifest *manifest)
@@ -117,8 +119,9 @@ static bool is_unchanged(const struct manifest *manifest, const struct vm *vm,
     struct json_object *was = json_object_object_get(manifest->description, name);
     if (json_object_equal(was, json_object_object_get(now, name)) != 0)
         return true;
-    text_add(why, "%s/vm.json: %s was %s when the VM was running, and has changed since",
-             vm->directory, name, was != NULL ? json_object_to_json_string(was) : "not set");
+    text_fail(why, CODE_STATE_OUTDATED,
+              "%s/vm.json: %s was %s when the VM was running, and has changed since", vm->directory,
+              name, was != NULL ? json_object_to_json_string(was) : "not set");
     return false;
 }
 
@@ -152,7 +155,7 @@ bool manifest_fits(const struct manifest *manifest, const struct vm *vm, struct 
         fits = setting->is_free_to_change || is_unchanged(manifest, vm, now, setting->member, why);
     json_object_put(now);
     if (fits && !(fits = has_devices(manifest, vm)))
-        text_add(why,
-                 "the VM description in the stream does not give the slots of all disks and NICs");
+        text_fail(why, CODE_STREAM,
+                  "the VM description in the stream does not give the slots of all disks and NICs");
     return fits;
 }

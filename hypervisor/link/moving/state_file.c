@@ -11,12 +11,14 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 enum { RUNS_A_SECTION = SECTION_BYTES_MAX / sizeof(struct state_run) };
 
 static bool fail(struct section_stream *stream)
 {
-    return section_stream_fail(stream, "%s", path_beneath_error_text(-errno));
+    return section_stream_refuse(stream, code_of_errno(errno), "%s",
+                                 path_beneath_error_text(-errno));
 }
 
 // For writing too: so it is read past the host's cache, where it would stand beside the machine's

@@ -16,6 +16,7 @@
 #include "base/cleanup.h"
 #include "base/host/child.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 #define HELPER "lunvm-vnc"
 
@@ -54,7 +55,8 @@ bool screen_files_open(struct screen_files *files, struct text *why)
     *files = (struct screen_files){-1, -1, -1, -1};
     if (open_frame(files) && open_inputs(files))
         return true;
-    text_add(why, "cannot create the shared memory of the screen: %s", strerror(errno));
+    text_fail(why, CODE_HOST_RESOURCES, "cannot create the shared memory of the screen: %s",
+              strerror(errno));
     return false;
 }
 
@@ -168,7 +170,7 @@ int screen_helper_start(const struct screen_files *files, enum screen_job job, i
                              &options);
     if (result == 0)
         return helper.ended;
-    text_add(why, "cannot run %s: %s", path, strerror(-result));
+    text_fail(why, CODE_PROGRAM_MISSING, "cannot run %s: %s", path, strerror(-result));
     child_release(&helper);
     return -1;
 }

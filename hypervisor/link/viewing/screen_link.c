@@ -10,6 +10,7 @@
 #include "base/host/socket_files.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/pages.h"
@@ -22,11 +23,11 @@ enum { CAPTURE_TIMEOUT_MS = 1000 * LINK_PATIENCE_S / 2 };
 
 static bool fail(const struct screen_link *link)
 {
-    text_add(link->why, "%s",
-             errno == EPIPE || errno == ECONNRESET ? "the VM has stopped or left its host"
-             : errno == EPROTO ? "the VM was started by an incompatible version of lunvm"
-             : errno == ETIMEDOUT || errno == EAGAIN ? "the VM process does not respond"
-                                                     : strerror(errno));
+    text_fail(link->why, CODE_SCREEN, "%s",
+              errno == EPIPE || errno == ECONNRESET ? "the VM has stopped or left its host"
+              : errno == EPROTO ? "the VM was started by an incompatible version of lunvm"
+              : errno == ETIMEDOUT || errno == EAGAIN ? "the VM process does not respond"
+                                                      : strerror(errno));
     return false;
 }
 
@@ -38,8 +39,9 @@ static bool take_files(struct screen_link *link, int supervisor)
     char byte;
     setsockopt(supervisor, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
     if (!socket_files_receive(supervisor, &byte, 1, files, 2, 0)) {
-        text_add(link->why, "the VM's supervisor refuses the connection, probably because the "
-                            "screen has too many viewers");
+        text_fail(link->why, CODE_SCREEN,
+                  "the VM's supervisor refuses the connection, probably because the "
+                  "screen has too many viewers");
         return false;
     }
     CLEANUP_CLOSE int frame = files[0];
@@ -58,7 +60,7 @@ bool screen_link_open_local(struct screen_link *link, const char *path, struct t
     *link = (struct screen_link){.why = why};
     int supervisor = local_socket_connect(path);
     if (supervisor < 0)
-        text_add(why, "%s: %s", path, strerror(-supervisor));
+        text_fail(why, CODE_SCREEN, "%s: %s", path, strerror(-supervisor));
     else if (!take_files(link, supervisor))
         close(supervisor);
     return link->frame != NULL;
@@ -111,7 +113,8 @@ static bool open_relay(struct screen_link *link, const char *path)
     return link_connect(relay, link->node, link->why) &&
            section_put(relay, "screen", path, strlen(path)) && section_expect(relay, "screen") &&
            (section_number(relay) == SCREEN_VERSION ||
-            section_stream_fail(relay, "it has an incompatible version of lunvm"));
+            section_stream_refuse(relay, CODE_OTHER_RELEASE,
+                                  "it has an incompatible version of lunvm"));
 }
 
 static bool put_page(void *frame, uint64_t page, const void *bytes)

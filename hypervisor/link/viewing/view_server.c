@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/screen/screen_files.h"
 #include "hypervisor/link/viewing/screen_link.h"
 #include "hypervisor/vm/log/vm_log.h"
@@ -141,7 +142,7 @@ bool view_server_run(const struct view_server_config *config, struct text *why)
     struct server server = {.config = config};
     if (screen_files_open(&server.screen, why) &&
         (server.frame = screen_frame_map(server.screen.frame, true)) == NULL)
-        text_add(why, "cannot map the screen's memory: %s", strerror(errno));
+        text_fail(why, CODE_HOST_RESOURCES, "cannot map the screen's memory: %s", strerror(errno));
     const int first[VIEWERS] = {config->ends[0], config->ends[1], config->listener,
                                 server.screen.inputs};
     for (unsigned i = 0; i < FILES; i++)

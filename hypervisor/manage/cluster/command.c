@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
-bool command_run(const char *const *arguments, const char *input, char **output, struct text *why)
+bool command_run_with_end(const char *const *arguments, const char *input, char **output,
+                          struct command_end *end, struct text *why)
 {
     const struct child_options options = {.input_text = input != NULL ? input : "",
                                           .output = CHILD_CAPTURED,
@@ -14,11 +16,18 @@ bool command_run(const char *const *arguments, const char *input, char **output,
     CLEANUP_CHILD struct child child;
     int result = child_start(&child, arguments, &options);
     child_wait(&child, CHILD_NO_LIMIT);
+    *end = (struct command_end){.has_run = result == 0, .status = child.status};
     if (result != 0)
-        text_add(why, "cannot run %s: %s", arguments[0], strerror(-result));
-    else if (child.status != 0 && !child_add_errors(&child, "lunvm: ", why))
-        text_add(why, "%s has failed", arguments[0]);
+        text_fail(why, CODE_PROGRAM_MISSING, "cannot run %s: %s", arguments[0], strerror(-result));
+    else if (child.status != 0 && !relay_child_errors(&child, &end->codes, why))
+        text_fail(why, CODE_PROGRAM_FAILED, "%s has failed", arguments[0]);
     if (output != NULL)
         *output = child.status == 0 ? child_read(child.output, SIZE_MAX, NULL) : NULL;
     return child.status == 0;
+}
+
+bool command_run(const char *const *arguments, const char *input, char **output, struct text *why)
+{
+    struct command_end end;
+    return command_run_with_end(arguments, input, output, &end, why);
 }

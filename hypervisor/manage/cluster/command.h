@@ -3,7 +3,19 @@
 #pragma once
 
 #include "base/host/child.h"
+#include "hypervisor/errors/relay.h"
 
 // `input` and `output` may be NULL; the caller frees `*output`. True if it exits with status 0.
-// Otherwise `why` gets its standard error as one line, without lunvm's own prefix.
+// Otherwise `why` gets its standard error as one line, without lunvm's own prefix, and the first
+// code.
 bool command_run(const char *const *arguments, const char *input, char **output, struct text *why);
+
+struct command_end {
+    bool has_run; // false: the program could not be started
+    int status;
+    struct code_set codes; // of a failure of lunvm
+};
+
+// The same, for a caller that acts on the kind of failure.
+bool command_run_with_end(const char *const *arguments, const char *input, char **output,
+                          struct command_end *end, struct text *why);

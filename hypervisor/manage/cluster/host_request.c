@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/command.h"
@@ -22,6 +23,17 @@ static bool put_json(struct section_stream *stream, const char *name, struct jso
 {
     const char *text = json_object_to_json_string_ext(object, JSON_C_TO_STRING_PLAIN);
     return strlen(text) <= SECTION_BYTES_MAX && section_put(stream, name, text, strlen(text));
+}
+
+void host_request_add_error(struct json_object *result, const struct text *why)
+{
+    json_add_text(result, "error", why->bytes);
+    json_add_signed(result, "code", why->code);
+}
+
+int host_request_code_of(struct json_object *result)
+{
+    return code_of_number(json_number(result, "code"), CODE_HOST_REFUSED);
 }
 
 // --- asking --------------------------------------------------------------------------------------
@@ -76,7 +88,7 @@ bool host_request_start(const char *host, const struct host_start *wish, struct 
     json_add_text(request, "bandwidth", wish->bandwidth);
     struct json_object *result = ask(host, request, &is_reached, why);
     if (json_object_object_get_ex(result, "error", &error))
-        text_add(why, "%s: %s", host, json_object_get_string(error));
+        text_fail(why, host_request_code_of(result), "%s: %s", host, json_object_get_string(error));
     bool has_started = result != NULL && error == NULL;
     if (has_started)
         command_event_note_host(host);
@@ -92,9 +104,9 @@ bool host_request_step(const char *host, const char *step, const char *argument,
     json_add_text(request, "argument", argument);
     struct json_object *result = ask(host, request, &is_reached, why);
     if (json_object_object_get_ex(result, "error", &error))
-        text_add(why, "%s", json_object_get_string(error));
+        text_fail(why, host_request_code_of(result), "%s", json_object_get_string(error));
     else if (result == NULL && is_reached)
-        text_add(why, "; its `lunvm listen` may be of an earlier release");
+        text_fail(why, CODE_OTHER_RELEASE, "; its `lunvm listen` may be of an earlier release");
     bool is_done = result != NULL && error == NULL;
     json_object_put(result);
     return is_done;
@@ -133,7 +145,7 @@ static struct json_object *start(struct json_object *request, const char *subcom
     if (directory == NULL || directory[0] != '/')
         json_add_text(result, "error", "the request does not name a VM's directory");
     else if (!command_run(arguments, NULL, NULL, &why))
-        json_add_text(result, "error", why.bytes);
+        host_request_add_error(result, &why);
     return result;
 }
 
@@ -143,7 +155,7 @@ static struct json_object *take_step(struct json_object *request, const char *st
     struct json_object *result = json_object_new_object();
     TEXT(why, WHY_BYTES);
     if (!host_step_run(step, argument != NULL ? argument : "", &why))
-        json_add_text(result, "error", why.bytes);
+        host_request_add_error(result, &why);
     return result;
 }
 

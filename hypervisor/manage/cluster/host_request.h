@@ -45,3 +45,7 @@ void host_request_release(const char *host, const char *directory);
 
 // The other end, after `peer` has got a section "request".
 void host_request_serve(struct section_stream *peer);
+
+// A result that reports a failure has the members "error" and, after release 8e960478, "code".
+void host_request_add_error(struct json_object *result, const struct text *why);
+int host_request_code_of(struct json_object *result);

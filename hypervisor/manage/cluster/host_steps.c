@@ -9,6 +9,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/command.h"
@@ -31,7 +32,7 @@ static bool close_host(const char *argument, struct text *why)
     (void)argument;
     bool is_closed = host_shutdown_begin();
     if (!is_closed)
-        text_add(why, "cannot record the shutdown in " VM_RUN);
+        text_fail(why, CODE_HOST_STEP, "cannot record the shutdown in " VM_RUN);
     return is_closed;
 }
 
@@ -65,7 +66,7 @@ static bool unmount_volume(const char *volume, struct text *why)
         if (state_of(volume) == MOUNT_ABSENT)
             return true;
     }
-    text_add(why, "the daemon of %s has not ended", volume);
+    text_fail(why, CODE_HOST_STEP, "the daemon of %s has not ended", volume);
     return false;
 }
 
@@ -80,7 +81,7 @@ static bool mount_volume(const char *volume, struct text *why)
     if (state_of(volume) != MOUNT_ABSENT)
         return true;
     if (volume[0] != '/' || !command_run(known, NULL, NULL, &ignored)) {
-        text_add(why, "/etc/fstab has no lunfs volume at %s", volume);
+        text_fail(why, CODE_NO_VOLUME, "/etc/fstab has no lunfs volume at %s", volume);
         return false;
     }
     return command_run(access("/run/systemd/system", F_OK) == 0 ? by_systemd : directly, NULL, NULL,
@@ -126,7 +127,7 @@ static struct json_object *give(const void *context)
     TEXT(why, WHY_BYTES);
     if (order->host != NULL ? !host_request_step(order->host, order->step, order->argument, &why)
                             : !host_step_run(order->step, order->argument, &why))
-        json_add_text(result, "error", why.bytes);
+        host_request_add_error(result, &why);
     return result;
 }
 
@@ -140,7 +141,8 @@ bool host_step_run_everywhere(const char *step, const char *argument, struct tex
         return false;
     members_read(&members);
     if (!members.is_quorate && strcmp(step, "ready") == 0) {
-        text_add(why, "this host has no quorum, and cannot reach the others; see `lunfs nodes`");
+        text_fail(why, CODE_NO_CLUSTER,
+                  "this host has no quorum, and cannot reach the others; see `lunfs nodes`");
         return false;
     }
     for (unsigned i = 0; i < nodes.count; i++) {
@@ -155,8 +157,9 @@ bool host_step_run_everywhere(const char *step, const char *argument, struct tex
             background_end(&jobs[i], clock_now_ms(CLOCK_MONOTONIC) + STEP_MS);
         const char *error = json_text_or(result, "error", NULL);
         if (result == NULL || error != NULL) {
-            text_add(why, "%s%s: %s", separator, nodes.each[i].name,
-                     error != NULL ? error : "no answer");
+            text_fail(why, result != NULL ? host_request_code_of(result) : CODE_HOST_SILENT,
+                      "%s%s: %s", separator, nodes.each[i].name,
+                      error != NULL ? error : "no answer");
             separator = "; ";
         }
         json_object_put(result);

@@ -10,6 +10,7 @@
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/vm/vm.h"
@@ -34,7 +35,7 @@ void shared_volumes(struct paths *volumes)
 static bool has_volume(const struct paths *volumes, struct text *why)
 {
     if (volumes->count == 0)
-        text_add(why, "no lunfs volume is mounted on this node");
+        text_fail(why, CODE_NO_VOLUME, "no lunfs volume is mounted on this node");
     return volumes->count > 0;
 }
 
@@ -57,8 +58,9 @@ bool maintenance_set(const char *host, bool is_in, struct text *why)
     shared_volumes(&volumes);
     for (size_t i = 0; i < volumes.count; i++) {
         if (!mark(volumes.each[i], host, is_in)) {
-            text_add(why, "cannot record the mode in %s/" MAINTENANCE "/%s: %s", volumes.each[i],
-                     host, path_beneath_error_text(-errno));
+            text_fail(why, code_of_errno(errno),
+                      "cannot record the mode in %s/" MAINTENANCE "/%s: %s", volumes.each[i], host,
+                      path_beneath_error_text(-errno));
             return false;
         }
     }
@@ -90,9 +92,9 @@ bool maintenance_admits(const struct vm *vm, struct text *why)
     const char *host = nodes.each[nodes.own].name;
     if (faccessat(folder, host, F_OK, AT_SYMLINK_NOFOLLOW) != 0)
         return true;
-    text_add(why,
-             "%s is in maintenance mode; use another host, or run `lunvm maintenance leave %s`",
-             host, host);
+    text_fail(why, CODE_HOST_CLOSED,
+              "%s is in maintenance mode; use another host, or run `lunvm maintenance leave %s`",
+              host, host);
     return false;
 }
 
@@ -115,7 +117,8 @@ static int lock(const char *name, int command, struct text *why)
         return file;
     if (file >= 0)
         close(file);
-    text_add(why, "%s/" FOLDER "/%s: %s", volumes.each[0], name, path_beneath_error_text(-error));
+    text_fail(why, code_of_errno(error), "%s/" FOLDER "/%s: %s", volumes.each[0], name,
+              path_beneath_error_text(-error));
     errno = error;
     return -1;
 }

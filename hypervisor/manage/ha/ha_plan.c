@@ -7,6 +7,7 @@
 #include "base/host/paths.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 enum { DECIMAL = 10 };
 
@@ -263,7 +264,7 @@ bool ha_plan_admit(struct cib *cib, struct xml *resource, const char *host, stru
         return true;
     if (restart->is_leaving && position != MODEL_NOWHERE && entry->host != MODEL_NOWHERE &&
         !entry->is_fixed) {
-        text_add(why, "it is to start on %s", name_of(&plan, position));
+        text_fail(why, CODE_RULE, "it is to start on %s", name_of(&plan, position));
         return false;
     }
     ha_plan_layout(&plan, &layout);

@@ -5,6 +5,7 @@
 
 #include "base/host/clock.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/members.h"
 #include "hypervisor/manage/ha/ha_plan.h"
 
@@ -24,12 +25,12 @@ bool ha_update(ha_change *change, void *context, struct text *why)
         ha_plan_renew(&cib);
         members_read(&members);
         if (!members.is_quorate) {
-            text_add(why, "this host has no quorum");
+            text_fail(why, CODE_NO_CLUSTER, "this host has no quorum");
             return false;
         }
         enum cib_outcome outcome = cib_commit_exactly(&cib, &problem);
         if (outcome != CIB_OUTDATED || clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms) {
-            text_add(why, "%s", problem.bytes);
+            text_fail(why, problem.code, "%s", problem.bytes);
             return outcome == CIB_DONE;
         }
         // Different for each process, so that they do not meet again.

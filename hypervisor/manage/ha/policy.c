@@ -7,6 +7,7 @@
 
 #include "base/cli/value.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/status/run_record.h"
 
 enum { SECOND = 1000, MINUTE = 60 * SECOND, DAY = 24 * 60 * MINUTE, CHOICES = 3 };
@@ -80,8 +81,8 @@ bool policy_parse(enum policy_name name, const char *text, uint64_t *value, stru
                                 : value_parse_duration(text, &rule, value, why);
     int choice = policy_find_word(text, policy->choices);
     if (choice < 0)
-        text_add(why, "invalid %s '%.60s': give %s, %s or %s", policy->option, text,
-                 policy->choices[0], policy->choices[1], policy->choices[2]);
+        text_fail(why, CODE_SETTING, "invalid %s '%.60s': give %s, %s or %s", policy->option, text,
+                  policy->choices[0], policy->choices[1], policy->choices[2]);
     else
         *value = (uint64_t)choice;
     return choice >= 0;

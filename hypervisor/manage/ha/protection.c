@@ -6,6 +6,7 @@
 
 #include "base/host/clock.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
@@ -49,9 +50,10 @@ bool protection_open(struct protection *protection, const struct vm *vm, struct 
     }
     if (!run_record_is_protected(vm))
         return true;
-    text_add(why, "%s is protected by high availability, but %s; nothing was changed%s", vm->name,
-             problem.bytes,
-             geteuid() == 0 ? ". Use another host, or --no-ha if Pacemaker runs on none" : "");
+    text_fail(why, problem.code,
+              "%s is protected by high availability, but %s; nothing was changed%s", vm->name,
+              problem.bytes,
+              geteuid() == 0 ? ". Use another host, or --no-ha if Pacemaker runs on none" : "");
     return false;
 }
 
@@ -132,12 +134,13 @@ static bool add_volume_of(const struct cib *cib, const char *path, struct paths 
 {
     char volume[PATH_MAX];
     if (!cpu_volume_of(path, volume)) {
-        text_add(why, "%s is not on a lunfs volume, so a failed host cannot be fenced from it",
-                 path);
+        text_fail(why, CODE_NO_FENCING,
+                  "%s is not on a lunfs volume, so a failed host cannot be fenced from it", path);
         return false;
     }
     if (resources_find_volume(cib, volume) == NULL) {
-        text_add(why, "Pacemaker does not know the volume %s; run `lunvm ha enable` again", volume);
+        text_fail(why, CODE_HA_OFF,
+                  "Pacemaker does not know the volume %s; run `lunvm ha enable` again", volume);
         return false;
     }
     paths_add(volumes, volume);
@@ -162,7 +165,8 @@ bool protection_add(struct protection *protection, const struct vm *vm, struct t
     TEXT(uuid, NAME_BYTES);
     TEXT(ignored, 1);
     if (!xml_can_hold(vm->directory)) {
-        text_add(why, "its path has control characters or is not UTF-8; rename the VM");
+        text_fail(why, CODE_SETTING,
+                  "its path has control characters or is not UTF-8; rename the VM");
         return false;
     }
     if (!protection_list_volumes(cib, vm, &volumes, why))
@@ -317,7 +321,8 @@ bool protection_await(const struct xml *resource, const char *host, struct text 
         if (is_done)
             return true;
     }
-    text_add(why, "Pacemaker has not caught up within a minute; see `lunvm ha status`");
+    text_fail(why, CODE_PACEMAKER_REFUSED,
+              "Pacemaker has not caught up within a minute; see `lunvm ha status`");
     return false;
 }
 

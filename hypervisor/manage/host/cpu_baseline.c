@@ -19,6 +19,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/engine/engine.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/cpu_features.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_settings.h"
@@ -36,8 +37,8 @@ struct place {
 
 static bool fail(struct place place, struct text *why)
 {
-    text_add(why, "%s/%s/%s: %s", place.volume, place.folder, place.name,
-             path_beneath_error_text(-errno));
+    text_fail(why, code_of_errno(errno), "%s/%s/%s: %s", place.volume, place.folder, place.name,
+              path_beneath_error_text(-errno));
     return false;
 }
 
@@ -61,8 +62,8 @@ static bool read_features(struct place place, bool is_strict, struct cpu_feature
         return fail(place, why);
     if (line[0] == '\0' || cpu_features_parse(features, line, is_strict, &expected))
         return true;
-    text_add(why, "%s/%s/%s is invalid: %s", place.volume, place.folder, place.name,
-             expected.bytes);
+    text_fail(why, CODE_FILE, "%s/%s/%s is invalid: %s", place.volume, place.folder, place.name,
+              expected.bytes);
     return false;
 }
 
@@ -132,7 +133,8 @@ bool cpu_volume_forget(const char *volume, const char *node, struct text *why)
         return true;
     if (is_name && errno != ENOENT)
         return fail(place, why);
-    text_add(why, "%s has no record of a node '%.80s'; `lunvm cpu` lists the nodes", volume, node);
+    text_fail(why, CODE_NO_HOST, "%s has no record of a node '%.80s'; `lunvm cpu` lists the nodes",
+              volume, node);
     return false;
 }
 
@@ -197,8 +199,8 @@ bool cpu_baseline_resolve(enum hardware_cpu baseline, const struct cpu_features 
     if (baseline <= HARDWARE_CPU_HOST)
         return true;
     if (!cpu_features_reach(host, baseline, &missing)) {
-        text_add(why, "this host lacks features of the CPU baseline %s:%s",
-                 cpu_baseline_names[baseline], missing.bytes);
+        text_fail(why, CODE_CPU, "this host lacks features of the CPU baseline %s:%s",
+                  cpu_baseline_names[baseline], missing.bytes);
         return false;
     }
     *features = *host;

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "hypervisor/engine/engine.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/vm/hardware/bridge.h"
 #include "hypervisor/vm/hardware/cpu_features.h"
@@ -21,14 +22,14 @@ static bool has_network(const struct card_options *card, struct text *why)
     if (card->tap != NULL) {
         bool is_there = strcmp(card->tap, CARD_USER) == 0 || if_nametoindex(card->tap) != 0;
         if (!is_there)
-            text_add(why, "%s: no such network device", card->tap);
+            text_fail(why, CODE_NETWORK, "%s: no such network device", card->tap);
         return is_there;
     }
     if (!bridge_find(&bridge, card->bridge, card->vlan, why))
         return false;
     if (card->mtu > bridge.mtu)
-        text_add(why, "%s: the bridge has an MTU of %u, but the NIC has %u", card->bridge,
-                 bridge.mtu, card->mtu);
+        text_fail(why, CODE_NETWORK, "%s: the bridge has an MTU of %u, but the NIC has %u",
+                  card->bridge, bridge.mtu, card->mtu);
     return card->mtu <= bridge.mtu;
 }
 
@@ -37,7 +38,7 @@ static bool has_file(const char *path, bool is_thorough, struct text *why)
     char volume[PATH_MAX];
     if (path == NULL || (!is_thorough && cpu_volume_of(path, volume)) || access(path, F_OK) == 0)
         return true;
-    text_add(why, "%s: %s", path, strerror(errno));
+    text_fail(why, code_of_errno(errno), "%s: %s", path, strerror(errno));
     return false;
 }
 
@@ -66,7 +67,7 @@ static bool has_kvm(struct text *why)
 {
     CLEANUP_CLOSE int kvm = open("/dev/kvm", O_RDWR | O_CLOEXEC);
     if (kvm < 0)
-        text_add(why, "/dev/kvm: %s", strerror(errno));
+        text_fail(why, CODE_KVM, "/dev/kvm: %s", strerror(errno));
     return kvm >= 0;
 }
 

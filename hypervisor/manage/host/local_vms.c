@@ -13,6 +13,7 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/vm.h"
@@ -125,7 +126,7 @@ static bool begin_call(struct call *call, const char *folder, struct text *why)
     text_add(&path, "%s/control", folder);
     call->socket = local_socket_connect(path.bytes);
     if (call->socket < 0)
-        text_add(why, "%s: %s", path.bytes, strerror(-call->socket));
+        text_fail(why, code_of_errno(call->socket), "%s: %s", path.bytes, strerror(-call->socket));
     else
         limit_call(call, NULL);
     return call->socket >= 0;
@@ -176,6 +177,7 @@ bool local_vm_power_off(const char *folder, struct text *why)
     local_vm_call(folder, "quit", NULL, deadline_ms, &problem);
     if (local_vm_wait_gone(folder, deadline_ms))
         return true;
-    text_add(why, "%s", problem.length > 0 ? problem.bytes : "its supervisor has not exited");
+    text_fail(why, CODE_VM_SILENT, "%s",
+              problem.length > 0 ? problem.bytes : "its supervisor has not exited");
     return false;
 }

@@ -13,6 +13,7 @@
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/vm.h"
 
 #define HOME "/var/lib/lunvm"
@@ -41,7 +42,7 @@ bool resume_list_add(const struct vm *vm, struct text *why)
         describe(vm, &entry) && symlinkat(entry.bytes, list, basename(folder)) == 0 &&
         fsync(list) == 0)
         return true;
-    text_add(why, "cannot record it in " LIST ": %s", strerror(errno));
+    text_fail(why, CODE_HOST_STEP, "cannot record it in " LIST ": %s", strerror(errno));
     return false;
 }
 

@@ -12,6 +12,7 @@
 #include "base/host/paths.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
 
@@ -109,6 +110,6 @@ bool systemd_scope_enter(const struct vm *vm, struct text *why)
             return true;
         usleep(LOOK_EVERY_US);
     }
-    text_add(why, "systemd has not started %s", unit.bytes);
+    text_fail(why, CODE_PROGRAM_FAILED, "systemd has not started %s", unit.bytes);
     return false;
 }

@@ -12,6 +12,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 #define POOL VM_RUN "/pool"
 
@@ -28,7 +29,7 @@ static bool write_number(int folder, const char *name, uint64_t number, struct t
     CLEANUP_CLOSE int file = openat(folder, name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     bool is_written = file >= 0 && write(file, &number, sizeof(number)) == sizeof(number);
     if (!is_written)
-        text_add(why, VM_RUN ": %s", strerror(errno));
+        text_fail(why, CODE_HOST_RESOURCES, VM_RUN ": %s", strerror(errno));
     return is_written;
 }
 
@@ -66,11 +67,11 @@ static bool fits(uint64_t more_bytes, uint64_t pool_bytes, struct text *why)
     }
     globfree(&found);
     if (bytes > pool_bytes)
-        text_add(why,
-                 "%" PRIu64
-                 " MiB of memory would be reserved on this node, but its pool for VMs is %" PRIu64
-                 " MiB; stop or migrate another VM, or lower --reserve",
-                 bytes >> 20, pool_bytes >> 20);
+        text_fail(why, CODE_NO_MEMORY,
+                  "%" PRIu64
+                  " MiB of memory would be reserved on this node, but its pool for VMs is %" PRIu64
+                  " MiB; stop or migrate another VM, or lower --reserve",
+                  bytes >> 20, pool_bytes >> 20);
     return bytes <= pool_bytes;
 }
 

@@ -68,8 +68,8 @@ static bool check_member(struct inventory *inventory, const struct cib *cib,
     vm_unload(&vm);
     if (place(&inventory->model, index, resources_get_tolerance(cib), &problem))
         return true;
-    text_add(why, "%s could not start at this site: %s", site->plan->members[member].name,
-             problem.bytes);
+    text_fail(why, problem.code, "%s could not start at this site: %s",
+              site->plan->members[member].name, problem.bytes);
     return false;
 }
 

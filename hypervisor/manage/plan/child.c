@@ -6,6 +6,7 @@
 
 #include "base/escape.h"
 #include "base/text.h"
+#include "hypervisor/errors/relay.h"
 
 void plan_child_begin(struct plan_child *child, const char *const *arguments, int input, int output)
 {
@@ -22,11 +23,13 @@ void plan_child_begin(struct plan_child *child, const char *const *arguments, in
 
 static int wait_for(struct plan_child *child, struct text *why)
 {
+    struct code_set codes = {.count = 0};
     child_wait(&child->process, CHILD_NO_LIMIT);
     if (child->result != 0)
-        text_add(why, "cannot run %s: %s", child->name, strerror(-child->result));
-    else if (child->process.status != 0 && !child_add_errors(&child->process, "lunvm: ", why))
-        text_add(why, "%s failed or was killed", child->name);
+        text_fail(why, CODE_PROGRAM_MISSING, "cannot run %s: %s", child->name,
+                  strerror(-child->result));
+    else if (child->process.status != 0 && !relay_child_errors(&child->process, &codes, why))
+        text_fail(why, CODE_PROGRAM_FAILED, "%s failed or was killed", child->name);
     return child->process.status;
 }
 
@@ -50,7 +53,7 @@ struct json_object *plan_child_ask(const char *const *arguments, struct text *wh
     struct json_object *answer = NULL;
     plan_child_begin(&child, arguments, CHILD_NOTHING, CHILD_CAPTURED);
     if (wait_for(&child, why) == 0 && (answer = child_read_json(child.process.output)) == NULL)
-        text_add(why, "%s did not answer with JSON", arguments[0]);
+        text_fail(why, CODE_PROGRAM_FAILED, "%s did not answer with JSON", arguments[0]);
     child_release(&child.process);
     return answer;
 }

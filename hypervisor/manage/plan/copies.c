@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/plan/child.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/machine_files.h"
@@ -81,7 +82,7 @@ bool copy_check_primary(const struct site *site, const struct plan_member *membe
 {
     CLEANUP_JSON struct json_object *copy = replicate(site, member, "status", NULL, why);
     if (copy != NULL && !copy_has_role(copy, "primary"))
-        text_add(why, "this site has no primary copy of it");
+        text_fail(why, CODE_WRONG_SITE, "this site has no primary copy of it");
     return copy_has_role(copy, "primary");
 }
 
@@ -92,7 +93,8 @@ bool copy_find_state(const struct site *site, const struct plan_member *member,
     char directory[PATH_MAX];
     struct text text;
     if (state[0] == '\0') {
-        text_add(why, "%s has not been replicated to this site yet", member->name);
+        text_fail(why, CODE_WRONG_SITE, "%s has not been replicated to this site yet",
+                  member->name);
         return false;
     }
     site_path(site, member, directory);
@@ -164,7 +166,7 @@ bool copies_send(const struct site *site, bool overwrites, struct text *why)
         if (!copy_has_role(copy, "primary") || (ensure_job(site, member, copy, &problem) &&
                                                 transfer(site, member, overwrites, &problem)))
             continue;
-        text_add(why, "%s%s", is_done ? "" : "; ", problem.bytes);
+        text_fail(why, problem.code, "%s%s", is_done ? "" : "; ", problem.bytes);
         is_done = false;
     }
     return is_done;

@@ -7,6 +7,7 @@
 
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/plan/copies.h"
 #include "hypervisor/manage/plan/networks.h"
 #include "hypervisor/manage/plan/rehearsal.h"
@@ -24,10 +25,10 @@ static bool check_vm(const struct site *site, const struct plan_member *member, 
         return false;
     const char *outside = vm_find_outside_disk(&vm);
     if (outside != NULL)
-        text_add(why,
-                 "%s: its disk %s is outside its directory and would not be replicated; bring it "
-                 "there with `lunvm move-storage`",
-                 member->name, outside);
+        text_fail(why, CODE_DISK_OUTSIDE,
+                  "%s: its disk %s is outside its directory and would not be replicated; bring it "
+                  "there with `lunvm move-storage`",
+                  member->name, outside);
     bool is_fit = outside == NULL && (!is_new || networks_adopt(site, &vm, why)) &&
                   networks_check_mapped(site->plan, &vm, member->name, why);
     vm_unload(&vm);
@@ -42,7 +43,7 @@ static bool check_directory(const struct site *site, const struct plan_member *m
     site_path(site, member, path);
     int error = lstat(path, &status) != 0 ? errno : S_ISDIR(status.st_mode) ? 0 : ENOTDIR;
     if (error != 0)
-        text_add(why, "%s: %s", path, strerror(error));
+        text_fail(why, code_of_errno(error), "%s: %s", path, strerror(error));
     return error == 0;
 }
 
@@ -58,8 +59,9 @@ static bool check_members(const struct site *site, const struct plan *earlier, s
         const struct plan_member *member = &site->plan->members[i];
         struct json_object *copy = json_object_array_get_idx(report, i);
         if (!copy_has_role(copy, "none") && !copy_has_role(copy, "primary")) {
-            text_add(why, "%s is not primary here; define the plan at the site that runs the VMs",
-                     member->name);
+            text_fail(why, CODE_WRONG_SITE,
+                      "%s is not primary here; define the plan at the site that runs the VMs",
+                      member->name);
             return false;
         }
         bool is_new = earlier == NULL || !plan_has_member(earlier, member->path);
@@ -83,7 +85,8 @@ static bool check_same_volume(const struct site *site, const struct plan *later,
 {
     for (int side = 0; side < PLAN_SIDES; side++) {
         if (strcmp(site->plan->sites[side].volume, later->sites[side].volume) != 0) {
-            text_add(why, "the volumes of a plan cannot be changed; delete the plan first");
+            text_fail(why, CODE_PLAN_INVALID,
+                      "the volumes of a plan cannot be changed; delete the plan first");
             return false;
         }
     }

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/crc32c.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/netlink.h"
 
 // The name of a network device has no room for that of the plan.
@@ -71,7 +72,8 @@ bool isolation_add_bridge(const char *plan, unsigned number, char name[IF_NAMESI
     if (result == 0)
         result = set_up(name);
     if (result != 0)
-        text_add(why, "cannot create the isolated bridge %s: %s", name, strerror(-result));
+        text_fail(why, CODE_NETWORK, "cannot create the isolated bridge %s: %s", name,
+                  strerror(-result));
     return result == 0;
 }
 
@@ -91,6 +93,7 @@ bool isolation_remove_bridges(const char *plan, struct text *why)
     if (devices != NULL)
         if_freenameindex(devices);
     if (result != 0)
-        text_add(why, "cannot remove the bridges %s*: %s", prefix.bytes, strerror(-result));
+        text_fail(why, CODE_NETWORK, "cannot remove the bridges %s*: %s", prefix.bytes,
+                  strerror(-result));
     return result == 0;
 }

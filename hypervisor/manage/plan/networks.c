@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/vm_access.h"
 
 #define RECORD "recovery.json"
@@ -94,8 +95,9 @@ bool networks_check_mapped(const struct plan *plan, const struct vm *vm, const c
         TEXT(network, PLAN_NETWORK_BYTES);
         card_add_network(&network, &vm->machine.cards[i]);
         if (pairs[i] == NULL && strcmp(network.bytes, CARD_USER) != 0) {
-            text_add(why, "%s has a NIC on %s, which is missing from the plan's networks", name,
-                     network.bytes);
+            text_fail(why, CODE_PLAN_INVALID,
+                      "%s has a NIC on %s, which is missing from the plan's networks", name,
+                      network.bytes);
             return false;
         }
     }

@@ -9,6 +9,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/vm_nics.h"
 
 #define WORD_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
@@ -24,6 +25,7 @@ __attribute__((format(printf, 2, 3))) static bool refuse(struct text *why, const
 {
     va_list arguments;
     va_start(arguments, format);
+    text_set_code(why, CODE_PLAN_INVALID);
     text_add_arguments(why, format, arguments);
     va_end(arguments);
     return false;
@@ -43,7 +45,7 @@ static bool check_object(struct json_object *object, const char *what, const cha
             i++;
         if (keys[i] != NULL)
             continue;
-        text_add(why, "%s has the unknown member '%.60s'; use", what, name);
+        text_fail(why, CODE_PLAN_INVALID, "%s has the unknown member '%.60s'; use", what, name);
         for (i = 0; keys[i] != NULL; i++)
             text_add(why, "%s %s", i > 0 ? "," : "", keys[i]);
         return false;
@@ -331,11 +333,11 @@ struct plan *plan_read(int file, struct text *why)
         length += count > 0 ? (size_t)count : 0;
     }
     if (count < 0)
-        text_add(why, "%s", strerror(errno));
+        text_fail(why, code_of_errno(errno), "%s", strerror(errno));
     else if (length > PLAN_FILE_BYTES_MAX)
-        text_add(why, "a plan has at most %d KiB", PLAN_FILE_BYTES_MAX >> 10);
+        text_fail(why, CODE_PLAN_INVALID, "a plan has at most %d KiB", PLAN_FILE_BYTES_MAX >> 10);
     else if (strlen(text) != length)
-        text_add(why, "the file is not UTF-8 text");
+        text_fail(why, CODE_PLAN_INVALID, "the file is not UTF-8 text");
     else
         return plan_parse(text, why);
     return NULL;

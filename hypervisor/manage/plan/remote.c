@@ -14,6 +14,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/plan/child.h"
 #include "hypervisor/manage/plan/copies.h"
 #include "hypervisor/manage/plan/divergence.h"
@@ -87,8 +88,8 @@ static struct json_object *ask_host(const struct site *site, const char *host,
     if (json_object_object_get(answer, "result") != NULL ||
         json_object_object_get(answer, "error") != NULL)
         return json_object_get(answer);
-    text_add(why, "%s%s: %s%s", why->length > 0 ? "; " : "", host, json_text(answer, "unavailable"),
-             is_given_up ? "" : problem.bytes);
+    text_fail(why, problem.code, "%s%s: %s%s", why->length > 0 ? "; " : "", host,
+              json_text(answer, "unavailable"), is_given_up ? "" : problem.bytes);
     return NULL;
 }
 
@@ -112,9 +113,11 @@ static struct json_object *call(const struct site *site, enum remote_step step,
         answer = ask_host(site, address->hosts[i], step, file, &problems);
     struct json_object *result = json_object_object_get(answer, "result");
     if (answer == NULL)
-        text_add(why, "the %s site does not answer (%s)", plan_side_names[side], problems.bytes);
+        text_fail(why, CODE_SITE_SILENT, "the %s site does not answer (%s)", plan_side_names[side],
+                  problems.bytes);
     else if (result == NULL)
-        text_add(why, "at the %s site: %s", plan_side_names[side], json_text(answer, "error"));
+        text_fail(why, code_of_number(json_number(answer, "code"), CODE_NONE), "at the %s site: %s",
+                  plan_side_names[side], json_text(answer, "error"));
     return json_object_get(result);
 }
 
@@ -129,7 +132,7 @@ static bool check_report(const struct site *site, struct json_object *report, st
     if (json_object_is_type(report, json_type_array) &&
         json_object_array_length(report) == site->plan->member_count)
         return true;
-    text_add(why, "the other site has sent an invalid report");
+    text_fail(why, CODE_OTHER_RELEASE, "the other site has sent an invalid report");
     return false;
 }
 
@@ -146,25 +149,27 @@ struct json_object *remote_report(const struct site *site, struct json_object *o
 // --- the site that is called ---------------------------------------------------------------------
 
 // Takes `value` over.
-static void reply(const char *kind, struct json_object *value)
+static void reply(const char *kind, struct json_object *value, int code)
 {
     CLEANUP_JSON struct json_object *message = json_object_new_object();
     json_object_object_add(message, kind, value);
+    if (code != CODE_NONE)
+        json_add_signed(message, "code", code);
     (void)puts(json_object_to_json_string_ext(message, JSON_C_TO_STRING_PLAIN));
     (void)fflush(stdout);
 }
 
 static void send_note(const char *sentence)
 {
-    reply("note", json_object_new_string(sentence));
+    reply("note", json_object_new_string(sentence), CODE_NONE);
 }
 
 static bool check_side(const struct site *site, enum plan_side side, struct text *why)
 {
     if (site->side != side)
-        text_add(why,
-                 "this is the %s site of a plan named %s; check the hosts, or use another name",
-                 plan_side_names[site->side], site->name);
+        text_fail(why, CODE_WRONG_SITE,
+                  "this is the %s site of a plan named %s; check the hosts, or use another name",
+                  plan_side_names[site->side], site->name);
     return site->side == side;
 }
 
@@ -192,7 +197,8 @@ static bool open_same_plan(struct site *site, struct json_object *request, enum 
         return false;
     if (json_object_equal(site->plan->json, json_object_object_get(request, "plan")))
         return true;
-    text_add(why, "the two sites have different versions of the plan; run `lunvm plan define`");
+    text_fail(why, CODE_PLAN_INVALID,
+              "the two sites have different versions of the plan; run `lunvm plan define`");
     return false;
 }
 
@@ -257,7 +263,7 @@ static void watch_volume(const char *volume)
         stalled_s = mount_health_check_path(volume, &why) ? 0 : stalled_s + LOOK_EVERY_S;
         if (stalled_s <= STALL_S)
             continue;
-        reply("unavailable", json_object_new_string(why.bytes));
+        reply("unavailable", json_object_new_string(why.bytes), why.code);
         kill(parent, SIGKILL);
         _exit(EXIT_FAILURE);
     }
@@ -275,18 +281,20 @@ void remote_serve(void)
         step++;
     if (step == REMOTE_STEPS ||
         json_object_get_int(json_object_object_get(request, "version")) != VERSION)
-        text_add(&why, "the request is not understood; install the same release at both sites");
+        text_fail(&why, CODE_OTHER_RELEASE,
+                  "the request is not understood; install the same release at both sites");
     else
         plan = plan_parse(json_text(request, "plan"), &why);
     if (plan == NULL || !mount_health_check_path(plan->sites[side].volume, &why) ||
         !site_check_volume(plan, side, &why)) {
         plan_free(plan);
-        reply("unavailable", json_object_new_string(why.bytes));
+        reply("unavailable", json_object_new_string(why.bytes), why.code);
         return;
     }
     if (step == REMOTE_SEND || step == REMOTE_RELEASE)
         watch_volume(plan->sites[side].volume);
     struct json_object *result = serve_step(request, step, plan, side, &why);
     reply(result != NULL ? "result" : "error",
-          result != NULL ? result : json_object_new_string(why.bytes));
+          result != NULL ? result : json_object_new_string(why.bytes),
+          result != NULL ? CODE_NONE : why.code);
 }

@@ -3,8 +3,8 @@
 //
 //   standard input    {"version": 1, "name", "site", "step", "plan", "report"}
 //   standard output   a line {"note": SENTENCE} for each progress report, and then one of
-//                     {"result": VALUE}, {"error": SENTENCE} or, from a host whose volume is
-//                     missing or stalled, {"unavailable": SENTENCE}
+//                     {"result": VALUE}, {"error": SENTENCE, "code": N} or, from a host whose
+//                     volume is missing or stalled, {"unavailable": SENTENCE}
 //
 // The request has the whole plan, so that sites with different plans do nothing. If a host fails
 // during a step, the next host repeats it.

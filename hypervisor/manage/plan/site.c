@@ -12,6 +12,7 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/files/new_file.h"
 
 #define PLANS     ".lunvm/plans"
@@ -21,7 +22,7 @@ enum { LOCK_TRIES = 600, LOCK_REST_US = 100000, LOCK_QUIET_TRIES = 10 };
 
 static bool fail(const char *path, struct text *why)
 {
-    text_add(why, "%s: %s", path, path_beneath_error_text(-errno));
+    text_fail(why, code_of_errno(errno), "%s: %s", path, path_beneath_error_text(-errno));
     return false;
 }
 
@@ -105,8 +106,9 @@ static bool find(struct site *site, struct text *why)
             return true;
         }
     }
-    text_add(why, "%s: no such plan on a mounted volume; `lunvm plan list` shows the plans",
-             site->name);
+    text_fail(why, CODE_NO_PLAN,
+              "%s: no such plan on a mounted volume; `lunvm plan list` shows the plans",
+              site->name);
     return false;
 }
 
@@ -125,7 +127,8 @@ static int open_file(const struct site *site, const char *name, int flags, struc
     struct stat status;
     CLEANUP_CLOSE int folder = path_named_open(site->folder, O_RDONLY | O_DIRECTORY, 0);
     if (folder >= 0 && fstat(folder, &status) == 0 && !path_is_root_only(&status)) {
-        text_add(why, "%s: users other than root can change this directory", site->folder);
+        text_fail(why, CODE_PERMISSION, "%s: users other than root can change this directory",
+                  site->folder);
         return -1;
     }
     int file = folder >= 0 ? path_beneath_open(folder, name, flags, 0600) : -1;
@@ -144,8 +147,9 @@ static bool read_plan(struct site *site, struct text *why)
     site->side = side_of(stored);
     site->plan = plan_parse(json_text(stored, "plan"), &problem);
     if (site->plan == NULL)
-        text_add(why, "%s/" PLAN_FILE " is damaged (%s); remove it and define the plan again",
-                 site->folder, problem.bytes);
+        text_fail(why, CODE_PLAN_INVALID,
+                  "%s/" PLAN_FILE " is damaged (%s); remove it and define the plan again",
+                  site->folder, problem.bytes);
     return site->plan != NULL;
 }
 
@@ -159,7 +163,8 @@ static bool lock(struct site *site, struct text *why)
         if (errno != EAGAIN && errno != EINTR)
             return fail(site->folder, why);
         if (i == LOCK_TRIES) {
-            text_add(why, "another command is still working on the plan %s", site->name);
+            text_fail(why, CODE_BUSY, "another command is still working on the plan %s",
+                      site->name);
             break;
         }
         if (i == LOCK_QUIET_TRIES)
@@ -190,8 +195,9 @@ bool site_check_volume(const struct plan *plan, enum plan_side side, struct text
         if (strcmp(volumes.each[i], real) == 0)
             return true;
     }
-    text_add(why, "%s, the volume of the %s site, is not a lunfs mount point on this host",
-             plan->sites[side].volume, plan_side_names[side]);
+    text_fail(why, CODE_NO_VOLUME,
+              "%s, the volume of the %s site, is not a lunfs mount point on this host",
+              plan->sites[side].volume, plan_side_names[side]);
     return false;
 }
 

@@ -7,6 +7,7 @@
 #include "base/cli/value.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 #define SEPARATORS ",; \t\r\n"
 
@@ -72,9 +73,10 @@ bool guest_network_parse(const char *option, const char *value, bool has_prefix,
         size_t length = strcspn(rest, SEPARATORS);
         text_add(&word, "%.*s", (int)length, rest);
         if (!parse_address(word.bytes, &address) || (address.prefix != 0) != has_prefix) {
-            text_add(why, "invalid --%s '%s': use an IPv4 or IPv6 address%s", option, word.bytes,
-                     has_prefix ? " with its prefix length (example: 192.0.2.10/24), or dhcp"
-                                : " without a prefix length (example: 192.0.2.1), or none");
+            text_fail(why, CODE_CLOUD_INIT, "invalid --%s '%s': use an IPv4 or IPv6 address%s",
+                      option, word.bytes,
+                      has_prefix ? " with its prefix length (example: 192.0.2.10/24), or dhcp"
+                                 : " without a prefix length (example: 192.0.2.1), or none");
             return false;
         }
         json_object_array_add(list, format_address(&address));
@@ -130,14 +132,15 @@ static bool check_gateway(const struct guest_network *network, size_t index, str
     const char *name =
         json_object_to_json_string(json_object_array_get_idx(network->gateways, index));
     if (find_subnet(network, index) == count_of(network->addresses)) {
-        text_add(why, "the gateway %s is in the subnet of no --ip; change --gateway or --ip", name);
+        text_fail(why, CODE_CLOUD_INIT,
+                  "the gateway %s is in the subnet of no --ip; change --gateway or --ip", name);
         return false;
     }
     for (size_t i = 0; i < index; i++) {
         if (address_at(network->gateways, i).family ==
             address_at(network->gateways, index).family) {
-            text_add(why, "the gateway %s is one too many: give one for IPv4 and one for IPv6",
-                     name);
+            text_fail(why, CODE_CLOUD_INIT,
+                      "the gateway %s is one too many: give one for IPv4 and one for IPv6", name);
             return false;
         }
     }
@@ -147,7 +150,7 @@ static bool check_gateway(const struct guest_network *network, size_t index, str
 bool guest_network_check(const struct guest_network *network, struct text *why)
 {
     if (network->mac == NULL && guest_network_is_set(network)) {
-        text_add(why, "--ip and --dns need a NIC; add one with --net");
+        text_fail(why, CODE_CLOUD_INIT, "--ip and --dns need a NIC; add one with --net");
         return false;
     }
     for (size_t i = 0; i < count_of(network->gateways); i++) {

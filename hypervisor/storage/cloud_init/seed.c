@@ -15,6 +15,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/cloud_init/guest_network.h"
 #include "hypervisor/storage/cloud_init/user_text.h"
 #include "hypervisor/vm/machine_files.h"
@@ -50,8 +51,8 @@ static bool load_file(const struct vm *vm, const char *name, struct user_text *t
     char *bytes = memory_new(BYTES_MAX + 1);
     ssize_t length = file >= 0 ? read(file, bytes, BYTES_MAX) : -1;
     if (length < 0) {
-        text_add(why, "%s/%s: %s", vm->directory, name,
-                 path_beneath_error_text(file < 0 ? file : -errno));
+        text_fail(why, code_of_errno(file < 0 ? file : -errno), "%s/%s: %s", vm->directory, name,
+                  path_beneath_error_text(file < 0 ? file : -errno));
         free(bytes);
         return false;
     }
@@ -69,9 +70,9 @@ struct json_object *seed_load_settings(const struct vm *vm, struct text *why)
     if (json_object_is_type(settings, json_type_object))
         return settings;
     json_object_put(settings);
-    text_add(why,
-             "%s/" SEED_SETTINGS ": not a JSON object; `lunvm set --cloud-init off` removes it",
-             vm->directory);
+    text_fail(why, CODE_CLOUD_INIT,
+              "%s/" SEED_SETTINGS ": not a JSON object; `lunvm set --cloud-init off` removes it",
+              vm->directory);
     return NULL;
 }
 
@@ -190,8 +191,8 @@ static bool make_image(const char *scratch, struct text *why)
                                      "-output", image.bytes, content.bytes,   NULL};
     if (program_run_quietly(arguments, &said))
         return true;
-    text_add(why, "cannot make the cloud-init seed: %s",
-             said.length > 0 ? said.bytes : "install the package xorriso");
+    text_fail(why, CODE_PROGRAM_FAILED, "cannot make the cloud-init seed: %s",
+              said.length > 0 ? said.bytes : "install the package xorriso");
     return false;
 }
 
@@ -231,13 +232,13 @@ bool seed_write(const char *directory, struct json_object *settings, const struc
     char scratch[] = SCRATCH, name[NAME_MAX + 1];
     choose_instance(settings);
     if (mkdtemp(scratch) == NULL) {
-        text_add(why, SCRATCH ": %s", strerror(errno));
+        text_fail(why, CODE_HOST_RESOURCES, SCRATCH ": %s", strerror(errno));
         return false;
     }
     CLEANUP_CLOSE int folder = open(scratch, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     bool is_done = folder >= 0 && put_content(folder, settings, data);
     if (!is_done)
-        text_add(why, "%s: %s", scratch, strerror(errno));
+        text_fail(why, CODE_HOST_RESOURCES, "%s: %s", scratch, strerror(errno));
     is_done = is_done && make_image(scratch, why) &&
               install(directory, scratch, data->bytes != NULL, why);
     CLEANUP_CLOSE int parent = path_named_parent(scratch, name);

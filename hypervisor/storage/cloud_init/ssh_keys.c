@@ -12,6 +12,7 @@
 #include "base/escape.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/cloud_init/user_text.h"
 
 #define BLANKS      " \t"
@@ -180,8 +181,8 @@ bool ssh_keys_parse(char *content, struct json_object *keys, struct text *why)
     struct lines lines = {content, 0};
     bool has_key = false;
     if (is_private(content)) {
-        text_add(why,
-                 "this is a private key; give the public key, usually the file ending in .pub");
+        text_fail(why, CODE_CLOUD_INIT,
+                  "this is a private key; give the public key, usually the file ending in .pub");
         return false;
     }
     for (char *line; (line = next_line(&lines)) != NULL;) {
@@ -190,15 +191,15 @@ bool ssh_keys_parse(char *content, struct json_object *keys, struct text *why)
             continue;
         has_key = strcmp(line, BLOCK_BEGIN) == 0 ? read_block(&lines, keys) : read_line(line, keys);
         if (!has_key) {
-            text_add(why,
-                     "line %u is not a complete public SSH key (example: ssh-ed25519 AAAAC3... "
-                     "user@host, on one line)",
-                     number);
+            text_fail(why, CODE_CLOUD_INIT,
+                      "line %u is not a complete public SSH key (example: ssh-ed25519 AAAAC3... "
+                      "user@host, on one line)",
+                      number);
             return false;
         }
     }
     if (!has_key)
-        text_add(why, "there is no public SSH key in it");
+        text_fail(why, CODE_CLOUD_INIT, "there is no public SSH key in it");
     return has_key;
 }
 
@@ -215,7 +216,7 @@ bool ssh_keys_read(const char *value, struct json_object *keys, struct text *why
     bool is_parsed = content != NULL && !text.is_binary && ssh_keys_parse(content, keys, &problem);
     free(content);
     if (!is_parsed)
-        text_add(why, "%s: %s", is_literal ? "--ssh-key" : value,
-                 text.is_binary ? "not a text file" : problem.bytes);
+        text_fail(why, CODE_CLOUD_INIT, "%s: %s", is_literal ? "--ssh-key" : value,
+                  text.is_binary ? "not a text file" : problem.bytes);
     return is_parsed;
 }

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/vm.h"
 
 #define UTF8_MARK "\xef\xbb\xbf"
@@ -67,8 +68,8 @@ bool user_text_read(struct user_text *text, const char *file, struct text *why)
     if (is_read && (begins_with(text, "\xff\xfe") || begins_with(text, "\xfe\xff")))
         is_read = convert_utf16(text);
     if (!is_read) {
-        text_add(why, "%s: %s", file,
-                 errno == EFBIG ? "the file is larger than 1 MB" : strerror(errno));
+        text_fail(why, code_of_errno(errno), "%s: %s", file,
+                  errno == EFBIG ? "the file is larger than 1 MB" : strerror(errno));
         free(text->bytes);
         return false;
     }

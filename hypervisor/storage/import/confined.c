@@ -16,6 +16,7 @@
 #include "base/host/capabilities.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/import/readers/charset.h"
 
 enum { NOBODY = 65534, WHY_BYTES = 1024, PARSING_CPU_S = 20 };
@@ -97,7 +98,8 @@ static void become_child(const struct confined_job *job, int output)
     bool is_confined = close_others(job->input, output) && drop_privileges() &&
                        limit_resources(job) && filter_calls();
     if (!is_confined)
-        text_add(&why, "cannot confine the process that reads it: %s", strerror(errno));
+        text_fail(&why, CODE_HOST_RESOURCES, "cannot confine the process that reads it: %s",
+                  strerror(errno));
     bool is_done = is_confined && job->work(job->context, output, &why);
     confined_send(output,
                   (struct confined_record){.kind = is_done ? CONFINED_DONE : CONFINED_FAILED,
@@ -127,13 +129,14 @@ static bool receive(const struct confined_job *job, int input, struct text *why)
            record.length <= CONFINED_PAYLOAD_BYTES_MAX && read_all(input, payload, record.length)) {
         payload[record.length] = '\0';
         if (record.kind == CONFINED_FAILED)
-            text_add(why, "%.*s", WHY_BYTES, payload);
+            text_fail(why, CODE_SOURCE, "%.*s", WHY_BYTES, payload);
         if (record.kind == CONFINED_FAILED || record.kind == CONFINED_DONE)
             return record.kind == CONFINED_DONE;
         if (!job->take(job->context, &record, payload, why))
             return false;
     }
-    text_add(why, "the process that reads it has crashed, or has exceeded its memory or time");
+    text_fail(why, CODE_SOURCE,
+              "the process that reads it has crashed, or has exceeded its memory or time");
     return false;
 }
 
@@ -144,7 +147,8 @@ bool confined_run(const struct confined_job *job, struct text *why)
     if (child == 0)
         become_child(job, ends[1]);
     if (child < 0)
-        text_add(why, "cannot start a process to read it: %s", strerror(errno));
+        text_fail(why, CODE_HOST_RESOURCES, "cannot start a process to read it: %s",
+                  strerror(errno));
     cleanup_close_descriptor(&ends[1]);
     CLEANUP_CLOSE int input = ends[0];
     if (child < 0)

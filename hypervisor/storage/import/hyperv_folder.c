@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/import/source.h"
 #include "vhd/edit/source.h"
 
@@ -23,7 +24,7 @@ static bool list_one(const char *folder, struct paths *files, struct paths *fold
     struct dirent **entries;
     int count = scandir(folder, &entries, NULL, versionsort);
     if (count < 0) {
-        text_add(why, "%s: %s", folder, strerror(errno));
+        text_fail(why, code_of_errno(errno), "%s: %s", folder, strerror(errno));
         return false;
     }
     for (int i = 0; i < count; i++) {
@@ -47,8 +48,9 @@ bool hyperv_folder_list(const char *folder, struct paths *files, struct text *wh
             if (!list_one(folders.each[next], files, &folders, why))
                 return false;
             if (files->count + folders.count > ENTRIES_MAX) {
-                text_add(why, "%s holds more than %d files; name the folder of one VM", folder,
-                         ENTRIES_MAX);
+                text_fail(why, CODE_SOURCE,
+                          "%s holds more than %d files; name the folder of one VM", folder,
+                          ENTRIES_MAX);
                 return false;
             }
         }
@@ -79,7 +81,8 @@ static bool read_parent_name(struct image *image, struct text *why)
     struct vhd_information information;
     struct stat found;
     if (lstat(image->path, &found) != 0 || !S_ISREG(found.st_mode)) {
-        text_add(why, "%s is a symbolic link or a special file, not a regular file", image->path);
+        text_fail(why, CODE_SOURCE, "%s is a symbolic link or a special file, not a regular file",
+                  image->path);
         return false;
     }
     vhd_posix_opener_init(&opener, VHD_POSIX_NO_LOCK);
@@ -183,7 +186,8 @@ bool hyperv_folder_find_disks(struct source *source, const struct paths *files, 
             return false;
     }
     if (count == 0) {
-        text_add(why, "%s holds no .vmx, .ovf or .ova file, and no VHD or VHDX disk", source->path);
+        text_fail(why, CODE_SOURCE, "%s holds no .vmx, .ovf or .ova file, and no VHD or VHDX disk",
+                  source->path);
         return false;
     }
     link_images(images, count);

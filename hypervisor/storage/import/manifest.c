@@ -12,6 +12,7 @@
 #include "base/host/progress.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/import/readers/charset.h"
 
 #define BLANKS " \t"
@@ -102,13 +103,14 @@ static bool verify(struct source_opener *opener, const struct vhd_file *manifest
         vhd_file_close(file);
     }
     if (result < 0)
-        text_add(why, "%s, which the manifest lists: %s", entry->name,
-                 vhd_opener_error_text(result));
+        text_fail(why, code_of_errno(result), "%s, which the manifest lists: %s", entry->name,
+                  vhd_opener_error_text(result));
     else if (strncasecmp(digest.bytes, entry->digest, digest.length) != 0)
-        text_add(why,
-                 "%s does not match its checksum in the manifest; copy it again, or remove the .mf "
-                 "file if the change is intended",
-                 entry->name);
+        text_fail(
+            why, CODE_SOURCE,
+            "%s does not match its checksum in the manifest; copy it again, or remove the .mf "
+            "file if the change is intended",
+            entry->name);
     else
         return true;
     return false;
@@ -123,7 +125,7 @@ bool manifest_verify(struct source_opener *opener, struct vhd_file *manifest, st
                    (length == 0 || vhd_file_read(manifest, 0, bytes, length) == 0);
     CLEANUP_FREE char *text = is_read ? charset_decode(bytes, length, "", &ignored) : NULL;
     if (text == NULL) {
-        text_add(why, "the manifest is not a text file of at most 1 MiB");
+        text_fail(why, CODE_SOURCE, "the manifest is not a text file of at most 1 MiB");
         return false;
     }
     for (char *rest = text; rest != NULL;) {
@@ -133,9 +135,9 @@ bool manifest_verify(struct source_opener *opener, struct vhd_file *manifest, st
         if (*line == '\0')
             continue;
         if (!parse_line(line, &entry)) {
-            text_add(why,
-                     "the manifest has a line without a SHA-1, SHA-256 or SHA-512 digest: %.80s",
-                     line);
+            text_fail(why, CODE_SOURCE,
+                      "the manifest has a line without a SHA-1, SHA-256 or SHA-512 digest: %.80s",
+                      line);
             return false;
         }
         if (!verify(opener, manifest, &entry, why))

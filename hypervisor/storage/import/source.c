@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/import/confined.h"
 
 _Static_assert(sizeof(struct source_vm) <= CONFINED_PAYLOAD_BYTES_MAX, "it is sent as one record");
@@ -39,7 +40,7 @@ static bool take_vm(void *context, const struct confined_record *record, const c
 {
     struct parsing *parsing = context;
     if (record->length != sizeof(*parsing->vm)) {
-        text_add(why, "the process that reads it has sent an invalid answer");
+        text_fail(why, CODE_SOURCE, "the process that reads it has sent an invalid answer");
         return false;
     }
     memcpy(parsing->vm, payload, record->length);
@@ -50,10 +51,10 @@ static bool take_vm(void *context, const struct confined_record *record, const c
 static bool check_length(uint64_t length, struct text *why)
 {
     if (length == 0)
-        text_add(why, "the file is empty");
+        text_fail(why, CODE_SOURCE, "the file is empty");
     if (length > SOURCE_BYTES_MAX)
-        text_add(why, "it is larger than %d MiB, so it is no description of a VM",
-                 SOURCE_BYTES_MAX >> 20);
+        text_fail(why, CODE_SOURCE, "it is larger than %d MiB, so it is no description of a VM",
+                  SOURCE_BYTES_MAX >> 20);
     return length > 0 && length <= SOURCE_BYTES_MAX;
 }
 
@@ -73,7 +74,7 @@ static bool parse_file(struct source *source, source_reader *reader, struct text
     CLEANUP_FREE char *bytes = memory_new(length);
     int result = vhd_file_read(source->file, 0, bytes, length);
     if (result < 0)
-        text_add(why, "%s", error_text(result));
+        text_fail(why, code_of_errno(result), "%s", error_text(result));
     return result == 0 && parse(source, reader, bytes, length, why);
 }
 
@@ -128,7 +129,7 @@ static bool open_file(struct source *source, const char *path, struct text *why)
     if (source_opener_open(&source->opener, NULL, path, &source->file, why) < 0)
         return false;
     if (!read_description(source, &problem)) {
-        text_add(why, "%s: %s", path, problem.bytes);
+        text_fail(why, problem.code, "%s: %s", path, problem.bytes);
         return false;
     }
     name_after_file(source, path);
@@ -171,8 +172,9 @@ static bool find_one(const char *folder, const struct paths *files, bool (*match
         if (!matches(files->each[i] + strlen(folder) + 1))
             continue;
         if (*found != NULL) {
-            text_add(why, "%s holds more than one VM: %s and %s; name one, or give each a folder",
-                     folder, source_last_name(*found), source_last_name(files->each[i]));
+            text_fail(why, CODE_SOURCE,
+                      "%s holds more than one VM: %s and %s; name one, or give each a folder",
+                      folder, source_last_name(*found), source_last_name(files->each[i]));
             return false;
         }
         *found = files->each[i];
@@ -222,7 +224,7 @@ bool source_open_store(struct source *source, const struct import_store *store, 
     source->store = store;
     text_copy(source->path, sizeof(source->path), store->label);
     if (!parse(source, source_read_vmx, store->vmx, store->vmx_bytes, &problem)) {
-        text_add(why, "%s: %s", store->label, problem.bytes);
+        text_fail(why, problem.code, "%s: %s", store->label, problem.bytes);
         return false;
     }
     name_after_file(source, store->label);

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/import/manifest.h"
 #include "hypervisor/storage/import/source.h"
 
@@ -59,8 +60,9 @@ static bool import_file(struct source *source, unsigned index, const struct vhd_
     // Only a file of the package itself has the stated size, and a cut raw file shows no damage.
     uint64_t stated = source->vm.disks[index].file_bytes;
     if (path == source->vm.disks[index].file && file->size_bytes < stated) {
-        text_add(import->why, "%s has only %llu of the %llu bytes that the .ovf file states", path,
-                 (unsigned long long)file->size_bytes, (unsigned long long)stated);
+        text_fail(import->why, CODE_SOURCE,
+                  "%s has only %llu of the %llu bytes that the .ovf file states", path,
+                  (unsigned long long)file->size_bytes, (unsigned long long)stated);
         vhd_file_close(file);
         return false;
     }
@@ -93,7 +95,7 @@ static bool check_format(const struct source_disk *disk, struct text *why)
         if (strcmp(disk->format, formats[i]) == 0)
             return true;
     }
-    text_add(why, "its format '%s' is not supported", disk->format);
+    text_fail(why, CODE_SOURCE, "its format '%s' is not supported", disk->format);
     return false;
 }
 
@@ -111,7 +113,7 @@ static bool has_packed_file(struct source *source, const struct source_disk *dis
         if (source_names_match(name.bytes, source->listing.names.each[i]))
             return true;
     }
-    text_add(why, "%s is not in the archive", name.bytes);
+    text_fail(why, CODE_SOURCE, "%s is not in the archive", name.bytes);
     return false;
 }
 
@@ -132,9 +134,10 @@ static bool check_distinct(const struct source *source, unsigned index, struct t
         const struct source_place *other = &source->places[i];
         const char *label = source->vm.disks[i].label;
         if (place->chain != 0 && place->chain == other->chain)
-            text_add(why, "it and %s are two branches of one disk's checkpoints", label);
+            text_fail(why, CODE_SOURCE, "it and %s are two branches of one disk's checkpoints",
+                      label);
         else if (uses(source, place, other->identity) || uses(source, other, place->identity))
-            text_add(why, "its name leads to a file of the disk %s", label);
+            text_fail(why, CODE_SOURCE, "its name leads to a file of the disk %s", label);
         else
             continue;
         return false;
@@ -152,7 +155,7 @@ bool source_inspect_disk(struct source *source, unsigned index, struct disk_impo
     import.is_dry_run = true;
     *disk = (struct disk_imported){.bytes = described->bytes, .image_count = 1};
     if (described->obstacle[0] != '\0') {
-        text_add(why, "%s", described->obstacle);
+        text_fail(why, CODE_SOURCE, "%s", described->obstacle);
         return false;
     }
     if (is_blank(source, index))
@@ -198,7 +201,7 @@ static bool verify_package(struct source *source, struct text *why)
     if (result == -ENOENT)
         return true;
     if (result < 0) {
-        text_add(why, "%s: %s", name, vhd_opener_error_text(result));
+        text_fail(why, code_of_errno(result), "%s: %s", name, vhd_opener_error_text(result));
         return false;
     }
     bool is_intact = manifest_verify(&source->opener, manifest, why);
@@ -215,7 +218,7 @@ bool source_prepare(struct source *source, const char *staging, struct text *why
         ((source->kind != SOURCE_OVA && source->kind != SOURCE_OVF) ||
          verify_package(source, &problem)))
         return true;
-    text_add(why, "%s: %s", source->path, problem.bytes);
+    text_fail(why, problem.code, "%s: %s", source->path, problem.bytes);
     return false;
 }
 
@@ -223,7 +226,7 @@ static int create(const char *path, struct text *why)
 {
     int file = path_named_open(path, O_WRONLY | O_CREAT | O_EXCL, 0600);
     if (file < 0)
-        text_add(why, "%s: %s", path, path_beneath_error_text(file));
+        text_fail(why, code_of_errno(file), "%s: %s", path, path_beneath_error_text(file));
     return file;
 }
 
@@ -259,7 +262,7 @@ static bool join_chunks(struct source *source, const struct source_disk *disk, c
             return true;
         is_whole = result == 0 && unpack_append(chunk, target, &problem);
         bytes += is_whole ? chunk->size_bytes : 0;
-        text_add(why, "%s", problem.bytes);
+        text_fail(why, problem.code, "%s", problem.bytes);
         vhd_file_close(chunk);
     }
     return false;
@@ -307,7 +310,8 @@ static bool make_blank(const char *directory, unsigned index, uint64_t bytes,
     CLEANUP_CLOSE int file = create(path.bytes, why);
     if (file < 0 || (ftruncate(file, (off_t)disk->bytes) == 0 && fsync(file) == 0))
         return file >= 0;
-    text_add(why, "cannot create a blank disk of that size: %s", strerror(errno));
+    text_fail(why, code_of_errno(errno), "cannot create a blank disk of that size: %s",
+              strerror(errno));
     return false;
 }
 
@@ -318,7 +322,7 @@ static bool stage(struct source *source, const struct source_disk *disk, const c
     char name[NAME_MAX + 1];
     int result = path_named_mkdir(folder, 0700);
     if (result < 0) {
-        text_add(why, "%s: %s", folder, path_beneath_error_text(result));
+        text_fail(why, code_of_errno(result), "%s: %s", folder, path_beneath_error_text(result));
         return false;
     }
     if (store == NULL)

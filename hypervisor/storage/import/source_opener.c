@@ -11,6 +11,7 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/import/readers/charset.h"
 
 const char *source_last_name(const char *path)
@@ -143,12 +144,12 @@ int source_opener_open(struct source_opener *opener, const struct vhd_file *from
 {
     int result = open_file(&opener->posix.opener, from, path, false, file);
     if (result < 0 && why != NULL)
-        text_add(why, "%s: %s", path,
-                 result == -EBUSY    ? "the disk is in use; stop the VM that runs on it"
-                 : result == -EINVAL ? "not a regular file"
-                 : result == -EPERM
-                     ? "it is outside the source's directory; use --allow-dir to permit that"
-                     : vhd_opener_error_text(result));
+        text_fail(why, result == -EBUSY ? CODE_FILE_IN_USE : code_of_errno(result), "%s: %s", path,
+                  result == -EBUSY    ? "the disk is in use; stop the VM that runs on it"
+                  : result == -EINVAL ? "not a regular file"
+                  : result == -EPERM
+                      ? "it is outside the source's directory; use --allow-dir to permit that"
+                      : vhd_opener_error_text(result));
     return result;
 }
 
@@ -176,7 +177,8 @@ bool source_folder_set(struct source_folder *folder, const char *path, struct te
         result < 0 ? result : path_named_open(folder->path, O_RDONLY | O_DIRECTORY, 0);
     if (folder->descriptor >= 0)
         return true;
-    text_add(why, "%s: %s", path, path_beneath_error_text(folder->descriptor));
+    text_fail(why, code_of_errno(folder->descriptor), "%s: %s", path,
+              path_beneath_error_text(folder->descriptor));
     folder->descriptor = -1;
     return false;
 }

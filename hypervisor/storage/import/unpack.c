@@ -15,6 +15,7 @@
 #include "base/host/progress.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/import/confined.h"
 #include "hypervisor/storage/import/gzip_check.h"
 #include "hypervisor/storage/import/readers/source_vm.h"
@@ -75,8 +76,8 @@ static la_int64_t skip_input(struct archive *archive, void *context, la_int64_t 
 static bool refuse_archive(struct archive *archive, struct text *why)
 {
     const char *cause = archive_error_string(archive);
-    text_add(why, "it is damaged, incomplete or not an archive: %s",
-             cause != NULL ? cause : "unknown cause");
+    text_fail(why, CODE_SOURCE, "it is damaged, incomplete or not an archive: %s",
+              cause != NULL ? cause : "unknown cause");
     return false;
 }
 
@@ -104,7 +105,7 @@ static bool send_member(struct unpacking *job, struct archive *archive, struct a
 {
     const char *path = archive_entry_pathname(entry);
     if (path == NULL) {
-        text_add(why, "the name of a member cannot be read; pack it again with tar");
+        text_fail(why, CODE_SOURCE, "the name of a member cannot be read; pack it again with tar");
         return false;
     }
     const char *name = path + strlen(path);
@@ -114,7 +115,8 @@ static bool send_member(struct unpacking *job, struct archive *archive, struct a
     if (archive_entry_filetype(entry) == AE_IFDIR || *name == '.')
         return true;
     if (archive_entry_filetype(entry) != AE_IFREG || archive_entry_hardlink(entry) != NULL) {
-        text_add(why, "its member %.200s is a link or a device, not a regular file", path);
+        text_fail(why, CODE_SOURCE, "its member %.200s is a link or a device, not a regular file",
+                  path);
         return false;
     }
     confined_send(output,
@@ -133,7 +135,8 @@ static bool check_gzip(struct unpacking *job, struct archive *archive, struct te
         continue;
     if (gzip_check_has_passed(&job->gzip))
         return true;
-    text_add(why, "it is damaged or incomplete: its gzip checksum does not match; copy it again");
+    text_fail(why, CODE_SOURCE,
+              "it is damaged or incomplete: its gzip checksum does not match; copy it again");
     return false;
 }
 
@@ -170,7 +173,7 @@ static bool read_archive(void *context, int output, struct text *why)
 
 static bool refuse_write(struct text *why)
 {
-    text_add(why, "cannot store its content: %s", strerror(errno));
+    text_fail(why, code_of_errno(errno), "cannot store its content: %s", strerror(errno));
     return false;
 }
 
@@ -205,7 +208,7 @@ static bool list_member(struct unpacking *job, const char *name, struct text *wh
     struct ova_listing *listing = job->listing;
     job->is_descriptor = is_descriptor(name);
     if (job->is_descriptor && listing->descriptor != NULL) {
-        text_add(why, "it has more than one .ovf file");
+        text_fail(why, CODE_SOURCE, "it has more than one .ovf file");
         return false;
     }
     if (job->is_descriptor) {
@@ -219,7 +222,8 @@ static bool list_member(struct unpacking *job, const char *name, struct text *wh
 static bool begin_member(struct unpacking *job, const char *name, uint64_t bytes, struct text *why)
 {
     if (++job->member_count > MEMBERS_MAX || strchr(name, '/') != NULL) {
-        text_add(why, "it has more than %d members, or one with an invalid name", MEMBERS_MAX);
+        text_fail(why, CODE_SOURCE, "it has more than %d members, or one with an invalid name",
+                  MEMBERS_MAX);
         return false;
     }
     if (job->mode == LIST)
@@ -230,8 +234,8 @@ static bool begin_member(struct unpacking *job, const char *name, uint64_t bytes
     job->target = path_beneath_open(job->folder, name, O_WRONLY | O_CREAT | O_EXCL, 0600);
     job->end_bytes = bytes;
     if (job->target < 0)
-        text_add(why, "cannot unpack %.200s: %s", name,
-                 job->target == -EEXIST ? "two members have that name" : strerror(-job->target));
+        text_fail(why, code_of_errno(job->target), "cannot unpack %.200s: %s", name,
+                  job->target == -EEXIST ? "two members have that name" : strerror(-job->target));
     return job->target >= 0;
 }
 
@@ -239,7 +243,7 @@ static bool take_descriptor(struct unpacking *job, const struct confined_record 
                             const char *payload, struct text *why)
 {
     if (!job->is_descriptor || record->number > SOURCE_BYTES_MAX - record->length) {
-        text_add(why, "its .ovf file is larger than %d MiB", SOURCE_BYTES_MAX >> 20);
+        text_fail(why, CODE_SOURCE, "its .ovf file is larger than %d MiB", SOURCE_BYTES_MAX >> 20);
         return false;
     }
     memcpy(job->listing->descriptor + record->number, payload, record->length);
@@ -280,7 +284,7 @@ bool ova_list(const struct vhd_file *archive, struct ova_listing *listing, struc
     if (!run(&job, why))
         return false;
     if (listing->descriptor == NULL)
-        text_add(why, "it has no .ovf file");
+        text_fail(why, CODE_SOURCE, "it has no .ovf file");
     return listing->descriptor != NULL;
 }
 
@@ -314,7 +318,7 @@ bool unpack_append(struct vhd_file *file, int target, struct text *why)
         count = file->size_bytes - done < READ_BYTES ? file->size_bytes - done : READ_BYTES;
         int result = vhd_file_read(file, done, buffer, count);
         if (result < 0) {
-            text_add(why, "%s", error_text(result));
+            text_fail(why, code_of_errno(result), "%s", error_text(result));
             return false;
         }
         if (!write_sparse(target, buffer, count, (uint64_t)end + done))

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 enum { ALIGNMENT = 4096, BUFFER_BYTES = 4 << 20, SECTOR_BYTES = 512 };
 
@@ -68,8 +69,9 @@ static bool choose_partition(struct vmfs_device *device, struct text *why)
     blkid_free_probe(probe);
     device->start = start;
     if (found > 1)
-        text_add(why, "the partitions %s each hold a datastore; name the device of one of them",
-                 numbers.bytes);
+        text_fail(why, CODE_SOURCE,
+                  "the partitions %s each hold a datastore; name the device of one of them",
+                  numbers.bytes);
     return found <= 1;
 }
 
@@ -82,7 +84,7 @@ static bool bypass_cache(const struct vmfs_device *device, bool is_block_device)
 
 static bool explain_errno(struct text *why)
 {
-    text_add(why, "%s", strerror(errno));
+    text_fail(why, code_of_errno(errno), "%s", strerror(errno));
     return false;
 }
 
@@ -98,7 +100,7 @@ bool vmfs_device_open(struct vmfs_device *device, const char *path, struct text 
     if (device->descriptor < 0 || fstat(device->descriptor, &status) != 0)
         return explain_errno(why);
     if (!S_ISBLK(status.st_mode) && !S_ISREG(status.st_mode)) {
-        text_add(why, "it is neither a block device nor an image of one");
+        text_fail(why, CODE_SOURCE, "it is neither a block device nor an image of one");
         return false;
     }
     off_t end = lseek(device->descriptor, 0, SEEK_END);

@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "base/plural.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/agent.h"
@@ -21,7 +22,7 @@
 bool ha_check_enabled(const struct cib *cib, struct text *why)
 {
     if (!resources_are_enabled(cib))
-        text_add(why, "high availability is not enabled; run `lunvm ha enable`");
+        text_fail(why, CODE_HA_OFF, "high availability is not enabled; run `lunvm ha enable`");
     return resources_are_enabled(cib);
 }
 
@@ -29,10 +30,10 @@ bool ha_check_located(const struct inventory *inventory, struct text *why)
 {
     const char *name = inventory_find_astray(inventory);
     if (name != NULL)
-        text_add(why,
-                 "%s runs on a host that is no node of corosync, or does not run `lunvm "
-                 "listen`; see `lunvm list`",
-                 name);
+        text_fail(why, CODE_HOST_SILENT,
+                  "%s runs on a host that is no node of corosync, or does not run `lunvm "
+                  "listen`; see `lunvm list`",
+                  name);
     return name == NULL;
 }
 
@@ -46,11 +47,11 @@ static bool check_volume(const char *volume, struct text *why)
     for (size_t i = 0; means != NULL && i < sizeof(methods) / sizeof(methods[0]); i++)
         can_fence = can_fence || strncmp(means, methods[i], strlen(methods[i])) == 0;
     if (!can_fence)
-        text_add(why,
-                 "%s has no safe fencing, so the VMs of a failed host could not be restarted; "
-                 "mount it in the cluster, from a LUN with persistent reservations or with "
-                 "fence=COMMAND (see `lunfs nodes %s`)",
-                 volume, volume);
+        text_fail(why, CODE_NO_FENCING,
+                  "%s has no safe fencing, so the VMs of a failed host could not be restarted; "
+                  "mount it in the cluster, from a LUN with persistent reservations or with "
+                  "fence=COMMAND (see `lunfs nodes %s`)",
+                  volume, volume);
     json_object_put(nodes);
     return can_fence;
 }
@@ -70,8 +71,9 @@ static bool check_mount_points(const struct paths *volumes, struct text *why)
 {
     for (size_t i = 0; i < volumes->count; i++) {
         if (strchr(volumes->each[i], ',') != NULL || !xml_can_hold(volumes->each[i])) {
-            text_add(why, "%s: a mount point must be UTF-8 without commas or control characters",
-                     volumes->each[i]);
+            text_fail(why, CODE_SETTING,
+                      "%s: a mount point must be UTF-8 without commas or control characters",
+                      volumes->each[i]);
             return false;
         }
     }
@@ -85,10 +87,10 @@ static bool check_agents(struct text *why)
         TEXT(ignored, 1);
         if (!command_run((const char *[]){"crm_resource", "--show-metadata", agents[i], NULL}, NULL,
                          NULL, &ignored)) {
-            text_add(why,
-                     "Pacemaker does not find the agent %s; install lunfs and lunvm with "
-                     "OCFDIR=/usr/lib/ocf/resource.d and FENCEDIR=/usr/sbin",
-                     agents[i]);
+            text_fail(why, CODE_NO_PACEMAKER,
+                      "Pacemaker does not find the agent %s; install lunfs and lunvm with "
+                      "OCFDIR=/usr/lib/ocf/resource.d and FENCEDIR=/usr/sbin",
+                      agents[i]);
             return false;
         }
     }
@@ -104,15 +106,15 @@ static bool check_hosts(const struct inventory *inventory, const struct cib *cib
         if (is_down && resources_are_planned(cib))
             continue;
         if (host->lacks_pacemaker)
-            text_add(why,
-                     "Pacemaker is not running on %s, or has not joined yet; run `systemctl "
-                     "enable --now pacemaker` on all hosts",
-                     host->name);
+            text_fail(why, CODE_NO_PACEMAKER,
+                      "Pacemaker is not running on %s, or has not joined yet; run `systemctl "
+                      "enable --now pacemaker` on all hosts",
+                      host->name);
         else if ((inventory->planning & model_host_bit(i)) == 0)
-            text_add(why,
-                     "`lunvm listen` is not running on %s, or is of an earlier release; run "
-                     "`systemctl enable --now lunvm-listen` on all hosts",
-                     host->name);
+            text_fail(why, CODE_HOST_SILENT,
+                      "`lunvm listen` is not running on %s, or is of an earlier release; run "
+                      "`systemctl enable --now lunvm-listen` on all hosts",
+                      host->name);
         if (why->length > 0)
             return false;
     }
@@ -135,7 +137,7 @@ static void protect_all(struct protection *protection, struct inventory *invento
         protection->resource = NULL;
         bool is_loaded = vm_load(&vm, directory, &why);
         if (!is_loaded || !protection_add(protection, &vm, &why))
-            tool_fail("warning: %s is not protected: %s", inventory->model.vms[i].name, why.bytes);
+            tool_warn("warning: %s is not protected: %s", inventory->model.vms[i].name, why.bytes);
         if (protection->resource != NULL)
             resources_set_running(&protection->cib, protection->resource,
                                   inventory->model.hosts[host].name);
@@ -170,13 +172,13 @@ static bool set_tolerance(const char *value, struct cib *cib, const struct model
     if (!value_parse_number(value, &rule, &hosts, why))
         return false;
     if (hosts >= (uint64_t)model->host_count) {
-        text_add(why, "a cluster of %d hosts cannot tolerate %s failed ones", model->host_count,
-                 value);
+        text_fail(why, CODE_SETTING, "a cluster of %d hosts cannot tolerate %s failed ones",
+                  model->host_count, value);
         return false;
     }
     if (!admission_check(model, (int)hosts, &text)) {
-        text_add(why, "the running VMs do not tolerate %d failed host%s: %s", (int)hosts,
-                 plural_s(hosts), text.bytes);
+        text_fail(why, CODE_ADMISSION, "the running VMs do not tolerate %d failed host%s: %s",
+                  (int)hosts, plural_s(hosts), text.bytes);
         return false;
     }
     text_add(&text, "%d", (int)hosts);
@@ -196,7 +198,7 @@ static bool await_running(const struct inventory *inventory, struct cib *cib)
         if ((protection_is_outdated(cib, resource) &&
              !protection_tell_running(cib, resource, host, &why)) ||
             !protection_await(resource, host, &why)) {
-            tool_fail("%s: %s", vm->name, why.bytes);
+            tool_fail(code_or(&why, CODE_HA), "%s: %s", vm->name, why.bytes);
             return false;
         }
     }
@@ -218,21 +220,21 @@ static int run_enable(const struct cli_call *call)
     CLEANUP_CLOSE int lock = shared_lock_placement(&why);
     if (lock < 0 || !cib_read(cib, &why) || !check_mount_points(&volumes, &why) ||
         !ha_check_fencing(&why) || !check_agents(&why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     inventory = inventory_read(cib, &(struct inventory_wish){.directory = NULL}, &why);
     if (inventory == NULL || !check_hosts(inventory, cib, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     resources_enable(cib, &volumes);
     protect_all(&protection, inventory);
     inventory_publish(inventory, cib);
     if (!set_tolerance(cli_value(call, "tolerate"), cib, &inventory->model, &why) ||
         !cib_commit(cib, &why))
-        return tool_fail("%s; nothing was changed", why.bytes);
+        return tool_fail(code_or(&why, CODE_HA), "%s; nothing was changed", why.bytes);
     size_t count = mark_all(&inventory->directories, inventory->resources);
     if (!await_running(inventory, cib))
         return TOOL_EXIT_FAILURE;
     if (!protection_commit(cib, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     tool_say("High availability is enabled for %zu VM%s. Others are protected when they start.",
              count, plural_s(count));
     return TOOL_EXIT_OK;
@@ -252,12 +254,12 @@ static int run_disable(const struct cli_call *call)
     if (status != CLI_CONTINUE)
         return status;
     if (!cib_read(cib, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     for (const struct xml *vm = NULL; (vm = resources_next_vm(cib, vm)) != NULL;)
         paths_add(&directories, cib_get(vm, CIB_PARAMETERS, "directory"));
     resources_disable(cib, &removed);
     if (!cib_commit(cib, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     for (size_t i = 0; i < removed.count; i++)
         protection_forget(removed.each[i]);
     mark_all(&directories, NULL);

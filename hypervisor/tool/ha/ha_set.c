@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/plural.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/policy.h"
 #include "hypervisor/manage/placement/admission.h"
@@ -51,7 +52,7 @@ static bool read_list(const struct cli_call *call, const char *option, struct pa
         free(all);
     }
     if (has_none == (items->count > 0))
-        text_add(why, "--%s takes names separated by commas, or none", option);
+        text_fail(why, CODE_SETTING, "--%s takes names separated by commas, or none", option);
     return has_none != (items->count > 0);
 }
 
@@ -70,8 +71,8 @@ static bool set_policies(struct change *change, struct text *why)
         policy_format(name, value, &plain);
         if (!resources_set_policy(&change->protection.cib, change->protection.resource,
                                   policy_action(name), policy_parameter(name), plain.bytes)) {
-            text_add(why, "--%s needs the operation %s, which the resource lacks",
-                     policy_option(name), policy_action(name));
+            text_fail(why, CODE_SETTING, "--%s needs the operation %s, which the resource lacks",
+                      policy_option(name), policy_action(name));
             return false;
         }
     }
@@ -84,7 +85,8 @@ static bool set_priority(struct change *change, struct text *why)
     int index = given != NULL ? policy_find_word(given, ha_priority_names) : -1;
     TEXT(number, VALUE_BYTES);
     if (given != NULL && index < 0)
-        text_add(why, "invalid priority '%.60s': give lowest, low, normal, high or highest", given);
+        text_fail(why, CODE_SETTING,
+                  "invalid priority '%.60s': give lowest, low, normal, high or highest", given);
     if (index < 0)
         return given == NULL;
     text_add(&number, "%d", ha_priority_values[index]);
@@ -101,7 +103,7 @@ static bool set_boot(struct change *change, struct text *why)
     int index =
         policy_find_word(given, (const char *[]){"yes", "no", "on", "off", "true", "false", NULL});
     if (index < 0)
-        text_add(why, "invalid at-boot '%.60s': give yes or no", given);
+        text_fail(why, CODE_SETTING, "invalid at-boot '%.60s': give yes or no", given);
     else
         resources_set_ticket(&change->protection.cib, change->protection.resource, index % 2 == 1);
     return index >= 0;
@@ -120,10 +122,11 @@ static struct xml *find_other(struct change *change, const char *name, struct te
         return NULL;
     protection->resource = resources_find_vm(&protection->cib, other.directory);
     if (protection->resource == own)
-        text_add(why, "a rule of %s cannot name %s itself", other.name, other.name);
+        text_fail(why, CODE_SETTING, "a rule of %s cannot name %s itself", other.name, other.name);
     else if (protection->resource == NULL &&
              resources_is_excluded(&protection->cib, other.directory))
-        text_add(why, "%s is excluded from high availability, so no rule can name it", other.name);
+        text_fail(why, CODE_SETTING,
+                  "%s is excluded from high availability, so no rule can name it", other.name);
     else if (protection_add(protection, &other, why))
         found = protection->resource;
     protection->resource = own;
@@ -194,8 +197,8 @@ static int find_home(const struct change *change, size_t vm, struct text *why)
         TEXT(objections, HA_WHY_BYTES);
         int other = layout_choose_host(&layout, vm, model_host_bit(host), &objections);
         if (other == MODEL_NOWHERE && !may_stay)
-            text_add(why, "%s would have to leave %s, but %s", model->vms[vm].name,
-                     model->hosts[host].name, objections.bytes);
+            text_fail(why, CODE_RULE, "%s would have to leave %s, but %s", model->vms[vm].name,
+                      model->hosts[host].name, objections.bytes);
         host = other != MODEL_NOWHERE || !may_stay ? other : host;
     }
     layout_deinit(&layout);
@@ -211,10 +214,10 @@ static int obey_rules(struct change *change, size_t vm, const struct tool_option
         return TOOL_EXIT_OK;
     int host = find_home(change, vm, &why);
     if (host == MODEL_NOWHERE)
-        return tool_fail("%s; nothing was changed", why.bytes);
+        return tool_fail(code_or(&why, CODE_HA), "%s; nothing was changed", why.bytes);
     int status =
         tool_gather_group(change->inventory, &change->protection.cib, vm, host, options, NULL);
-    return status == TOOL_EXIT_OK ? status : tool_fail("no setting was changed");
+    return status == TOOL_EXIT_OK ? status : tool_fail(CODE_HA, "no setting was changed");
 }
 
 static int commit(struct change *change, size_t vm)
@@ -225,16 +228,16 @@ static int commit(struct change *change, size_t vm)
     TEXT(why, HA_WHY_BYTES);
     bool runs = inventory->model.vms[vm].host != MODEL_NOWHERE;
     if (ticket != NULL && runs && !protection_grant_ticket(ticket, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     if (runs && protection_is_outdated(cib, change->protection.resource))
         inventory->has_moved[vm] = true;
     if (!tool_announce_moves(inventory, cib, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     run_record_set_protected(change->vm, true);
     if (runs && resources_wants_running(cib, change->protection.resource) &&
         !protection_await(change->protection.resource,
                           inventory->model.hosts[inventory->model.vms[vm].host].name, &why))
-        tool_fail("warning: %s: %s", change->vm->name, why.bytes);
+        tool_warn("warning: %s: %s", change->vm->name, why.bytes);
     return TOOL_EXIT_OK;
 }
 
@@ -249,7 +252,7 @@ static int exclude(struct change *change)
     protection_name_exclusion(change->vm, &record);
     resources_set_exclusion(&change->protection.cib, change->vm->directory, record.bytes);
     if (!protection_remove(&change->protection, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     run_record_set_protected(change->vm, false);
     return TOOL_EXIT_OK;
 }
@@ -259,26 +262,28 @@ static int apply(struct change *change, const struct tool_options *options)
     struct cib *cib = &change->protection.cib;
     TEXT(why, HA_WHY_BYTES);
     if (!protection_add(&change->protection, change->vm, &why))
-        return tool_fail("cannot protect %s: %s", change->vm->name, why.bytes);
+        return tool_fail(code_or(&why, CODE_HA), "cannot protect %s: %s", change->vm->name,
+                         why.bytes);
     if (!set_policies(change, &why) || !set_priority(change, &why) || !set_boot(change, &why))
         return tool_refuse("%s", why.bytes);
     if (!set_rules(change, MODEL_AFTER, &why) || !set_rules(change, MODEL_WITH, &why) ||
         !set_rules(change, MODEL_APART, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     change->inventory = inventory_read(cib, &(struct inventory_wish){.directory = NULL}, &why);
     if (change->inventory == NULL || !set_hosts(change, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     inventory_follow(change->inventory, cib);
     const struct model *model = &change->inventory->model;
     size_t vm = inventory_find_vm(change->inventory, change->vm->directory);
     if (!rules_check(model, vm, &why))
-        return tool_fail("the rules contradict each other: %s; nothing was changed", why.bytes);
+        return tool_fail(CODE_RULE, "the rules contradict each other: %s; nothing was changed",
+                         why.bytes);
     int status = obey_rules(change, vm, options);
     if (status == TOOL_EXIT_OK)
         status = commit(change, vm);
     int tolerance = resources_get_tolerance(cib);
     if (status == TOOL_EXIT_OK && !admission_check(model, tolerance, &why))
-        tool_fail("warning: the cluster does not tolerate %d failed host%s: %s", tolerance,
+        tool_warn("warning: the cluster does not tolerate %d failed host%s: %s", tolerance,
                   plural_s((uint64_t)tolerance), why.bytes);
     return status;
 }
@@ -297,7 +302,7 @@ static int set(struct vm *vm, const struct tool_options *options)
         protection_claim(&change.protection, vm, &why)) {
         status = cli_has(change.call, "never") ? exclude(&change) : apply(&change, options);
     } else {
-        status = tool_fail("%s", why.bytes);
+        status = tool_fail_why(CODE_HA, &why);
     }
     inventory_free(change.inventory);
     protection_close(&change.protection);

@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/ha_warnings.h"
@@ -361,7 +362,7 @@ static int run_status(const struct cli_call *call)
     json_object_put(report.all);
     xml_free(report.source.monitor);
     cib_release(&report.source.cib);
-    return why.length == 0 ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return why.length == 0 ? TOOL_EXIT_OK : tool_fail_why(CODE_HA, &why);
 }
 
 const struct cli_command ha_status_command = {

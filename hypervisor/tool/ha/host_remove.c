@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/ha_plan.h"
@@ -23,8 +24,8 @@ static bool check_rules(const struct cib *cib, const char *name, struct text *wh
             has_other = has_other || (other != host && (allowed & model_host_bit(other)) != 0);
         if (has_other || (allowed & model_host_bit(host)) == 0)
             continue;
-        text_add(why, "%s may run only on %s; change that with `lunvm ha set --hosts`",
-                 plan.model.vms[vm].name, name);
+        text_fail(why, CODE_RULE, "%s may run only on %s; change that with `lunvm ha set --hosts`",
+                  plan.model.vms[vm].name, name);
         return false;
     }
     return true;
@@ -62,9 +63,10 @@ static int run_host_remove(const struct cli_call *call)
     if (status != CLI_CONTINUE)
         return status;
     if (!nodes_read(&nodes, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HOST_STEP, &why);
     if (nodes_find_host(&nodes, name) != NODES_MAX)
-        return tool_fail("%s is still in corosync's node list. Empty it with `lunvm maintenance "
+        return tool_fail(CODE_HOST_STEP,
+                         "%s is still in corosync's node list. Empty it with `lunvm maintenance "
                          "enter`, power it off, delete it from corosync.conf on all hosts, and run "
                          "`corosync-cfgtool -R`",
                          name);
@@ -72,12 +74,12 @@ static int run_host_remove(const struct cli_call *call)
         return tool_refuse("invalid host name '%s'", name);
     bool is_in_pacemaker = cib_read(&cib, &ignored) && cib_find_node(&cib, name) != NULL;
     if (is_in_pacemaker && !leave_pacemaker(&cib, name, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HOST_STEP, &why);
     bool is_in_maintenance = maintenance_is_set(name);
     if (is_in_maintenance && !maintenance_set(name, false, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HOST_STEP, &why);
     if (!forget_cpu(name) && !is_in_pacemaker && !is_in_maintenance)
-        return tool_fail("%s: no such host is known", name);
+        return tool_fail(CODE_NO_HOST, "%s: no such host is known", name);
     tool_say("%s is removed.", name);
     return TOOL_EXIT_OK;
 }

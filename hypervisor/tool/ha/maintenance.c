@@ -7,6 +7,7 @@
 #include "base/host/stop_request.h"
 #include "base/plural.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/placement/layout.h"
 #include "hypervisor/tool/ha/ha_commands.h"
@@ -69,7 +70,7 @@ static bool send_away(struct maintenance *work, size_t vm)
         int host = layout_choose_host(&layout, vm, tried, &why);
         layout_deinit(&layout);
         if (host == MODEL_NOWHERE && is_first)
-            tool_fail("no host can take %s: %s", model->vms[vm].name, why.bytes);
+            tool_fail(CODE_RULE, "no host can take %s: %s", model->vms[vm].name, why.bytes);
         if (host == MODEL_NOWHERE)
             return false;
         tool_migrate_group(work->inventory, &work->cib, vm, host, &work->options, &work->stop);
@@ -99,30 +100,32 @@ static int enter(struct maintenance *work)
     size_t staying = 0, found = 1;
     TEXT(why, HA_WHY_BYTES);
     if (!maintenance_set(host_name(work), true, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HOST_STEP, &why);
     stop_request_init(&work->stop);
     for (int pass = 0; pass < PASSES_MAX && found > 0 && staying == 0; pass++) {
         if (!look(work, &why))
-            return tool_fail("%s", why.bytes);
+            return tool_fail_why(CODE_HOST_STEP, &why);
         found = empty_host(work, &staying);
     }
     if (found > 0)
-        return tool_fail("%s takes no new VMs, but %zu VM%s still running there. Remove the cause "
+        return tool_fail(CODE_HOST_NOT_EMPTY,
+                         "%s takes no new VMs, but %zu VM%s still running there. Remove the cause "
                          "or stop %s and repeat this command, or run `lunvm maintenance leave %s`",
                          host_name(work), staying > 0 ? staying : found,
                          plural(staying, " is", "s are"), plural(staying, "it", "them"),
                          host_name(work));
     if (!ha_check_located(work->inventory, &why))
-        return tool_fail("%s takes no new VMs, but may not be empty: %s", host_name(work),
-                         why.bytes);
+        return tool_fail(CODE_HOST_NOT_EMPTY, "%s takes no new VMs, but may not be empty: %s",
+                         host_name(work), why.bytes);
     const struct paths *unlisted = &work->inventory->unlisted[work->host];
     if (unlisted->count > 0)
-        return tool_fail("%s takes no new VMs, but still runs the VM that was started as %s, "
+        return tool_fail(CODE_HOST_NOT_EMPTY,
+                         "%s takes no new VMs, but still runs the VM that was started as %s, "
                          "which is hidden or no longer there. Migrate or stop it by its path, and "
                          "repeat this command",
                          host_name(work), unlisted->each[0]);
     if (!set_standby(work, true, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HOST_STEP, &why);
     if (!work->options.json)
         tool_say("%s is in maintenance mode and runs no VM.", host_name(work));
     return TOOL_EXIT_OK;
@@ -134,7 +137,7 @@ static int leave(struct maintenance *work)
 {
     TEXT(why, HA_WHY_BYTES);
     if (!maintenance_set(host_name(work), false, &why) || !set_standby(work, false, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HOST_STEP, &why);
     tool_say("%s takes VMs again.", host_name(work));
     return TOOL_EXIT_OK;
 }
@@ -147,8 +150,9 @@ static bool check_pacemaker(const struct maintenance *work, struct text *why)
         TEXT(ignored, 1);
         if (vm_find(&vm, work->inventory->directories.each[i], &ignored) &&
             run_record_is_protected(&vm)) {
-            text_add(why, "VMs are protected by high availability, but Pacemaker is not running on "
-                          "this host; start it, or use another host");
+            text_fail(why, CODE_NO_PACEMAKER,
+                      "VMs are protected by high availability, but Pacemaker is not running on "
+                      "this host; start it, or use another host");
             return false;
         }
     }
@@ -162,8 +166,9 @@ static int run(const struct cli_call *call, int (*act)(struct maintenance *work)
     int status = tool_parse(call, &work.options);
     if (status != CLI_CONTINUE)
         return status;
-    status =
-        look(&work, &why) && check_pacemaker(&work, &why) ? act(&work) : tool_fail("%s", why.bytes);
+    status = look(&work, &why) && check_pacemaker(&work, &why)
+                 ? act(&work)
+                 : tool_fail_why(CODE_HOST_STEP, &why);
     forget(&work);
     return status;
 }

@@ -14,6 +14,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/host_request.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/placement/admission.h"
@@ -214,12 +215,12 @@ static int apply(struct plan *plan, const struct tool_options *options)
         const struct rebalance_move *move = &plan->moves[i++];
         TEXT(why, HA_WHY_BYTES);
         if (stop_request_has_come(&stop))
-            return tool_fail("interrupted; the remaining migrations were not made");
+            return tool_fail(CODE_CANCELLED, "interrupted; the remaining migrations were not made");
         bool is_loaded = vm_load(&vm, plan->inventory->directories.each[move->vm], &why);
         int outcome = is_loaded
                           ? tool_protected_migrate(&vm, plan->inventory->model.hosts[move->to].name,
                                                    options, &stop)
-                          : tool_fail("%s", why.bytes);
+                          : tool_fail_why(CODE_HA, &why);
         if (is_loaded)
             vm_unload(&vm);
         if (outcome == TOOL_EXIT_OK) {
@@ -248,15 +249,15 @@ static int run_rebalance(const struct cli_call *call)
     CLEANUP_CLOSE int lock = cli_has(call, "apply") ? shared_lock_rebalance(&why) : -1;
     (void)lock;
     if (why.length > 0 && errno != EAGAIN)
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     if (why.length > 0) { // the timer may be enabled on every host
-        tool_fail("another `lunvm rebalance --apply` is running; nothing was done");
+        tool_fail(CODE_BUSY, "another `lunvm rebalance --apply` is running; nothing was done");
         return TOOL_EXIT_OK;
     }
     cib_read(&plan.cib, &ignored);
     plan.inventory = inventory_read(&plan.cib, &plan.wish, &why);
     if (plan.inventory == NULL)
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HA, &why);
     make_plan(&plan);
     layout_init(&layout, &plan.inventory->model);
     (options.json ? print_json : print_tables)(&plan, &layout);

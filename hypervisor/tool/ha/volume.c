@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/tool/ha/ha_commands.h"
@@ -39,9 +40,11 @@ static bool check_vm(const struct volume_work *work, const char *directory, stru
     vm_find_runner(&vm, &runner);
     bool is_wanted = resource != NULL && resources_wants_running(&work->cib, resource);
     if (has_file_on(&vm, work->mount) && (runner.is_running || is_wanted))
-        text_add(why, "%s uses %s; stop or save it, or move its storage", vm.name, work->mount);
+        text_fail(why, CODE_HOST_NOT_EMPTY, "%s uses %s; stop or save it, or move its storage",
+                  vm.name, work->mount);
     else if (has_file_on(&vm, work->mount) && work->is_removal)
-        text_add(why, "%s has files on %s; move its storage, or delete it", vm.name, work->mount);
+        text_fail(why, CODE_HOST_NOT_EMPTY, "%s has files on %s; move its storage, or delete it",
+                  vm.name, work->mount);
     vm_unload(&vm);
     return why->length == 0;
 }
@@ -79,7 +82,7 @@ static int begin(const struct cli_call *call, struct volume_work *work)
     cib_read(&work->cib, &ignored);
     return host_step_run_everywhere("ready", "", &why)
                ? CLI_CONTINUE
-               : tool_fail("%s; nothing was changed", why.bytes);
+               : tool_fail(code_or(&why, CODE_HOST_STEP), "%s; nothing was changed", why.bytes);
 }
 
 static bool is_in_pacemaker(const struct volume_work *work)
@@ -91,11 +94,13 @@ static int take_offline(const struct volume_work *work)
 {
     TEXT(why, HA_WHY_BYTES);
     if (!work->is_mounted && !is_in_pacemaker(work))
-        return tool_fail("%s: no lunfs volume is mounted there on this host", work->mount);
+        return tool_fail(CODE_NO_VOLUME, "%s: no lunfs volume is mounted there on this host",
+                         work->mount);
     if (!check_unused(work, &why))
-        return tool_fail("%s; nothing was changed", why.bytes);
+        return tool_fail(code_or(&why, CODE_HOST_STEP), "%s; nothing was changed", why.bytes);
     if (!host_step_run_everywhere("unmount", work->mount, &why))
         return tool_fail(
+            code_or(&why, CODE_HOST_STEP),
             "%s. Remove the cause and repeat this command, or run `lunvm volume online %s`",
             why.bytes, work->mount);
     return TOOL_EXIT_OK;
@@ -137,7 +142,7 @@ static int online(struct volume_work *work)
 {
     TEXT(why, HA_WHY_BYTES);
     if (!host_step_run_everywhere("mount", work->mount, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HOST_STEP, &why);
     tool_say("%s is mounted on all hosts that are up.", work->mount);
     return TOOL_EXIT_OK;
 }
@@ -160,10 +165,12 @@ static int remove_volume(struct volume_work *work)
         resources_list_volumes(&work->cib, &known);
     if (known.count == 1)
         return tool_fail(
+            CODE_HOST_STEP,
             "%s is the last volume, which fences the hosts; run `lunvm ha disable` first",
             work->mount);
     if (!work->is_mounted && !work->is_forced && find_dependent(work) != NULL)
         return tool_fail(
+            CODE_HOST_NOT_EMPTY,
             "%s has files on %s; bring the volume online and move or delete the VM, or "
             "drop the HA settings of the volume's VMs with --force",
             basename(find_dependent(work)), work->mount);
@@ -171,7 +178,7 @@ static int remove_volume(struct volume_work *work)
     if (status != TOOL_EXIT_OK)
         return status;
     if (is_in_pacemaker(work) && !take_from_pacemaker(work, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HOST_STEP, &why);
     tool_say(
         "%s is unmounted and its data is unchanged. Delete its line in /etc/fstab on all hosts.",
         work->mount);

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/host/child.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 #define PROGRAM "virt-v2v-in-place"
 
@@ -31,7 +32,8 @@ bool import_drivers_check(struct text *why)
     TEXT(path, PATH_MAX);
     if (find_program(&path))
         return true;
-    text_add(why, "--virt-v2v needs " PROGRAM "; install the package virt-v2v");
+    text_fail(why, CODE_PROGRAM_MISSING,
+              "--virt-v2v needs " PROGRAM "; install the package virt-v2v");
     return false;
 }
 
@@ -52,9 +54,9 @@ bool import_drivers_add(const char *domain, struct text *why)
     child_wait(&child, CHILD_NO_LIMIT);
     int status = child.status;
     if (status != 0)
-        text_add(why,
-                 PROGRAM " has failed (exit status %d), so nothing was imported; without "
-                         "--virt-v2v the VM gets devices that need no new drivers",
-                 status);
+        text_fail(why, CODE_PROGRAM_FAILED,
+                  PROGRAM " has failed (exit status %d), so nothing was imported; without "
+                          "--virt-v2v the VM gets devices that need no new drivers",
+                  status);
     return status == 0;
 }

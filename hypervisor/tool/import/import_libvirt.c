@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/tool/import/import_plan.h"
 #include "hypervisor/vm/vm_uuid.h"
 
@@ -160,7 +161,7 @@ bool import_write_domain(const struct import_plan *plan, const char *directory, 
     int file = path_named_open(path, O_WRONLY | O_CREAT | O_EXCL, 0644);
     FILE *out = file >= 0 ? fdopen(file, "w") : NULL;
     if (out == NULL) {
-        text_add(why, "%s: %s", path, path_beneath_error_text(-errno));
+        text_fail(why, code_of_errno(errno), "%s: %s", path, path_beneath_error_text(-errno));
         cleanup_close_descriptor(&file);
         return false;
     }
@@ -170,7 +171,7 @@ bool import_write_domain(const struct import_plan *plan, const char *directory, 
     fputs("</domain>\n", out);
     bool is_written = fflush(out) == 0 && !ferror(out) && fsync(file) == 0;
     if (!is_written)
-        text_add(why, "%s: %s", path, strerror(errno));
+        text_fail(why, code_of_errno(errno), "%s: %s", path, strerror(errno));
     fclose(out);
     return is_written;
 }

@@ -56,7 +56,8 @@ static bool check_value(const struct source_vm *vm, const char *value, struct te
             skip_name(value, nic->network) != NULL)
             return true;
     }
-    text_add(why, "--network '%.200s' matches no NIC of the source, which has", value);
+    text_fail(why, CODE_IMPORT, "--network '%.200s' matches no NIC of the source, which has",
+              value);
     for (unsigned i = 0; i < vm->nic_count; i++)
         text_add(why, "%s %s on '%s'", i > 0 ? "," : "", vm->nics[i].label, vm->nics[i].network);
     if (vm->nic_count == 0)
@@ -125,7 +126,8 @@ static bool add_nic(struct import_plan *plan, const struct source_nic *nic, bool
                 nic->label);
     if (tool_choose_mac(planned->card.mac))
         return true;
-    text_add(why, "cannot choose a MAC address: the host provides no random numbers");
+    text_fail(why, CODE_HOST_RESOURCES,
+              "cannot choose a MAC address: the host provides no random numbers");
     return false;
 }
 
@@ -171,7 +173,8 @@ bool import_plan_nics(struct import_plan *plan, bool has_virtio, struct text *wh
     struct source_vm *vm = &plan->source->vm;
     bool is_replaced = cli_has(call, "net");
     if (is_replaced && cli_has(call, "network")) {
-        text_add(why, "--net replaces the NICs of the source, so it cannot be used with --network");
+        text_fail(why, CODE_IMPORT,
+                  "--net replaces the NICs of the source, so it cannot be used with --network");
         return false;
     }
     for (int i = 0; i < call->given_count; i++) {

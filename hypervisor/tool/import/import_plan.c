@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_uuid.h"
@@ -168,7 +169,8 @@ static bool place_disk(struct source *source, const char *value, struct text *wh
         source_place_disk(source, i, strcasecmp(file, "none") == 0 ? NULL : file);
         return true;
     }
-    text_add(why, "invalid --disk-file '%.200s': use DISK=FILE or DISK=none; the disks are", value);
+    text_fail(why, CODE_IMPORT,
+              "invalid --disk-file '%.200s': use DISK=FILE or DISK=none; the disks are", value);
     for (unsigned i = 0; i < vm->disk_count; i++)
         text_add(why, "%s '%s'", i > 0 ? "," : "", vm->disks[i].label);
     return false;

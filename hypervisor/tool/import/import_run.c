@@ -73,7 +73,7 @@ static int open_source(struct import_plan *plan, const struct import_store *stor
         for (int i = 0; i < call->operand_count && options->disk_count == 0 && is_open; i++)
             is_open = source_add_plain_disk(source, call->operands[i], options->from, &why);
     }
-    return is_open ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return is_open ? TOOL_EXIT_OK : tool_fail_why(CODE_IMPORT, &why);
 }
 
 // The source's name must not choose a directory, and should need no quotes in a shell.
@@ -141,7 +141,7 @@ static bool make_directory(const char *path, mode_t mode, struct text *why)
 {
     int result = path_named_mkdir(path, mode);
     if (result < 0)
-        text_add(why, "%s: %s", path, path_beneath_error_text(result));
+        text_fail(why, code_of_errno(result), "%s: %s", path, path_beneath_error_text(result));
     return result == 0;
 }
 
@@ -151,7 +151,7 @@ static bool remove_directory(const char *path, struct text *why)
     CLEANUP_CLOSE int parent = path_named_parent(path, name);
     int result = parent < 0 ? parent : path_beneath_remove_tree(parent, name, NULL);
     if (result < 0)
-        text_add(why, "%s: %s", path, path_beneath_error_text(result));
+        text_fail(why, code_of_errno(result), "%s: %s", path, path_beneath_error_text(result));
     return result == 0;
 }
 
@@ -160,7 +160,7 @@ static bool resolve(const char *partial, char real[PATH_MAX], struct text *why)
 {
     int result = path_named_resolve(partial, R_OK, real);
     if (result < 0)
-        text_add(why, "%s: %s", partial, path_beneath_error_text(result));
+        text_fail(why, code_of_errno(result), "%s: %s", partial, path_beneath_error_text(result));
     return result == 0;
 }
 
@@ -170,8 +170,8 @@ static bool add_drivers(const struct import_plan *plan, const char *partial, str
     TEXT(domain, 2 * PATH_MAX);
     for (unsigned i = 0; i < plan->source->vm.disk_count; i++) {
         if (plan->disks[i].file.name[0] == '/') {
-            text_add(why, "--virt-v2v would change %s, which is not a copy",
-                     plan->disks[i].file.name);
+            text_fail(why, CODE_IMPORT, "--virt-v2v would change %s, which is not a copy",
+                      plan->disks[i].file.name);
             return false;
         }
     }
@@ -190,8 +190,8 @@ static bool check_sectors(const struct import_plan *plan, unsigned index, struct
     if (disk->file.sector_bytes <= SMALL_SECTOR_BYTES || !plan->source->wants_raw ||
         (plan->is_for_libvirt && !disk->is_ahci))
         return true;
-    text_add(why, "it has 4096-byte sectors; %s",
-             plan->is_for_libvirt ? "give --disk-bus virtio" : "import it without --virt-v2v");
+    text_fail(why, CODE_IMPORT, "it has 4096-byte sectors; %s",
+              plan->is_for_libvirt ? "give --disk-bus virtio" : "import it without --virt-v2v");
     return false;
 }
 
@@ -206,7 +206,7 @@ static bool copy_disks(struct import_plan *plan, const char *partial, struct tex
         TEXT(problem, WHY_BYTES);
         if (!source_copy_disk(source, i, staging.bytes, partial, &plan->disks[i].file, &problem) ||
             !check_sectors(plan, i, &problem)) {
-            text_add(why, "disk %s: %s", source->vm.disks[i].label, problem.bytes);
+            text_fail(why, problem.code, "disk %s: %s", source->vm.disks[i].label, problem.bytes);
             return false;
         }
     }
@@ -263,7 +263,7 @@ static int carry_out(struct import_plan *plan)
     TEXT(why, WHY_BYTES);
     if (plan->is_for_libvirt) {
         if (!machine_directory_make(target, fill_for_libvirt, plan, &why))
-            return tool_fail("%s", why.bytes);
+            return tool_fail_why(CODE_IMPORT, &why);
         tool_say("Imported %s in %s. Define it with `virsh define %s/" IMPORT_DOMAIN "`.",
                  plan->name, target, target);
         return TOOL_EXIT_OK;
@@ -322,7 +322,7 @@ static int run(struct import_plan *plan, const struct import_store *store)
     import_plan_show(plan);
     say_notes(notes, 0);
     for (size_t i = 0; i < plan->problems.count; i++)
-        status = tool_fail("%s", plan->problems.each[i]);
+        status = tool_fail(CODE_IMPORT, "%s", plan->problems.each[i]);
     if (status != TOOL_EXIT_OK || tool_is_given(&plan->options, "dry-run"))
         return status;
     size_t said = notes->length;

@@ -102,7 +102,7 @@ static void show_checksums(const struct datastore *datastore)
 
 int datastore_fail(const struct datastore *datastore)
 {
-    return tool_fail("%s: %s", datastore->device, datastore->vmfs.error);
+    return tool_fail(CODE_SOURCE, "%s: %s", datastore->device, datastore->vmfs.error);
 }
 
 // The LUN cannot tell a crashed host from one that has lost its paths and will be back, so that
@@ -190,7 +190,7 @@ int import_vmfs(const struct cli_call *call)
         return status;
     status = vmfs_device_open(&device, call->operands[0], &why)
                  ? use_partition(&device.partition, call)
-                 : tool_fail("%s: %s", call->operands[0], why.bytes);
+                 : tool_fail(code_or(&why, CODE_IMPORT), "%s: %s", call->operands[0], why.bytes);
     vmfs_device_close(&device);
     return status;
 }

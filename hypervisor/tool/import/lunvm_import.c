@@ -12,6 +12,7 @@ static const struct cli_program program = {
              .options = {CLI_OPTIONS({.name = "force", .is_hidden = true})},
              .subcommands = CLI_COMMANDS(&tool_import_command)},
     .usage_exit_code = TOOL_EXIT_USAGE,
+    .usage_suffix = CODE_SUFFIX_USAGE,
 };
 
 int main(int argc, char **argv)
@@ -25,6 +26,5 @@ int main(int argc, char **argv)
     status = import_vmfs_is_asked(&call) ? import_vmfs(&call) : import_run(&call, NULL);
     command_event_end(status == TOOL_EXIT_OK);
     cli_call_release(&call);
-    status = tool_outcome_end(status);
-    return status == TOOL_EXIT_OK && !cli_flush_output("lunvm") ? TOOL_EXIT_FAILURE : status;
+    return tool_outcome_end(status);
 }

@@ -28,7 +28,7 @@ static bool inspect(void *context, const char *reference, uint64_t *bytes, unsig
     *bytes = disk.bytes;
     *image_count = disk.image_count;
     if (!is_open)
-        text_add(why, "%s", vmfs->error);
+        text_fail(why, CODE_SOURCE, "%s", vmfs->error);
     else if (disk.is_locked)
         tool_say("Warning: %s was in use when its host stopped, so the guest will find it as after "
                  "a power failure.",
@@ -66,7 +66,7 @@ static bool fetch(void *context, const char *reference, const char *folder, char
     if (is_fetched)
         text_copy(name, NAME_MAX + 1, disk.files[0].name);
     else
-        text_add(why, "%s", vmfs->error);
+        text_fail(why, CODE_SOURCE, "%s", vmfs->error);
     vmfs_disk_close(&disk);
     return is_fetched;
 }

@@ -190,7 +190,7 @@ static int run_hosts(const struct cli_call *call)
     static struct nodes nodes;
     TEXT(why, WHY_BYTES);
     if (!nodes_read(&nodes, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_HOST_STEP, &why);
     struct json_object *rows = describe_hosts(&nodes, &why);
     if (cli_has(call, "json"))
         cli_json_print(rows);
@@ -198,7 +198,7 @@ static int run_hosts(const struct cli_call *call)
         print_table(rows);
     json_object_put(rows);
     if (why.length > 0 && !cli_has(call, "json"))
-        tool_fail("warning: VMs and maintenance mode are unknown: %s", why.bytes);
+        tool_warn("warning: VMs and maintenance mode are unknown: %s", why.bytes);
     return TOOL_EXIT_OK;
 }
 

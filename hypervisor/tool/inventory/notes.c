@@ -21,7 +21,7 @@ static bool take_file(struct vm_notes *notes, const char *file, struct text *why
         return false;
     CLEANUP_FREE char *bytes = text.bytes;
     if (text.is_binary)
-        text_add(why, "%s is not a text file: it contains a zero byte", file);
+        text_fail(why, CODE_SETTING, "%s is not a text file: it contains a zero byte", file);
     return !text.is_binary && vm_notes_parse(notes, bytes, why);
 }
 
@@ -54,10 +54,10 @@ static int show_or_set(struct vm *vm, const struct tool_options *options)
     if (text != NULL && !vm_notes_parse(&notes, text, &why))
         return tool_refuse("%s", why.bytes);
     if (file != NULL && !take_file(&notes, file, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_CHANGE, &why);
     bool sets = file != NULL || text != NULL;
     if (!(sets ? vm_notes_write(vm, &notes, &why) : vm_notes_read(vm, &notes, &why)))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_CHANGE, &why);
     if (options->json)
         print_json(notes.text);
     else if (!sets)

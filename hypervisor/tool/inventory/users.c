@@ -41,7 +41,7 @@ static int run_users(const struct cli_call *call)
     struct stat found;
     TEXT(why, 3 * PATH_MAX);
     if (lstat(query.path, &found) != 0)
-        return tool_fail("%s: %s", query.path, strerror(errno));
+        return tool_fail(code_of_errno(errno), "%s: %s", query.path, strerror(errno));
     struct json_object *rows = json_object_new_array();
     bool is_whole = vm_uses_find(&query, add_row, rows, &why);
     if (is_whole && cli_has(call, "json"))
@@ -51,7 +51,7 @@ static int run_users(const struct cli_call *call)
     else if (is_whole)
         print_rows(rows);
     json_object_put(rows);
-    return is_whole ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return is_whole ? TOOL_EXIT_OK : tool_fail_why(CODE_FAILED, &why);
 }
 
 const struct cli_command tool_users_command = {

@@ -222,7 +222,7 @@ static int run_metrics(const struct cli_call *call)
         return TOOL_EXIT_OK;
     }
     if (geteuid() != 0)
-        return tool_fail("permission denied: run as root");
+        return tool_fail(CODE_PERMISSION, "permission denied: run as root");
     struct metrics *metrics = metrics_new(table, VM_METRICS, cli_has(call, "json"));
     add_inventory(metrics);
     add_warnings(metrics);

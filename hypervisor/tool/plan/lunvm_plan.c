@@ -22,6 +22,7 @@ static const struct cli_program program = {
              .summary = "Run recovery plans for lunvm",
              .subcommands = CLI_COMMANDS(&tool_plan_command)},
     .usage_exit_code = TOOL_EXIT_USAGE,
+    .usage_suffix = CODE_SUFFIX_USAGE,
 };
 
 static void print_progress(const char *sentence)
@@ -37,10 +38,10 @@ static bool define(struct site *site, const struct cli_call *call, struct text *
     CLEANUP_CLOSE int file =
         strcmp(path, "-") == 0 ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC);
     if (file < 0)
-        text_add(&problem, "%s", strerror(errno));
+        text_fail(&problem, code_of_errno(errno), "%s", strerror(errno));
     struct plan *plan = file >= 0 ? plan_read(file, &problem) : NULL;
     if (plan == NULL)
-        text_add(why, "%s: %s", path, problem.bytes);
+        text_fail(why, problem.code, "%s: %s", path, problem.bytes);
     return plan != NULL && definition_store(site, plan, cli_has(call, "local"), why);
 }
 
@@ -63,9 +64,10 @@ static bool move(const struct site *site, const struct cli_call *call, enum plan
                  struct text *why)
 {
     if (site->side != side) {
-        text_add(why, "this is the %s site; run `%s` at the %s site, for example on %s",
-                 plan_side_names[site->side], call->name, plan_side_names[side],
-                 site->plan->sites[side].hosts[0]);
+        text_fail(why, CODE_WRONG_SITE,
+                  "this is the %s site; run `%s` at the %s site, for example on %s",
+                  plan_side_names[site->side], call->name, plan_side_names[side],
+                  site->plan->sites[side].hosts[0]);
         return false;
     }
     bool is_dry_run = cli_has(call, "dry-run");
@@ -113,13 +115,13 @@ static int change(const struct cli_call *call)
     bool is_done = id == PLAN_DEFINE   ? define(&site, call, &why)
                    : id == PLAN_DELETE ? definition_delete(&site, cli_has(call, "local"), &why)
                                        : site_take(&site, &why) && work_on_plan(&site, call, &why);
-    return is_done ? TOOL_EXIT_OK : tool_fail("%s", why.bytes);
+    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_PLAN, &why);
 }
 
 static int run(const struct cli_call *call)
 {
     if (geteuid() != 0)
-        return tool_fail("permission denied: run as root to use recovery plans");
+        return tool_fail(CODE_PERMISSION, "permission denied: run as root to use recovery plans");
     switch (call->command->id) {
     case PLAN_LIST:
         return plan_print_list(call);
@@ -150,6 +152,5 @@ int main(int argc, char **argv)
         command_event_end(status == TOOL_EXIT_OK);
         cli_call_release(&call);
     }
-    status = tool_outcome_end(status);
-    return status == TOOL_EXIT_OK && !cli_flush_output("lunvm") ? TOOL_EXIT_FAILURE : status;
+    return tool_outcome_end(status);
 }

@@ -63,7 +63,7 @@ int plan_print_list(const struct cli_call *call)
         if (site_load(&site, &why))
             json_object_array_add(rows, describe_plan(&site));
         else
-            status = tool_fail("%s", why.bytes);
+            status = tool_fail_why(CODE_PLAN, &why);
     }
     if (cli_has(call, "json"))
         cli_json_print(rows);
@@ -78,7 +78,7 @@ int plan_print_file(const struct cli_call *call)
     TEXT(why, PLAN_WHY_BYTES);
     site_init(&site, call->operands[0], print_line);
     if (!site_load(&site, &why))
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_PLAN, &why);
     cli_json_print(site.plan->json);
     return TOOL_EXIT_OK;
 }
@@ -149,7 +149,7 @@ int plan_print_status(const struct cli_call *call)
     CLEANUP_JSON struct json_object *own =
         site_load(&site, &why) ? copies_report(&site, &why) : NULL;
     if (own == NULL)
-        return tool_fail("%s", why.bytes);
+        return tool_fail_why(CODE_PLAN, &why);
     CLEANUP_JSON struct json_object *other =
         cli_has(call, "local") ? NULL : remote_report(&site, own, &why);
     reports[site.side] = own;

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/disk_serials.h"
@@ -54,11 +55,12 @@ bool snapshot_find(const struct vm *vm, const char *name, struct text *why)
 {
     bool is_there = snapshot_is_name(name) && snapshot_has(vm, name, VM_DESCRIPTION);
     if (!is_there && snapshot_is_name(name) && is_denied(vm, name))
-        text_add(why, "%s: cannot read snapshot %s: permission denied: run as root", vm->name,
-                 name);
+        text_fail(why, CODE_PERMISSION,
+                  "%s: cannot read snapshot %s: permission denied: run as root", vm->name, name);
     else if (!is_there)
-        text_add(why, "%s has no snapshot %s; `lunvm snapshot list` shows its snapshots", vm->name,
-                 name);
+        text_fail(why, CODE_NO_SNAPSHOT,
+                  "%s has no snapshot %s; `lunvm snapshot list` shows its snapshots", vm->name,
+                  name);
     return is_there;
 }
 
@@ -86,7 +88,8 @@ bool snapshot_load(struct vm *described, const struct vm *vm, const char *name, 
     for (unsigned i = 0; i < described->disk_count; i++) {
         if (has_disk(described, name, described->disks[i]))
             continue;
-        text_add(why, "snapshot %s does not contain the disk %s", name, described->disks[i]);
+        text_fail(why, CODE_DISK_OUTSIDE, "snapshot %s does not contain the disk %s", name,
+                  described->disks[i]);
         vm_unload(described);
         return false;
     }
@@ -95,7 +98,7 @@ bool snapshot_load(struct vm *described, const struct vm *vm, const char *name, 
 
 static bool fail(const struct vm *vm, struct text *why)
 {
-    text_add(why, "%s: %s", vm->directory, path_beneath_error_text(-errno));
+    text_fail(why, code_of_errno(errno), "%s: %s", vm->directory, path_beneath_error_text(-errno));
     return false;
 }
 
@@ -113,20 +116,20 @@ bool snapshot_prepare(const struct vm *vm, const char *name, struct text *why)
 {
     const char *outside = vm_find_outside_disk(vm);
     if (!snapshot_is_name(name))
-        text_add(why,
-                 "invalid snapshot name '%s': use 1 to 200 bytes without '/', not starting with "
-                 "'.' or '-'",
-                 name);
+        text_fail(why, CODE_SETTING,
+                  "invalid snapshot name '%s': use 1 to 200 bytes without '/', not starting with "
+                  "'.' or '-'",
+                  name);
     else if (snapshot_has(vm, name, ""))
-        text_add(why, "%s already has a snapshot %s", vm->name, name);
+        text_fail(why, CODE_EXISTS, "%s already has a snapshot %s", vm->name, name);
     else if (outside != NULL && access(outside, F_OK) != 0)
-        text_add(why, "cannot include %s in the snapshot: %s", outside,
-                 path_beneath_error_text(-errno));
+        text_fail(why, code_of_errno(errno), "cannot include %s in the snapshot: %s", outside,
+                  path_beneath_error_text(-errno));
     else if (outside != NULL)
-        text_add(why,
-                 "cannot include %s in the snapshot; move it into the VM's directory with `lunvm "
-                 "move-storage`",
-                 outside);
+        text_fail(why, CODE_DISK_OUTSIDE,
+                  "cannot include %s in the snapshot; move it into the VM's directory with `lunvm "
+                  "move-storage`",
+                  outside);
     else
         return vm_access_check_all(vm, why) && disk_serials_record(vm, why) &&
                (vm_remove_file(vm, SNAPSHOT_STATE) || fail(vm, why));

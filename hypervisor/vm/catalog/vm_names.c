@@ -10,6 +10,7 @@
 
 #include "base/host/mount_type.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/catalog/vm_search.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
@@ -22,7 +23,7 @@ enum { FOLDERS = sizeof(folders) / sizeof(folders[0]) };
 
 static bool fail(struct text *why, const char *path)
 {
-    text_add(why, "%s: %s", path, strerror(errno));
+    text_fail(why, code_of_errno(errno), "%s: %s", path, strerror(errno));
     return false;
 }
 
@@ -51,7 +52,7 @@ static bool find_volumes(struct paths *volumes, struct text *why)
 {
     mount_type_list_volumes(volumes);
     if (volumes->count == 0)
-        text_add(why, "no lunfs volume is mounted on this node");
+        text_fail(why, CODE_NO_VOLUME, "no lunfs volume is mounted on this node");
     return volumes->count > 0;
 }
 
@@ -85,10 +86,10 @@ static bool check_no_replica(const char *directory, struct text *why)
 {
     if (!is_replica(directory))
         return true;
-    text_add(why,
-             "%s is a replica of a VM at another site, and cannot be used here; bring the VM here "
-             "with `lunvm plan failover` or `failback`, or see `lunfs replicate status`",
-             directory);
+    text_fail(why, CODE_WRONG_SITE,
+              "%s is a replica of a VM at another site, and cannot be used here; bring the VM here "
+              "with `lunvm plan failover` or `failback`, or see `lunfs replicate status`",
+              directory);
     return false;
 }
 
@@ -186,8 +187,9 @@ static bool place_new(const struct paths *volumes, const char *name, const char 
 {
     const char *volume = choose_volume(volumes, near);
     if (volume == NULL) {
-        text_add(why, "%s: several volumes are mounted; give a path, such as %s" MACHINES "/%s",
-                 name, volumes->each[0], name);
+        text_fail(why, CODE_AMBIGUOUS,
+                  "%s: several volumes are mounted; give a path, such as %s" MACHINES "/%s", name,
+                  volumes->each[0], name);
         return false;
     }
     text_add(directory, "%s" MACHINES, volume);
@@ -214,7 +216,8 @@ static bool explain_denial(const struct paths *volumes, const char *name, struct
         TEXT(folder, PATH_MAX);
         text_add(&folder, "%s%s", volumes->each[i / FOLDERS], folders[i % FOLDERS]);
         if (is_denied(folder.bytes, name)) {
-            text_add(why, "%s/%s: permission denied: run as root", folder.bytes, name);
+            text_fail(why, CODE_PERMISSION, "%s/%s: permission denied: run as root", folder.bytes,
+                      name);
             return true;
         }
     }
@@ -248,10 +251,10 @@ bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX
                              !vm_names_find_anywhere(&volumes, name, &found, why)))
         return false;
     if (found.count == 0)
-        text_add(why, "%s: no such VM; `lunvm list` shows the VMs", name);
+        text_fail(why, CODE_NO_VM, "%s: no such VM; `lunvm list` shows the VMs", name);
     else if (found.count > 1)
-        text_add(why, "%s: the name is ambiguous; give the path, %s or %s", name, found.each[0],
-                 found.each[1]);
+        text_fail(why, CODE_AMBIGUOUS, "%s: the name is ambiguous; give the path, %s or %s", name,
+                  found.each[0], found.each[1]);
     else
         text_add(&out, "%s", found.each[0]);
     return found.count == 1;

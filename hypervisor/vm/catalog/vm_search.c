@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/protocol/peek.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/vm.h"
 
 enum { PEEK_FROM_ENTRIES = 4 }; // fewer do not pay for opening the folder again
@@ -35,7 +36,7 @@ struct search {
 
 static bool fail(const struct search *search, const char *path)
 {
-    text_add(search->why, "%s: %s", path, strerror(errno));
+    text_fail(search->why, code_of_errno(errno), "%s: %s", path, strerror(errno));
     return false;
 }
 

@@ -14,6 +14,7 @@
 #include "base/host/mount_type.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/catalog/vm_search.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
@@ -223,7 +224,7 @@ static bool ask_vm(const char *directory, const char *path, struct finding *find
     if (real != NULL && !vm_original_check_links(directory, real, &ignored))
         return true; // the original's own volume has that VM
     if (real != NULL && find_on_way(&finding->wanted, real) == NULL && may_mean(directory, path)) {
-        text_add(cause, "%s", why.bytes);
+        text_fail(cause, why.code, "%s", why.bytes);
         return false;
     }
     return list_description(&(struct listing){directory, visit_if_reached, finding});
@@ -265,7 +266,8 @@ bool vm_uses_find(const struct vm_uses_query *query, vm_use_visitor *visit, void
             break;
     }
     if (cause.length > 0)
-        text_add(why, "cannot tell whether a VM uses %s: %s", query->path, cause.bytes);
+        text_fail(why, cause.code, "cannot tell whether a VM uses %s: %s", query->path,
+                  cause.bytes);
     return cause.length == 0;
 }
 
@@ -289,8 +291,8 @@ static bool refuse(void *context, const struct vm_use *use)
     if (query->counts != NULL && !query->counts(query->context, use))
         return true;
     checking->is_used = true;
-    text_add(checking->why, "%s: the VM %s uses this file as %s", use->file,
-             strrchr(use->vm, '/') + 1, advice[use->kind]);
+    text_fail(checking->why, CODE_FILE_IN_USE, "%s: the VM %s uses this file as %s", use->file,
+              strrchr(use->vm, '/') + 1, advice[use->kind]);
     return false;
 }
 
@@ -328,7 +330,8 @@ static bool may_start_with(void *why, const struct vm_use *use)
     struct checking checking = {.query = &query, .why = why};
     TEXT(ignored, 1);
     if (real != NULL && strstr(real, "/" MACHINE_SNAPSHOTS "/replica-") != NULL) {
-        text_add(why, "%s: replication will delete this file; give the VM a clone of it", real);
+        text_fail(why, CODE_FILE_IN_USE,
+                  "%s: replication will delete this file; give the VM a clone of it", real);
         return false;
     }
     if (real == NULL || use->kind != VM_USE_DISK || !is_image(real))

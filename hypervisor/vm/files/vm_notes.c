@@ -11,6 +11,7 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/files/new_file.h"
 #include "hypervisor/vm/vm_glance.h"
 
@@ -54,13 +55,14 @@ static const char *find_invalid(char *text)
 bool vm_notes_parse(struct vm_notes *notes, const char *input, struct text *why)
 {
     if (!normalize(notes, input)) {
-        text_add(why, "the notes are longer than 16 KiB");
+        text_fail(why, CODE_LIMIT, "the notes are longer than 16 KiB");
         return false;
     }
     const char *invalid = find_invalid(notes->text);
     if (invalid != NULL)
-        text_add(why, "the notes are not valid UTF-8 at byte %td; convert them with iconv(1)",
-                 invalid - notes->text + 1);
+        text_fail(why, CODE_SETTING,
+                  "the notes are not valid UTF-8 at byte %td; convert them with iconv(1)",
+                  invalid - notes->text + 1);
     return invalid == NULL;
 }
 
@@ -91,7 +93,8 @@ bool vm_notes_read(const struct vm *vm, struct vm_notes *notes, struct text *why
         return true;
     ssize_t count = file >= 0 ? read(file, bytes, sizeof(bytes) - 1) : -1;
     if (count < 0) {
-        text_add(why, "%s/" VM_NOTES ": %s", vm->directory, path_beneath_error_text(-errno));
+        text_fail(why, code_of_errno(errno), "%s/" VM_NOTES ": %s", vm->directory,
+                  path_beneath_error_text(-errno));
         return false;
     }
     bytes[count] = '\0';
@@ -118,7 +121,7 @@ bool vm_notes_write(const struct vm *vm, const struct vm_notes *notes, struct te
     bool is_written = new_file_open(&file, path) && fill(file.descriptor, vm, notes->text) &&
                       new_file_publish(&file, true);
     if (!is_written)
-        text_add(why, "%s: %s", path, path_beneath_error_text(-errno));
+        text_fail(why, code_of_errno(errno), "%s: %s", path, path_beneath_error_text(-errno));
     new_file_close(&file);
     return is_written;
 }

@@ -11,6 +11,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/netlink.h"
 #include "hypervisor/vm/log/vm_log.h"
 
@@ -88,21 +89,23 @@ bool bridge_find(struct bridge *bridge, const char *name, unsigned vlan, struct 
     *bridge = (struct bridge){.name = name, .vlan = vlan};
     int result = read_bridge(bridge);
     if (result == -ENODEV)
-        text_add(
-            why,
+        text_fail(
+            why, CODE_NETWORK,
             "%s: this host has no such bridge; create it with `ip link add name %s type bridge`",
             name, name);
     else if (result != 0)
-        text_add(why, "%s: cannot read the bridge's settings: %s", name, strerror(-result));
+        text_fail(why, CODE_NETWORK, "%s: cannot read the bridge's settings: %s", name,
+                  strerror(-result));
     else if (!bridge->is_bridge)
-        text_add(why, "%s: this network device is not a Linux bridge", name);
+        text_fail(why, CODE_NETWORK, "%s: this network device is not a Linux bridge", name);
     else if (vlan != 0 && !bridge->filters_vlans)
-        text_add(why,
-                 "%s: vlan=%u needs a bridge that filters VLANs; turn that on with `ip link set "
-                 "dev %s type bridge vlan_filtering 1`",
-                 name, vlan, name);
+        text_fail(why, CODE_NETWORK,
+                  "%s: vlan=%u needs a bridge that filters VLANs; turn that on with `ip link set "
+                  "dev %s type bridge vlan_filtering 1`",
+                  name, vlan, name);
     else if (vlan == 0 && bridge->filters_vlans && bridge->default_vlan == 0)
-        text_add(why, "%s: the bridge has no default VLAN, so the NIC needs vlan=N", name);
+        text_fail(why, CODE_NETWORK, "%s: the bridge has no default VLAN, so the NIC needs vlan=N",
+                  name);
     else
         return true;
     return false;
@@ -212,7 +215,8 @@ bool bridge_add_port(const struct bridge *bridge, const char *tap, struct text *
     if (result == 0) // last, so that no frame passes in the wrong VLAN
         result = set_up(index);
     if (result != 0)
-        text_add(why, "%s: cannot add a port to the bridge: %s", bridge->name, strerror(-result));
+        text_fail(why, CODE_NETWORK, "%s: cannot add a port to the bridge: %s", bridge->name,
+                  strerror(-result));
     else
         warn(bridge);
     return result == 0;

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/bridge.h"
 
 void card_add_mac(struct text *text, const uint8_t mac[CARD_MAC_BYTES])
@@ -79,8 +80,8 @@ static bool open_tap(struct card_files *files, const struct card_options *card, 
     if (if_nametoindex(card->tap) != 0 &&
         open_queues(files, card->tap, card_queue_pairs(card), false))
         return true;
-    text_add(why, "%s: cannot open the tap device: %s; %s", card->tap, strerror(errno),
-             advise(errno, card->queues));
+    text_fail(why, CODE_NETWORK, "%s: cannot open the tap device: %s; %s", card->tap,
+              strerror(errno), advise(errno, card->queues));
     return false;
 }
 
@@ -110,13 +111,15 @@ static bool open_on_bridge(struct card_files *files, const struct card_options *
     if (!bridge_find(&bridge, card->bridge, card->vlan, why))
         return false;
     if (mtu > bridge.mtu) {
-        text_add(why, "%s: the bridge has an MTU of %u on this host, but the NIC has %u",
-                 card->bridge, bridge.mtu, mtu);
+        text_fail(why, CODE_NETWORK,
+                  "%s: the bridge has an MTU of %u on this host, but the NIC has %u", card->bridge,
+                  bridge.mtu, mtu);
         return false;
     }
     if (!create_tap(files, card, name)) {
-        text_add(why, "%s: cannot create a tap device for the bridge: %s%s", card->bridge,
-                 strerror(errno), errno == EPERM || errno == EACCES ? "; run as root" : "");
+        text_fail(why, CODE_NETWORK, "%s: cannot create a tap device for the bridge: %s%s",
+                  card->bridge, strerror(errno),
+                  errno == EPERM || errno == EACCES ? "; run as root" : "");
         return false;
     }
     if (!bridge_add_port(&bridge, name, why)) {
@@ -138,7 +141,8 @@ static bool open_held(struct card_files *files, const struct card_options *card,
     files->mtu = card->held.mtu;
     for (unsigned i = 0; i < card->held.count; i++) {
         if (!add_file(files, fcntl(card->held.taps[i], F_DUPFD_CLOEXEC, 0))) {
-            text_add(why, "%s: cannot open the tap device: %s", card->bridge, strerror(errno));
+            text_fail(why, CODE_NETWORK, "%s: cannot open the tap device: %s", card->bridge,
+                      strerror(errno));
             card_close(files);
             return false;
         }
@@ -182,8 +186,9 @@ static bool open_user(struct card_files *files, struct text *why)
 {
     if (add_file(files, open_passt(files->mtu)))
         return true;
-    text_add(why, CARD_USER ": cannot start passt; check that the package passt is installed and "
-                            "that the host has a default route");
+    text_fail(why, CODE_NETWORK,
+              CARD_USER ": cannot start passt; check that the package passt is installed and "
+                        "that the host has a default route");
     return false;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/cpu_words.h"
 
 const char *const cpu_baseline_names[] = {"default",   "host",   "x86-64-v2", "x86-64-v3",
@@ -209,14 +210,16 @@ bool cpu_features_meet(const struct cpu_features *offered, const struct cpu_feat
     const char *name = cpu_baseline_names[baseline->baseline];
     TEXT(missing, PROCESSOR_NAMES_BYTES);
     if (strcmp(offered->vendor, baseline->vendor) != 0)
-        text_add(why, "the VM's CPU baseline %s is for %s, but this host's CPU vendor is %s", name,
-                 baseline->vendor, offered->vendor);
+        text_fail(why, CODE_CPU,
+                  "the VM's CPU baseline %s is for %s, but this host's CPU vendor is %s", name,
+                  baseline->vendor, offered->vendor);
     else if (!cpu_features_cover(offered, baseline, &missing))
-        text_add(why, "this host lacks features of the VM's CPU baseline %s:%s%s", name,
-                 missing.bytes, missing.truncated ? "..." : "");
+        text_fail(why, CODE_CPU, "this host lacks features of the VM's CPU baseline %s:%s%s", name,
+                  missing.bytes, missing.truncated ? "..." : "");
     else if (offered->address_bits < baseline->address_bits)
-        text_add(why, "this host has %u physical address bits, but the VM's CPU baseline %s has %u",
-                 offered->address_bits, name, baseline->address_bits);
+        text_fail(why, CODE_CPU,
+                  "this host has %u physical address bits, but the VM's CPU baseline %s has %u",
+                  offered->address_bits, name, baseline->address_bits);
     else
         return true;
     text_add(why, "; use another node, or choose the baseline again with `lunvm set --cpu` or "

@@ -2,6 +2,7 @@
 #include "hypervisor/vm/hardware/topology.h"
 
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/hardware.h"
 
 static unsigned or_one(unsigned count)
@@ -41,7 +42,7 @@ bool topology_check(const struct hardware *hardware, unsigned vcpu_count, struct
     const unsigned counts[] = {hardware->sockets, hardware->cores, hardware->threads};
     if (count_vcpus(derive(hardware, vcpu_count)) == vcpu_count)
         return true;
-    text_add(why, "--vcpus %u does not fit", vcpu_count);
+    text_fail(why, CODE_SETTING, "--vcpus %u does not fit", vcpu_count);
     for (unsigned i = 0; i < 3; i++) {
         if (counts[i] > 0)
             text_add(why, " --%s %u", names[i], counts[i]);

@@ -15,6 +15,7 @@
 #include "base/escape.h"
 #include "base/host/clock.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 #define TAG "lunvm: "
 
@@ -101,6 +102,14 @@ void vm_log(const char *format, ...)
         text_add(&stamp, " %s ", sink.host);
     }
     escape_fprintf(stderr, "%s" TAG "%s\n", stamp.bytes, message);
+}
+
+void vm_log_failure(const struct text *why)
+{
+    if (why->code != CODE_NONE)
+        vm_log("%s" CODE_SUFFIX, why->bytes, why->code);
+    else
+        vm_log("%s", why->bytes);
 }
 
 const char *vm_log_text_of(const char *line)

@@ -19,6 +19,8 @@ void vm_log_begin(void);
 bool vm_log_has_begun(void);
 // `format` has no final newline. Control characters are escaped.
 void vm_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
+// The sentence of `why`, and its code as a suffix if it has one.
+void vm_log_failure(const struct text *why);
 // The TEXT of a line that vm_log has written; any other line as a whole.
 const char *vm_log_text_of(const char *line);
 // Adds a time that is not before 1970-01-02, in the format of RFC 3339 with milliseconds.

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/host/draft.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 enum { AWAIT_TRIES = 3000, AWAIT_REST_US = 1000 };
 
@@ -97,8 +98,9 @@ static bool await_all(const struct vm *vm, condition *holds, struct text *why)
         int file = vm->machine.files[kinds[kind].slot];
         if (file == 0 || await_one(file, holds))
             continue;
-        text_add(why, "cannot save %s to %s/%s; see the VM's log in /run/lunvm on its host",
-                 kinds[kind].title, vm->directory, kinds[kind].name);
+        text_fail(why, CODE_NVRAM,
+                  "cannot save %s to %s/%s; see the VM's log in /run/lunvm on its host",
+                  kinds[kind].title, vm->directory, kinds[kind].name);
         return false;
     }
     return true;

@@ -17,6 +17,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/nvram.h"
 #include "hypervisor/vm/vm.h"
 
@@ -87,7 +88,8 @@ bool swtpm_is_installed(struct text *why)
 {
     if (access(PROGRAM, X_OK) == 0)
         return true;
-    text_add(why, "the VM has a TPM, but " PROGRAM " is missing; install the package swtpm");
+    text_fail(why, CODE_PROGRAM_MISSING,
+              "the VM has a TPM, but " PROGRAM " is missing; install the package swtpm");
     return false;
 }
 
@@ -132,7 +134,8 @@ bool swtpm_process_start(struct swtpm_process *process, struct text *why)
         return false;
     int error = spawn(process);
     if (error != 0) {
-        text_add(why, "cannot start " PROGRAM " in namespaces of its own: %s", strerror(error));
+        text_fail(why, CODE_HOST_RESOURCES, "cannot start " PROGRAM " in namespaces of its own: %s",
+                  strerror(error));
         swtpm_process_end(process);
     }
     return error == 0;

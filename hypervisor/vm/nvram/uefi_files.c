@@ -10,6 +10,7 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/nvram/variable_store.h"
@@ -34,7 +35,8 @@ static bool is_installed(const char *path, struct text *why)
 {
     if (access(path, F_OK) == 0)
         return true;
-    text_add(why, "the VM boots with UEFI, but %s is missing; install the package ovmf", path);
+    text_fail(why, CODE_PROGRAM_MISSING,
+              "the VM boots with UEFI, but %s is missing; install the package ovmf", path);
     return false;
 }
 
@@ -53,13 +55,14 @@ static bool check_code(const char *path, struct text *why)
 {
     CLEANUP_CLOSE int file = path_named_open(path, O_RDONLY, 0);
     if (file < 0) {
-        text_add(why, "%s: %s", path, path_beneath_error_text(-errno));
+        text_fail(why, code_of_errno(errno), "%s: %s", path, path_beneath_error_text(-errno));
         return false;
     }
     if (!is_firmware_volume(path) || lseek(file, 0, SEEK_END) == CODE_BYTES)
         return true;
-    text_add(why, "%s: --uefi needs a 4 MB build of OVMF without its variables, such as " HOST_CODE,
-             path);
+    text_fail(why, CODE_BOOT_FILE,
+              "%s: --uefi needs a 4 MB build of OVMF without its variables, such as " HOST_CODE,
+              path);
     return false;
 }
 
@@ -70,10 +73,10 @@ static bool check_needs_no_smm(const char *path, struct text *why)
     char real[PATH_MAX];
     if (path_named_resolve(path, R_OK, real) != 0 || strstr(basename(real), ".secboot.") == NULL)
         return true;
-    text_add(why,
-             "%s: this build of OVMF needs SMM, which lunvm does not emulate; for Secure Boot use "
-             "`--uefi secure` with Debian 12's OVMF_CODE_4M.fd, the default",
-             path);
+    text_fail(why, CODE_BOOT_FILE,
+              "%s: this build of OVMF needs SMM, which lunvm does not emulate; for Secure Boot use "
+              "`--uefi secure` with Debian 12's OVMF_CODE_4M.fd, the default",
+              path);
     return false;
 }
 
@@ -85,8 +88,9 @@ const char *uefi_choose_code(enum hardware_uefi uefi, const char *named, struct 
         return NULL;
     if (uefi != HARDWARE_UEFI_SECURE || access(HOST_OLD_CODE, F_OK) == 0)
         return HOST_CODE;
-    text_add(why, "this host's OVMF has Secure Boot only with SMM, which lunvm does not emulate; "
-                  "give --firmware with OVMF_CODE_4M.fd from Debian 12's package ovmf");
+    text_fail(why, CODE_BOOT_FILE,
+              "this host's OVMF has Secure Boot only with SMM, which lunvm does not emulate; "
+              "give --firmware with OVMF_CODE_4M.fd from Debian 12's package ovmf");
     return NULL;
 }
 
@@ -114,7 +118,8 @@ static bool check_replacement(const char *directory, const char *name, const cha
     text_add(&present, "%s/%s", directory, name);
     if (!is_firmware_volume(present.bytes) || is_firmware_volume(code))
         return true;
-    text_add(why, "%s: not UEFI firmware; to boot with it, add `--uefi off`", code);
+    text_fail(why, CODE_BOOT_FILE, "%s: not UEFI firmware; to boot with it, add `--uefi off`",
+              code);
     return false;
 }
 
@@ -138,10 +143,10 @@ bool uefi_check_variables(struct nvram *variables, const char *path, struct text
     uint32_t length;
     nvram_bytes(variables, &length);
     if (length != VARIABLES_BYTES)
-        text_add(why,
-                 "%s: has %u bytes, but UEFI variables have %d; restore it from a backup, or "
-                 "discard it with `lunvm set --reset-uefi`",
-                 path, length, VARIABLES_BYTES);
+        text_fail(why, CODE_NVRAM,
+                  "%s: has %u bytes, but UEFI variables have %d; restore it from a backup, or "
+                  "discard it with `lunvm set --reset-uefi`",
+                  path, length, VARIABLES_BYTES);
     return length == VARIABLES_BYTES;
 }
 
@@ -155,14 +160,14 @@ static bool enroll(struct variable_store *store, struct text *why)
     if (file < 0 || read(file, bytes, VARIABLES_BYTES) != VARIABLES_BYTES ||
         !variable_store_open(&keys, bytes, VARIABLES_BYTES) ||
         !variable_store_has_platform_key(&keys)) {
-        text_add(why, "cannot read the Secure Boot keys from " HOST_KEYS);
+        text_fail(why, CODE_BOOT_FILE, "cannot read the Secure Boot keys from " HOST_KEYS);
         return false;
     }
     if (variable_store_enroll(store, &keys))
         return true;
-    text_add(why,
-             "the UEFI variables have no free space for the Secure Boot keys; discard them with "
-             "`lunvm set --reset-uefi`");
+    text_fail(why, CODE_NVRAM,
+              "the UEFI variables have no free space for the Secure Boot keys; discard them with "
+              "`lunvm set --reset-uefi`");
     return false;
 }
 

@@ -4,6 +4,7 @@
 #include "base/escape.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 struct json_object *members_parse(const char *bytes, size_t length, int depth, struct text *why)
 {
@@ -34,4 +35,27 @@ char *members_to_text(struct json_object *value)
 {
     return escape_json(json_object_to_json_string_ext(value, JSON_C_TO_STRING_PLAIN |
                                                                  JSON_C_TO_STRING_NOSLASHESCAPE));
+}
+
+static int code_of_status(int status)
+{
+    static const struct {
+        int status, code;
+    } rows[] = {{401, CODE_API_LOGIN},    {403, CODE_API_FORBIDDEN}, {404, CODE_API_NOT_FOUND},
+                {409, CODE_API_CONFLICT}, {429, CODE_API_BUSY},      {500, CODE_FAILED},
+                {502, CODE_FAILED},       {503, CODE_API_BUSY},      {504, CODE_API_BUSY},
+                {507, CODE_VOLUME_FULL}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        if (rows[i].status == status)
+            return rows[i].code;
+    }
+    return CODE_API_REQUEST;
+}
+
+struct json_object *members_error(int status, int code, const char *sentence)
+{
+    struct json_object *error = json_object_new_object();
+    json_add_text(error, "error", sentence);
+    json_add_signed(error, "code", code != CODE_NONE ? code : code_of_status(status));
+    return error;
 }

@@ -16,3 +16,5 @@ struct json_object *members_parse(const char *bytes, size_t length, int depth, s
 int64_t member_number(struct json_object *object, const char *name);
 // One line of valid UTF-8, which the caller frees.
 char *members_to_text(struct json_object *value);
+// The body of an error response; the caller's. Without a `code`, it gets that of the HTTP `status`.
+struct json_object *members_error(int status, int code, const char *sentence);

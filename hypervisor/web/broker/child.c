@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/relay.h"
 #include "hypervisor/web/api/limits.h"
 #include "hypervisor/web/broker/state.h"
 
@@ -68,13 +69,15 @@ bool web_child_run(struct child *child, const struct request *request, const str
                    int timeout_ms, struct text *why)
 {
     if (!web_child_start(child, request, words, -1, -1)) {
-        text_add(why, "cannot run %s/%s: %s", request->programs, words->each[0], strerror(errno));
+        text_fail(why, CODE_PROGRAM_MISSING, "cannot run %s/%s: %s", request->programs,
+                  words->each[0], strerror(errno));
         return false;
     }
     if (child_finish(child, timeout_ms))
         return true;
-    text_add(why, "`%s %s` did not finish in %d s; the volume may be waiting for a LUN or a node",
-             words->each[0], words->each[1], timeout_ms / 1000);
+    text_fail(why, CODE_VOLUME_UNAVAILABLE,
+              "`%s %s` did not finish in %d s; the volume may be waiting for a LUN or a node",
+              words->each[0], words->each[1], timeout_ms / 1000);
     return false;
 }
 
@@ -96,6 +99,7 @@ void web_child_add_failure(const struct child *child, struct text *why)
     errors[count > 0 ? count : 0] = '\0';
     for (char *line = strtok_r(errors, "\n", &rest); line != NULL;
          line = strtok_r(NULL, "\n", &rest)) {
+        text_set_code(why, relay_take_code(line));
         char *hint = strstr(line, " (see 'lun"); // to --help
         if (hint != NULL)
             *hint = '\0';
@@ -106,8 +110,8 @@ void web_child_add_failure(const struct child *child, struct text *why)
     if (why->length > before)
         return;
     if (child->signal != 0 || child->status > 128)
-        text_add(why, "the command was ended by signal %d",
-                 child->signal != 0 ? child->signal : child->status - 128);
+        text_fail(why, CODE_PROGRAM_FAILED, "the command was ended by signal %d",
+                  child->signal != 0 ? child->signal : child->status - 128);
     else
-        text_add(why, "the command exited with status %d", child->status);
+        text_fail(why, CODE_PROGRAM_FAILED, "the command exited with status %d", child->status);
 }

@@ -87,7 +87,7 @@ static void refuse_for(struct request *request, const struct child *child)
 {
     TEXT(why, PATH_MAX);
     web_child_add_failure(child, &why);
-    request_refuse(request, 409, "%s", why.bytes);
+    request_refuse_why(request, 409, &why);
 }
 
 void handle_screen(struct request *request)

@@ -127,7 +127,7 @@ static bool check_unused(struct request *request, const char *path)
         return request_refuse(request, 503, "cannot tell whether a VM uses %s: %s", path,
                               why.bytes);
     return vm_uses_check_none(&(struct vm_uses_query){.path = path, .volumes = &volumes}, &why) ||
-           request_refuse(request, 409, "%s", why.bytes);
+           request_refuse_why(request, 409, &why);
 }
 
 static bool check_not_held(struct request *request, const char *path)

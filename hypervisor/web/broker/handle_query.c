@@ -27,12 +27,12 @@ static char *run(struct request *request, const struct paths *words, size_t *len
     CLEANUP_CHILD struct child child = {0};
     TEXT(why, PATH_MAX);
     if (!web_child_run(&child, request, words, WEB_QUERY_S * 1000, &why)) {
-        request_refuse(request, child.pid != 0 ? 504 : 500, "%s", why.bytes);
+        request_refuse_why(request, child.pid != 0 ? 504 : 500, &why);
         return NULL;
     }
     if (child.status != 0 && child.status != EXIT_FINDINGS && child.status != EXIT_SKIPPED) {
         web_child_add_failure(&child, &why);
-        request_refuse(request, child.status == EXIT_USAGE ? 400 : 409, "%s", why.bytes);
+        request_refuse_why(request, child.status == EXIT_USAGE ? 400 : 409, &why);
         return NULL;
     }
     char *output = web_child_output(&child, length);
@@ -117,7 +117,7 @@ void handle_metrics(struct request *request)
     if (all != NULL)
         request_reply_bytes(request, "text/plain; version=0.0.4; charset=utf-8", all, all_length);
     else
-        request_refuse(request, 503, "%s", why.bytes);
+        request_refuse_why(request, 503, &why);
     if (why.length > 0)
         escape_fprintf(stderr, "%s\n", why.bytes);
     child_release(&children[0]);

@@ -9,7 +9,9 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/web/api/fields.h"
+#include "hypervisor/web/api/members.h"
 #include "hypervisor/web/broker/account.h"
 #include "hypervisor/web/broker/handlers.h"
 #include "hypervisor/web/broker/login_limit.h"
@@ -80,12 +82,11 @@ static struct json_object *describe(const struct caller *caller)
 
 static void refuse_for(struct request *request, unsigned wait_s)
 {
-    struct json_object *head = json_object_new_object(), *error = json_object_new_object();
+    struct json_object *head = json_object_new_object();
     TEXT(sentence, 100);
     text_add(&sentence, "too many failed logins; try again in %u s", wait_s);
-    json_add_text(error, "error", sentence.bytes);
     json_add_number(head, "retry_s", wait_s);
-    request_reply_json(request, 429, error, head);
+    request_reply_json(request, 429, members_error(429, CODE_NONE, sentence.bytes), head);
 }
 
 static void begin_session(struct request *request)

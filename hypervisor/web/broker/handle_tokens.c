@@ -20,7 +20,7 @@ void handle_tokens(struct request *request)
     TEXT(why, PATH_MAX);
     int status = token_list(whose(&request->caller), &tokens, &why);
     if (status != 0)
-        request_refuse(request, status, "%s", why.bytes);
+        request_refuse_why(request, status, &why);
     else
         request_reply_json(request, 200, tokens, NULL);
 }
@@ -50,7 +50,7 @@ void handle_token_create(struct request *request)
     int status = token_create(name, request->caller.user, role,
                               days != NULL ? strtoull(days, NULL, 10) : 0, &token, &why);
     if (status != 0) {
-        request_refuse(request, status, "%s", why.bytes);
+        request_refuse_why(request, status, &why);
         return;
     }
     request_record(request, EVENT_INFO, "web.token", NULL, "Created the %s token %s (%s)",
@@ -65,7 +65,7 @@ void handle_token_revoke(struct request *request)
     TEXT(why, PATH_MAX);
     int status = token_revoke(id, &request->caller, &token, &why);
     if (status != 0) {
-        request_refuse(request, status, "%s", why.bytes);
+        request_refuse_why(request, status, &why);
         return;
     }
     request_record(request, EVENT_INFO, "web.token", NULL, "Revoked the token %s (%s) of %s", id,

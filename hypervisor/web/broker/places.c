@@ -11,6 +11,7 @@
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 
 // --- volumes -------------------------------------------------------------------------------------
@@ -20,8 +21,8 @@ static bool is_usable(const char *volume, struct text *why)
     struct mount_health health;
     mount_health_read(volume, &health);
     if (health.state != MOUNT_RUNNING && why->length == 0)
-        text_add(why, "this node cannot use %s now: %s", volume,
-                 health.reason[0] != '\0' ? health.reason : mount_state_name(health.state));
+        text_fail(why, CODE_VOLUME_UNAVAILABLE, "this node cannot use %s now: %s", volume,
+                  health.reason[0] != '\0' ? health.reason : mount_state_name(health.state));
     return health.state == MOUNT_RUNNING;
 }
 
@@ -35,7 +36,7 @@ bool places_usable_volumes(struct paths *volumes, struct text *why)
     CLEANUP_PATHS struct paths all = {.count = 0};
     mount_type_list_volumes(&all);
     if (all.count == 0) {
-        text_add(why, "no lunfs volume is mounted on this node");
+        text_fail(why, CODE_NO_VOLUME, "no lunfs volume is mounted on this node");
         return false;
     }
     qsort((void *)all.each, all.count, sizeof(all.each[0]), by_name);
@@ -97,7 +98,7 @@ static bool check_text(struct request *request, const char *path)
         return request_refuse(request, 403, "%s is not on a lunfs volume", path);
     if (has_part(path + strlen(volume), PLACES_PRIVATE))
         return request_refuse(request, 403, "%s is reserved for lunvm", path);
-    return is_usable(volume, &why) || request_refuse(request, 503, "%s", why.bytes);
+    return is_usable(volume, &why) || request_refuse_why(request, 503, &why);
 }
 
 // JSON shows a byte that is not UTF-8 as \xHH. Returns `path`, or `raw` with such bytes restored if
@@ -190,7 +191,7 @@ bool places_find_vm(struct request *request, const char *name, char directory[PA
         count += exists(volumes.each[i], "/vms", name, ".", path) +
                  exists(volumes.each[i], "", name, "vm.json", path);
     if (count == 0 && !vm_names_find_anywhere(&volumes, name, &elsewhere, &why))
-        return request_refuse(request, 503, "%s", why.bytes);
+        return request_refuse_why(request, 503, &why);
     for (size_t i = 0; i < elsewhere.count; i++, count++)
         text_copy(path, sizeof(path), elsewhere.each[i]);
     if (count > 1)
@@ -199,7 +200,7 @@ bool places_find_vm(struct request *request, const char *name, char directory[PA
     if (count == 1)
         return places_find(request, path, S_IFDIR, directory);
     return has_all ? request_refuse(request, 404, "there is no VM '%.255s'", name)
-                   : request_refuse(request, 503, "%s", why.bytes);
+                   : request_refuse_why(request, 503, &why);
 }
 
 // --- names ---------------------------------------------------------------------------------------

@@ -47,13 +47,16 @@ void request_reply_json(struct request *request, int status, struct json_object 
 bool request_refuse(struct request *request, int status, const char *format, ...)
 {
     TEXT(sentence, 2 * PATH_MAX);
-    struct json_object *error = json_object_new_object();
     va_list arguments;
     va_start(arguments, format);
     text_add_arguments(&sentence, format, arguments);
     va_end(arguments);
-    json_add_text(error, "error", sentence.bytes);
-    request_reply_json(request, status, error, NULL);
+    return request_refuse_why(request, status, &sentence);
+}
+
+bool request_refuse_why(struct request *request, int status, const struct text *why)
+{
+    request_reply_json(request, status, members_error(status, why->code, why->bytes), NULL);
     return false;
 }
 

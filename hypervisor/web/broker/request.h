@@ -42,9 +42,11 @@ void request_reply_bytes(struct request *request, const char *type, const char *
 // Releases `value` and `head`. Without a value the reply has no body.
 void request_reply_json(struct request *request, int status, struct json_object *value,
                         struct json_object *head);
-// Replies {"error": ...}. Returns false, for the caller to return.
+// Replies {"error": ..., "code": ...}. Returns false, for the caller to return.
 bool request_refuse(struct request *request, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+// The same with the sentence of `why`, and with its code if it has one.
+bool request_refuse_why(struct request *request, int status, const struct text *why);
 // The same for a failed system call on `path`.
 bool request_refuse_errno(struct request *request, const char *path, int error);
 

@@ -9,6 +9,7 @@
 #include "base/escape.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/web/api/members.h"
 #include "hypervisor/web/broker/child.h"
 #include "hypervisor/web/broker/query_cache.h"
@@ -70,7 +71,8 @@ static const char *run(const struct request *request, const char *id, struct jso
     size_t length;
     if (pipe2(progress, O_CLOEXEC | O_NONBLOCK) != 0 ||
         !web_child_start(&child, request, words, -1, progress[1])) {
-        text_add(why, "cannot run %s/%s: %s", request->programs, words->each[0], strerror(errno));
+        text_fail(why, CODE_PROGRAM_MISSING, "cannot run %s/%s: %s", request->programs,
+                  words->each[0], strerror(errno));
         return "failed";
     }
     close(progress[1]);
@@ -82,7 +84,7 @@ static const char *run(const struct request *request, const char *id, struct jso
     if (child.status == 0)
         return "succeeded";
     if (is_cancelled && (child.signal != 0 || child.status > 128))
-        text_add(why, "the task was cancelled");
+        text_fail(why, CODE_CANCELLED, "the task was cancelled");
     else
         web_child_add_failure(&child, why);
     return is_cancelled ? "cancelled" : "failed";
@@ -99,6 +101,8 @@ static void run_to_end(const struct request *request, const char *id, struct jso
     query_cache_invalidate();
     json_add_text(task, "state", state);
     json_add_text(task, "error", why.length > 0 ? why.bytes : NULL);
+    if (why.length > 0)
+        json_add_signed(task, "code", code_or(&why, CODE_API_CONFLICT));
     json_add_flag(task, "cancellable", false);
     json_add_number(task, "ended_ms", (uint64_t)state_time_ms());
     task_store(id, task);

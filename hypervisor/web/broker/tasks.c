@@ -12,6 +12,7 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/web/api/limits.h"
 #include "hypervisor/web/api/members.h"
 
@@ -104,6 +105,7 @@ struct json_object *task_read(const char *id)
     if (task_is_running(task) && !had_runner) {
         json_add_text(task, "state", "failed");
         json_add_flag(task, "cancellable", false);
+        json_add_signed(task, "code", CODE_CANCELLED);
         json_add_text(task, "error",
                       "the task's process was killed; the events show how its command ended");
     }

@@ -101,7 +101,7 @@ static bool accept_request(struct request *request, struct json_object *head,
         return request_refuse(request, 413, "the body is too large");
     request->values = fields_read(route, json_object_object_get(head, "query"),
                                   json_object_get_string(body), length, &why);
-    return request->values != NULL || request_refuse(request, 400, "%s", why.bytes);
+    return request->values != NULL || request_refuse_why(request, 400, &why);
 }
 
 void worker_serve(int channel, const char *programs)

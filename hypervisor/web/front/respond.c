@@ -12,6 +12,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/web/api/members.h"
 
 #define NONCE_MARK "__NONCE__"
@@ -60,8 +61,7 @@ static struct MHD_Response *response_of(char *bytes, size_t length, const char *
 enum MHD_Result respond_error(struct MHD_Connection *connection, unsigned status,
                               const char *sentence, const char *allowed)
 {
-    CLEANUP_JSON struct json_object *error = json_object_new_object();
-    json_add_text(error, "error", sentence);
+    CLEANUP_JSON struct json_object *error = members_error((int)status, CODE_NONE, sentence);
     CLEANUP_FREE char *text = members_to_text(error);
     size_t length = strlen(text);
     text[length++] = '\n';

@@ -13,7 +13,7 @@ struct json_object;
 enum MHD_Result respond_queue(struct MHD_Connection *connection, unsigned status,
                               struct MHD_Response *response, const char *nonce);
 
-// {"error": sentence}. `allowed` is the value of the header Allow, or NULL.
+// {"error": sentence, "code": N}. `allowed` is the value of the header Allow, or NULL.
 enum MHD_Result respond_error(struct MHD_Connection *connection, unsigned status,
                               const char *sentence, const char *allowed);
 enum MHD_Result respond_asset(struct MHD_Connection *connection, const struct asset *asset);

@@ -17,6 +17,7 @@
 #include <json-c/json.h>
 
 #include "base/host/local_socket.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/control_socket.h"
 
 enum { SLOWLY = 5 };
@@ -115,7 +116,7 @@ static void test_capabilities_come_first(void **state)
     say(*state, client, "{\"execute\": \"echo\", \"id\": 3}\r\n");
     assert_string_equal(
         hear(client), "{\"error\":{\"class\":\"CommandNotFound\",\"desc\":\"send qmp_capabilities "
-                      "before any other command\"},\"id\":3}\r\n");
+                      "before any other command\",\"code\":2119},\"id\":3}\r\n");
     close(client);
 }
 
@@ -140,9 +141,9 @@ static void test_requests_come_in_parts_and_together(void **state)
     assert_string_equal(
         hear(client),
         "{\"return\":{\"a\":[1]},\"id\":\"x\"}\r\n"
-        "{\"error\":{\"class\":\"CommandNotFound\",\"desc\":\"no such thing\"}}\r\n"
+        "{\"error\":{\"class\":\"CommandNotFound\",\"desc\":\"no such thing\",\"code\":2119}}\r\n"
         "{\"error\":{\"class\":\"GenericError\",\"desc\":\"a request must name a command in "
-        "\\\"execute\\\"\"}}\r\n");
+        "\\\"execute\\\"\",\"code\":2119}}\r\n");
     say(*state, client, "{\"execute\": \"echo\", \"argument\": {}}");
     assert_non_null(strstr(hear(client), "only the members"));
     close(client);
@@ -157,15 +158,14 @@ static void test_a_slow_request_keeps_its_client_waiting(void **state)
     say(world, other, "{\"execute\": \"echo\"}");
     assert_string_equal(hear(other), "{\"return\":{}}\r\n");
     assert_int_equal(world->slow_count, 1);
-    control_socket_settle(world->control, SLOWLY + 1, NULL);
+    control_socket_settle(world->control, SLOWLY + 1);
     assert_string_equal(hear(client), "");
-    control_socket_settle(world->control, SLOWLY, NULL);
+    control_socket_settle(world->control, SLOWLY);
     assert_string_equal(hear(client), "{\"return\":{},\"id\":1}\r\n");
     assert_int_equal(world->slow_count, 2);
-    control_socket_settle(world->control, 0, "it is over");
-    assert_string_equal(
-        hear(client),
-        "{\"error\":{\"class\":\"GenericError\",\"desc\":\"it is over\"},\"id\":2}\r\n");
+    control_socket_fail(world->control, 0, CODE_VM_OFF, "it is over");
+    assert_string_equal(hear(client), "{\"error\":{\"class\":\"GenericError\",\"desc\":\"it is "
+                                      "over\",\"code\":2103},\"id\":2}\r\n");
     close(client);
     close(other);
 }

@@ -17,6 +17,7 @@
 #include <cmocka.h>
 
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
 
@@ -165,7 +166,7 @@ static void disk_comes(void **state)
     assert_true(add_disk(world, "1M", &why) > 0);
     expect_order(world, ORDER_PLUG, SECOND);
     assert_true(is_there(world, "exported-disk1.raw"));
-    assert_int_equal(add_disk(world, "1M", &why), -EBUSY);
+    assert_int_equal(add_disk(world, "1M", &why), -CODE_BUSY);
     keeper_devices_hear(&world->keeper, REPORT_PLUGGED, SECOND);
     assert_int_equal(world->keeper.change.slot, 0);
     assert_int_equal(count_disks(world), 2);
@@ -227,7 +228,8 @@ static void disk_goes_when_the_guest_lets_go(void **state)
 {
     struct world *world = *state;
     const char *why;
-    assert_int_equal(wish(world, keeper_device_del, "{\"id\": \"disk7.raw\"}", &why), -ENODEV);
+    assert_int_equal(wish(world, keeper_device_del, "{\"id\": \"disk7.raw\"}", &why),
+                     -CODE_NO_DEVICE);
     world->keeper.guest_patience_s = 1000;
     keeper_devices_hear(&world->keeper, REPORT_LEFT, FIRST); // which nobody has asked for
     keeper_devices_hear(&world->keeper, REPORT_LEFT, UINT8_MAX);
@@ -265,7 +267,7 @@ static void what_an_engine_cannot_do_is_refused(void **state)
     world->engine.abilities = 0;
     assert_int_equal(
         wish(world, keeper_device_del, "{\"id\": \"disk0.raw\", \"force\": true}", &why),
-        -EOPNOTSUPP);
+        -CODE_UNSUPPORTED);
     assert_non_null(strstr(why, "the engine test cannot detach"));
     assert_int_equal(world->order.what, 0);
     assert_int_equal(count_disks(world), 1);

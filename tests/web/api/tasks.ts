@@ -30,7 +30,9 @@ export async function testTasks(): Promise<void> {
         await admin.expect(202, "POST", `${path}/cancel`);
         const task = await operator.get(`${path}?wait=30`);
         assert.deepEqual([task.state, task.cancellable, task.vm, task.user], ["cancelled", false, "mover", "operator"]);
+        assert.equal(task.code, 2014);
         assert.equal(await where(), "running n1");
+        assert.equal((await operator.expect(409, "POST", `${path}/cancel`)).json.code, 2504);
         await operator.refuses(409, /has ended/, "POST", `${path}/cancel`);
         assert.equal((await operator.get("/tasks"))[0].id, id);
         await here.next("task", (task) => task.id === id && task.state === "cancelled");

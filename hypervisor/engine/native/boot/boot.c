@@ -13,6 +13,7 @@
 #include "hypervisor/engine/native/boot/boot_file.h"
 #include "hypervisor/engine/native/boot/smbios.h"
 #include "hypervisor/engine/native/devices/guest_ram.h"
+#include "hypervisor/errors/codes.h"
 
 enum {
     RESET_VECTOR = 0xffff0,
@@ -35,8 +36,9 @@ bool boot_tell_command_line(const struct boot_options *boot, const struct guest_
 {
     size_t length = strlen(boot->command_line) + 1;
     if (length > bytes_max) {
-        text_add(why, "the kernel command line is too long: this kernel accepts at most %llu bytes",
-                 (unsigned long long)bytes_max);
+        text_fail(why, CODE_BOOT_FILE,
+                  "the kernel command line is too long: this kernel accepts at most %llu bytes",
+                  (unsigned long long)bytes_max);
         return false;
     }
     memcpy(guest_ram_at(ram, BOOT_COMMAND_LINE, length), boot->command_line, length);

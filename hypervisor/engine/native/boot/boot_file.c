@@ -10,6 +10,7 @@
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/devices/guest_ram.h"
+#include "hypervisor/errors/codes.h"
 
 enum { PAGE_BYTES = 4096 };
 
@@ -21,9 +22,9 @@ bool boot_file_open(struct boot_file *file, const char *path, struct text *why)
         file->bytes = (uint64_t)found.st_size;
         return true;
     }
-    text_add(why, "%s: cannot be read: %s", path,
-             file->file < 0 && errno != ENXIO ? path_beneath_error_text(-errno)
-                                              : "not a regular file");
+    text_fail(why, CODE_BOOT_FILE, "%s: cannot be read: %s", path,
+              file->file < 0 && errno != ENXIO ? path_beneath_error_text(-errno)
+                                               : "not a regular file");
     boot_file_close(file);
     return false;
 }
@@ -45,8 +46,8 @@ bool boot_file_read(const struct boot_file *file, uint64_t offset, void *bytes, 
         if (count < 0 && errno == EINTR)
             continue;
         if (count <= 0) {
-            text_add(why, "%s: cannot be read: %s", file->path,
-                     count < 0 ? strerror(errno) : "the file is truncated");
+            text_fail(why, CODE_BOOT_FILE, "%s: cannot be read: %s", file->path,
+                      count < 0 ? strerror(errno) : "the file is truncated");
             return false;
         }
         done += (size_t)count;
@@ -60,7 +61,8 @@ static bool load_high(const struct boot_file *file, const struct guest_ram *ram,
     if (end > ram->regions[0].length)
         end = ram->regions[0].length;
     if (file->bytes > end || (end - file->bytes) / PAGE_BYTES * PAGE_BYTES < first) {
-        text_add(why, "%s: does not fit into the VM's memory; increase --memory", file->path);
+        text_fail(why, CODE_BOOT_FILE, "%s: does not fit into the VM's memory; increase --memory",
+                  file->path);
         return false;
     }
     uint64_t address = (end - file->bytes) / PAGE_BYTES * PAGE_BYTES;

@@ -8,6 +8,7 @@
 #include "hypervisor/engine/native/boot/boot.h"
 #include "hypervisor/engine/native/boot/boot_file.h"
 #include "hypervisor/engine/native/devices/guest_ram.h"
+#include "hypervisor/errors/codes.h"
 
 enum {
     HEADER_MAGIC = 0x53726448, // HdrS
@@ -23,13 +24,13 @@ static bool check_header(const struct boot_file *kernel, const struct setup_head
                          struct text *why)
 {
     if (header->header != HEADER_MAGIC)
-        text_add(
-            why,
+        text_fail(
+            why, CODE_BOOT_FILE,
             "%s: is not a Linux kernel (expected a bzImage, such as /boot/vmlinuz, or a vmlinux)",
             kernel->path);
     else if (header->version < VERSION_64 || (header->xloadflags & XLF_KERNEL_64) == 0)
-        text_add(why, "%s: unsupported kernel: a 64-bit Linux 3.8 or later is required",
-                 kernel->path);
+        text_fail(why, CODE_BOOT_FILE,
+                  "%s: unsupported kernel: a 64-bit Linux 3.8 or later is required", kernel->path);
     else
         return true;
     return false;
@@ -51,8 +52,8 @@ static bool load_kernel(const struct boot_file *kernel, const struct guest_ram *
     uint64_t wanted = header->init_size > length ? header->init_size : length;
     uint8_t *place = guest_ram_at(ram, header->pref_address, wanted);
     if (place == NULL) {
-        text_add(why, "%s: not enough memory for this kernel: the VM needs more than ",
-                 kernel->path);
+        text_fail(why, CODE_BOOT_FILE,
+                  "%s: not enough memory for this kernel: the VM needs more than ", kernel->path);
         text_add_size(why, header->pref_address + wanted);
         return false;
     }

@@ -7,6 +7,7 @@
 #include "hypervisor/engine/native/boot/boot.h"
 #include "hypervisor/engine/native/boot/boot_file.h"
 #include "hypervisor/engine/native/devices/guest_ram.h"
+#include "hypervisor/errors/codes.h"
 
 // --- what the kernel is told (Xen, public/arch-x86/hvm/start_info.h)
 // -------------------------------
@@ -86,7 +87,7 @@ static bool read_segments(struct elf *elf, struct text *why)
         return false;
     if (header.e_ident[EI_CLASS] != ELFCLASS64 || header.e_machine != EM_X86_64 ||
         header.e_phentsize != sizeof(Elf64_Phdr) || header.e_phnum > SEGMENTS_MAX) {
-        text_add(why, "%s: is not a 64-bit x86 kernel", elf->file->path);
+        text_fail(why, CODE_BOOT_FILE, "%s: is not a 64-bit x86 kernel", elf->file->path);
         return false;
     }
     elf->segment_count = header.e_phnum;
@@ -100,7 +101,8 @@ static bool load_segment(struct elf *elf, const Elf64_Phdr *segment, struct text
                          ? guest_ram_at(elf->ram, segment->p_paddr, segment->p_memsz)
                          : NULL;
     if (place == NULL) {
-        text_add(why, "%s: does not fit into the VM's memory: a segment needs ", elf->file->path);
+        text_fail(why, CODE_BOOT_FILE, "%s: does not fit into the VM's memory: a segment needs ",
+                  elf->file->path);
         text_add_size(why, segment->p_memsz);
         text_add(why, " at 0x%llx", (unsigned long long)segment->p_paddr);
         return false;
@@ -146,8 +148,8 @@ static bool load_kernel(struct elf *elf, struct text *why)
             is_good = read_notes(elf, segment, why);
     }
     if (is_good && elf->entry == 0)
-        text_add(
-            why,
+        text_fail(
+            why, CODE_BOOT_FILE,
             "%s: the kernel has no PVH entry point; use a bzImage, or build it with CONFIG_PVH",
             elf->file->path);
     return is_good && elf->entry != 0;

@@ -13,6 +13,7 @@
 #include "hypervisor/engine/native/boot/boot_file.h"
 #include "hypervisor/engine/native/devices/legacy/rtc.h"
 #include "hypervisor/engine/native/devices/port_bus.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/topology.h"
 
 enum {
@@ -54,16 +55,16 @@ static bool read_into(struct firmware *firmware, const struct boot_file *file, s
 {
     if (file->bytes < FIRMWARE_BYTES_MIN || file->bytes > FIRMWARE_BYTES_MAX ||
         file->bytes % PAGE_BYTES != 0) {
-        text_add(why,
-                 "%s: is not a valid PC firmware image (SeaBIOS is in Debian's package seabios)",
-                 file->path);
+        text_fail(why, CODE_BOOT_FILE,
+                  "%s: is not a valid PC firmware image (SeaBIOS is in Debian's package seabios)",
+                  file->path);
         return false;
     }
     void *bytes =
         mmap(NULL, file->bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (bytes == MAP_FAILED) {
-        text_add(why, "%s: cannot allocate memory for the firmware: %s", file->path,
-                 strerror(errno));
+        text_fail(why, CODE_HOST_RESOURCES, "%s: cannot allocate memory for the firmware: %s",
+                  file->path, strerror(errno));
         return false;
     }
     firmware->bytes = bytes;

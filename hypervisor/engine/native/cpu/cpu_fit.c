@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "hypervisor/engine/native/cpu/model_features.h"
+#include "hypervisor/errors/codes.h"
 
 bool cpu_can_nest(const struct processor_model *guest)
 {
@@ -32,14 +33,14 @@ static bool has_features(const struct cpu_features *wanted, const struct process
     struct cpu_features offered = cpu_features_offered(host);
     TEXT(missing, PROCESSOR_NAMES_BYTES);
     if (strcmp(wanted->vendor, offered.vendor) != 0)
-        text_add(why, "this host's CPU vendor is %s, but the guest's is %s", offered.vendor,
-                 wanted->vendor);
+        text_fail(why, CODE_CPU, "this host's CPU vendor is %s, but the guest's is %s",
+                  offered.vendor, wanted->vendor);
     else if (!cpu_features_cover(&offered, wanted, &missing))
-        text_add(why, "this host lacks CPUID features that the guest has seen:%s%s", missing.bytes,
-                 missing.truncated ? "..." : "");
+        text_fail(why, CODE_CPU, "this host lacks CPUID features that the guest has seen:%s%s",
+                  missing.bytes, missing.truncated ? "..." : "");
     else if (wanted->address_bits > offered.address_bits)
-        text_add(why, "this host has %u physical address bits, but the guest needs %u",
-                 offered.address_bits, wanted->address_bits);
+        text_fail(why, CODE_CPU, "this host has %u physical address bits, but the guest needs %u",
+                  offered.address_bits, wanted->address_bits);
     else
         return true;
     return false;
@@ -59,10 +60,10 @@ static bool has_xsave_layout(const struct processor_model *guest,
         uint32_t host_offset = processor_model_word(host, LEAF_XSAVE, i, 'b');
         if ((shared >> i & 1) == 0 || (bytes == host_bytes && offset == host_offset))
             continue;
-        text_add(why,
-                 "XSAVE component %u has %u bytes at offset %u on this host, but %u bytes at "
-                 "offset %u in the guest",
-                 i, host_bytes, host_offset, bytes, offset);
+        text_fail(why, CODE_CPU,
+                  "XSAVE component %u has %u bytes at offset %u on this host, but %u bytes at "
+                  "offset %u in the guest",
+                  i, host_bytes, host_offset, bytes, offset);
         return false;
     }
     return true;
@@ -90,8 +91,8 @@ static bool has_pmu(const struct processor_model *guest, const struct processor_
         wanted = wanted >> fields[i].first_bit & fields[i].mask;
         offered = offered >> fields[i].first_bit & fields[i].mask;
         if (wanted > offered) {
-            text_add(why, "the %s of this host's PMU is %u, but the guest has seen %u",
-                     fields[i].name, offered, wanted);
+            text_fail(why, CODE_CPU, "the %s of this host's PMU is %u, but the guest has seen %u",
+                      fields[i].name, offered, wanted);
             return false;
         }
     }
@@ -106,8 +107,9 @@ bool cpu_fits(const struct processor_model *guest, const struct processor_model 
         !has_pmu(guest, host, why))
         return false;
     if (cpu_can_nest(guest) && guest->nested_bytes > 0 && host->nested_bytes == 0) {
-        text_add(why, "the guest has nested virtualization, but this host's KVM lacks "
-                      "KVM_CAP_NESTED_STATE");
+        text_fail(why, CODE_CPU,
+                  "the guest has nested virtualization, but this host's KVM lacks "
+                  "KVM_CAP_NESTED_STATE");
         return false;
     }
     return true;

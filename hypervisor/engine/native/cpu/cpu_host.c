@@ -11,13 +11,14 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/cpu/model_features.h"
+#include "hypervisor/errors/codes.h"
 
 bool cpu_host_features(struct cpu_features *features, struct text *why)
 {
     struct processor_model model;
     CLEANUP_CLOSE int system = open("/dev/kvm", O_RDWR | O_CLOEXEC);
     if (system < 0 || processor_model_begin(&model, system, system) != 0) {
-        text_add(why, "cannot query the CPU features of /dev/kvm: %s", strerror(errno));
+        text_fail(why, CODE_KVM, "cannot query the CPU features of /dev/kvm: %s", strerror(errno));
         return false;
     }
     struct cpu_features offered = cpu_features_offered(&model);
@@ -71,8 +72,9 @@ bool cpu_host_can_pass_state(int machine, const struct hardware *hardware, struc
     for (size_t i = 0; i < sizeof(needs) / sizeof(needs[0]); i++) {
         if ((needs[i].is_for_nested && !hardware->has_nested) || has(machine, needs[i].capability))
             continue;
-        text_add(why, "this host's KVM lacks KVM_CAP_%s, so it cannot save or load the VM's state",
-                 needs[i].name);
+        text_fail(why, CODE_KVM,
+                  "this host's KVM lacks KVM_CAP_%s, so it cannot save or load the VM's state",
+                  needs[i].name);
         return false;
     }
     return true;
@@ -102,9 +104,9 @@ bool cpu_host_set_tsc(int vcpu, uint32_t guest_khz, uint32_t host_khz, uint32_t 
     if (difference_khz == 0 || (difference_khz * 1000000 <= (uint64_t)host_khz * tolerance_ppm &&
                                 ioctl(vcpu, KVM_SET_TSC_KHZ, (unsigned long)guest_khz) == 0))
         return true;
-    text_add(why,
-             "this host's TSC runs at %u kHz and cannot be scaled to the guest's %u kHz "
-             "(kvm.tsc_tolerance_ppm sets the allowed difference)",
-             host_khz, guest_khz);
+    text_fail(why, CODE_CPU,
+              "this host's TSC runs at %u kHz and cannot be scaled to the guest's %u kHz "
+              "(kvm.tsc_tolerance_ppm sets the allowed difference)",
+              host_khz, guest_khz);
     return false;
 }

@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "hypervisor/engine/native/cpu/model_features.h"
+#include "hypervisor/errors/codes.h"
 
 enum { LEAF_SGX = 0x12, LEAF_TRACE = 0x14, LEAF_BRANCH_RECORDS = 0x1c, LEAF_SEV = 0x8000001f };
 
@@ -64,12 +65,13 @@ static bool find_baseline(const struct cpu_features *offered, const struct hardw
     if (hardware->cpu <= HARDWARE_CPU_HOST)
         return true;
     if (hardware->cpu == HARDWARE_CPU_COMMON) {
-        text_add(why, "the CPU baseline common needs a VM on a volume; use `lunvm create`");
+        text_fail(why, CODE_UNSUPPORTED,
+                  "the CPU baseline common needs a VM on a volume; use `lunvm create`");
         return false;
     }
     if (!cpu_features_reach(offered, hardware->cpu, &missing)) {
-        text_add(why, "this host lacks features of the CPU baseline %s:%s",
-                 cpu_baseline_names[hardware->cpu], missing.bytes);
+        text_fail(why, CODE_CPU, "this host lacks features of the CPU baseline %s:%s",
+                  cpu_baseline_names[hardware->cpu], missing.bytes);
         return false;
     }
     *baseline = cpu_features_portable(offered);
@@ -85,11 +87,12 @@ static bool host_allows(const struct processor_model *host, const struct cpu_fea
     bool has_pmu = (uint8_t)processor_model_word(host, LEAF_PMU, 0, 'a') != 0 ||
                    cpu_features_have(offered, "perfctr_core");
     if (hardware->has_nested && !cpu_features_have_any(offered, "vmx svm"))
-        text_add(why, "this host's KVM offers no nested virtualization (vmx or svm); load "
-                      "kvm_intel or kvm_amd with nested=1, or use --nested off");
+        text_fail(why, CODE_CPU,
+                  "this host's KVM offers no nested virtualization (vmx or svm); load "
+                  "kvm_intel or kvm_amd with nested=1, or use --nested off");
     else if (hardware->has_pmu && !has_pmu)
-        text_add(why,
-                 "this host's KVM offers no PMU; load kvm with enable_pmu=1, or use --pmu off");
+        text_fail(why, CODE_CPU,
+                  "this host's KVM offers no PMU; load kvm with enable_pmu=1, or use --pmu off");
     else
         return true;
     return false;

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "hypervisor/engine/native/cpu/model_features.h"
 #include "hypervisor/engine/native/devices/device_state.h"
+#include "hypervisor/errors/codes.h"
 
 #define HIGH_HALF UINT64_C(0xffffffff00000000)
 
@@ -120,7 +121,7 @@ bool cpu_msrs_find_limits(struct cpu_msr_limits *limits, const struct processor_
             continue;
         bool is_absent = !processor_get_msr(vcpu, index, &ignored);
         if (is_absent && row->is_essential) {
-            text_add(why, "this host's KVM lacks the guest's ");
+            text_fail(why, CODE_CPU, "this host's KVM lacks the guest's ");
             add_name(why, index);
             return false;
         }
@@ -168,7 +169,7 @@ bool cpu_msr_check(const struct cpu_msr_limit *limit, uint64_t value, struct tex
     uint64_t missing = value & ~limit->allowed;
     if (limit->is_absent ? value == limit->allowed : missing == 0)
         return true;
-    text_add(why, "the new host's KVM lacks %s", limit->is_absent ? "" : "features of ");
+    text_fail(why, CODE_CPU, "the new host's KVM lacks %s", limit->is_absent ? "" : "features of ");
     add_name(why, limit->index);
     if (limit->is_absent) {
         text_add(why, ", in which the guest has the value %#" PRIx64, value);

@@ -5,6 +5,7 @@
 #include <sys/ioctl.h>
 
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 // The leaves, from LEAF_HYPERVISOR on.
 enum { VENDOR, INTERFACE, VERSION, FEATURES, HINTS, LIMITS, LEAVES };
@@ -67,8 +68,9 @@ bool hyperv_add_leaves(struct processor_model *model, int system, struct text *w
     struct processor_model offered = {0};
     if (processor_model_query(&offered, system, KVM_GET_SUPPORTED_HV_CPUID) != 0 ||
         (processor_model_word(&offered, LEAF_HYPERV_FEATURES, 0, 'a') & HYPERCALLS) == 0) {
-        text_add(why, "this host's KVM offers no Hyper-V enlightenments (KVM_CAP_SYS_HYPERV_CPUID "
-                      "needs Linux 5.11 and CONFIG_KVM_HYPERV); use --hyperv off");
+        text_fail(why, CODE_CPU,
+                  "this host's KVM offers no Hyper-V enlightenments (KVM_CAP_SYS_HYPERV_CPUID "
+                  "needs Linux 5.11 and CONFIG_KVM_HYPERV); use --hyperv off");
         return false;
     }
     move_kvm_leaves(model);

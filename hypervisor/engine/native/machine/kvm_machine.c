@@ -11,16 +11,17 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/devices/guest_ram.h"
+#include "hypervisor/errors/codes.h"
 
 int kvm_machine_open(struct text *why)
 {
     int system = open("/dev/kvm", O_RDWR | O_CLOEXEC);
     if (system >= 0 && ioctl(system, KVM_GET_API_VERSION, 0) == KVM_API_VERSION)
         return system;
-    text_add(why, "cannot use /dev/kvm: %s; %s", strerror(errno),
-             errno == EACCES ? "run as root"
-                             : "check that virtualization is enabled in the firmware and that "
-                               "kvm_intel or kvm_amd is loaded");
+    text_fail(why, CODE_KVM, "cannot use /dev/kvm: %s; %s", strerror(errno),
+              errno == EACCES ? "run as root"
+                              : "check that virtualization is enabled in the firmware and that "
+                                "kvm_intel or kvm_amd is loaded");
     if (system >= 0)
         close(system);
     return -1;

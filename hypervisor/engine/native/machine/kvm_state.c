@@ -13,6 +13,7 @@
 #include "hypervisor/engine/native/cpu/model_features.h"
 #include "hypervisor/engine/native/devices/device_state.h"
 #include "hypervisor/engine/native/machine/vcpus.h"
+#include "hypervisor/errors/codes.h"
 
 enum { PART_BYTES_MAX = PROCESSOR_PART_BYTES_MAX };
 
@@ -36,7 +37,8 @@ static void call(const struct passing *p, const struct part *part, bool sets, vo
     if (p->state->is_cut || p->state->loads != sets ||
         ioctl(p->file, sets ? part->set : part->get, bytes) >= 0)
         return;
-    text_add(p->kvm->why, "KVM_%s_%s: %s", sets ? "SET" : "GET", part->name, strerror(errno));
+    text_fail(p->kvm->why, CODE_KVM, "KVM_%s_%s: %s", sets ? "SET" : "GET", part->name,
+              strerror(errno));
     p->state->is_cut = true;
 }
 
@@ -77,7 +79,7 @@ void kvm_state_time(struct kvm_state *kvm, struct device_state *state)
 
 static void refuse_msr(const struct passing *p, uint32_t index)
 {
-    text_add(p->kvm->why, "KVM rejected MSR %#x", index);
+    text_fail(p->kvm->why, CODE_KVM, "KVM rejected MSR %#x", index);
     p->state->is_cut = true;
 }
 

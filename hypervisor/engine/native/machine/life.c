@@ -72,7 +72,10 @@ _Noreturn static void live(const struct machine_options *machine, const struct l
     keep_only_own(machine, files, channel);
     descriptors_reserve(DESCRIPTORS);
     enum machine_end end = machine_run(machine, channel, &why);
-    for (char *rest = why.bytes; end == MACHINE_FAILED && rest != NULL;)
+    char *rest = end == MACHINE_FAILED ? why.bytes : NULL;
+    if (strsep(&rest, "\n") != NULL) // cuts `why` after its first line
+        vm_log_failure(&why);
+    while (rest != NULL)
         vm_log("%s", strsep(&rest, "\n"));
     _exit(statuses[end]);
 }

@@ -19,6 +19,7 @@
 #include "hypervisor/engine/native/machine/kvm_machine.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
 #include "hypervisor/engine/native/machine/typed.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/terminal.h"
 #include "hypervisor/vm/log/vm_log.h"
 
@@ -144,7 +145,7 @@ static void wire(struct machine *machine)
 
 static bool fail(const struct machine *machine, const char *what)
 {
-    text_add(machine->why, "%s: %s", what, strerror(errno));
+    text_fail(machine->why, CODE_KVM, "%s: %s", what, strerror(errno));
     return false;
 }
 
@@ -357,7 +358,8 @@ static void run(struct machine *machine)
     vcpus_join(&machine->vcpus);
     const struct vcpu *failed = atomic_load(&machine->failed_vcpu);
     if (atomic_load(&machine->end) == MACHINE_FAILED && failed != NULL) {
-        text_add(machine->why, "KVM cannot continue running the VM: vCPU %u: ", failed->index);
+        text_fail(machine->why, CODE_KVM,
+                  "KVM cannot continue running the VM: vCPU %u: ", failed->index);
         cpu_failure_describe(failed->file, failed->run, failed->error, machine->why);
     }
 }

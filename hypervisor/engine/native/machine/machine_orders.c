@@ -55,7 +55,7 @@ static void plug(struct machine *machine, const struct message *order)
         pci_slots_tell(&machine->slots);
     port_bus_unlock(&machine->ports);
     if (!is_added)
-        vm_log("%s", why.bytes);
+        vm_log_failure(&why);
     machine_report(machine, is_added ? REPORT_PLUGGED : REPORT_REFUSED, order->index, 0);
 }
 

@@ -16,6 +16,7 @@
 #include "hypervisor/engine/native/devices/pci/pci.h"
 #include "hypervisor/engine/native/devices/port_bus.h"
 #include "hypervisor/engine/native/machine/vcpus.h"
+#include "hypervisor/errors/codes.h"
 
 // --- what it can do ------------------------------------------------------------------------------
 
@@ -98,7 +99,7 @@ bool vcpu_init(struct vcpu *vcpu, int system, int machine, const struct boot_ent
         set_memory_type(vcpu) == 0 && enable_fast_strings(vcpu) == 0 && enable_vmx(vcpu) == 0 &&
         set_registers(vcpu, entry) == 0)
         return true;
-    text_add(why, "cannot create vCPU %u: %s", vcpu->index, strerror(errno));
+    text_fail(why, CODE_KVM, "cannot create vCPU %u: %s", vcpu->index, strerror(errno));
     vcpu_deinit(vcpu);
     return false;
 }

@@ -10,6 +10,7 @@
 #include "hypervisor/engine/native/cpu/cpu_host.h"
 #include "hypervisor/engine/native/cpu/cpu_leaves.h"
 #include "hypervisor/engine/native/cpu/hyperv.h"
+#include "hypervisor/errors/codes.h"
 
 void vcpus_init(struct vcpus *vcpus, const struct hardware *hardware)
 {
@@ -22,7 +23,7 @@ void vcpus_init(struct vcpus *vcpus, const struct hardware *hardware)
 
 static bool fail(const char *what, struct text *why)
 {
-    text_add(why, "%s: %s", what, strerror(errno));
+    text_fail(why, CODE_KVM, "%s: %s", what, strerror(errno));
     return false;
 }
 

@@ -191,7 +191,7 @@ struct lazy_load *lazy_load_start(const struct lazy_load_config *config,
     text_init(&load->why, load->why_bytes, sizeof(load->why_bytes));
     if (start(load))
         return load;
-    text_add(why, "%s", load->why.bytes);
+    text_fail(why, load->why.code, "%s", load->why.bytes);
     close_state(load);
     lazy_load_free(load);
     return NULL;

@@ -214,6 +214,7 @@ void departure_run(struct departure *departure, const struct disk_exports *expor
         departure->hand_over_us = (clock_now_ns(CLOCK_MONOTONIC) - mover.offered_ns) / 1000;
     if (departure->is_done && departure->may_have_gone) // who is told finds it over there
         section_expect(&mover.to, "settled");
+    departure->code = mover.why.code;
     hand_over_deinit(&mover.hand_over);
     precopy_deinit(&mover.copy);
     section_stream_close(&mover.machine);

@@ -10,6 +10,7 @@
 #include "base/host/clock.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/moving/convergence.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/link.h"
 
 enum { SPOOLED_SECTIONS = 32 };      // of which the other side is told at once
@@ -25,7 +26,8 @@ static bool open_spool(struct precopy *copy)
     vm_remove_file(copy->vm, VM_SPOOL); // the guest's memory goes into no file of a user's
     int file = vm_open(copy->vm, VM_SPOOL, O_WRONLY | O_CREAT | O_EXCL, 0600);
     section_stream_open(&copy->spool, file, VM_SPOOL, copy->to->why);
-    return file >= 0 || section_stream_fail(&copy->spool, "%s", strerror(errno));
+    return file >= 0 ||
+           section_stream_refuse(&copy->spool, code_of_errno(errno), "%s", strerror(errno));
 }
 
 // --- a round -------------------------------------------------------------------------------------
@@ -100,7 +102,7 @@ static void *copy_on_further(void *context)
 static bool is_well(const struct precopy_stream *stream)
 {
     return stream->why.length == 0 ||
-           section_stream_fail(stream->copy->machine, "%s", stream->why.bytes);
+           section_stream_refuse(stream->copy->machine, stream->why.code, "%s", stream->why.bytes);
 }
 
 static bool copy_dirty(struct precopy *copy, bool is_frozen)
@@ -183,9 +185,9 @@ bool precopy_converge(struct precopy *copy)
         return open_spool(copy) && run_rounds(copy, &verdict);
     }
     return verdict == CONVERGENCE_REACHED || wish->if_busy != DEPARTURE_CANCEL ||
-           section_stream_fail(copy->machine,
-                               "the guest writes to its memory faster than it can be copied; "
-                               "increase --downtime, or use --if-busy force");
+           section_stream_refuse(copy->machine, CODE_TOO_BUSY,
+                                 "the guest writes to its memory faster than it can be copied; "
+                                 "increase --downtime, or use --if-busy force");
 }
 
 bool precopy_finish(struct precopy *copy)

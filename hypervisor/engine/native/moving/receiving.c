@@ -11,6 +11,7 @@
 #include "hypervisor/engine/native/moving/saved_msrs.h"
 #include "hypervisor/engine/native/moving/shared_base.h"
 #include "hypervisor/engine/native/moving/streams.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/step.h"
 
@@ -31,9 +32,9 @@ bool arrival_has_memory(struct arrival *arrival, const struct vm *vm)
     if (bytes >= arrival->manifest.resident_bytes || vm->machine.pages == GUEST_PAGES_HUGETLB ||
         (arrival->manifest.is_linked && shared_base_is_here(arrival->manifest.id)))
         return true;
-    text_add(&arrival->why,
-             "this host has %" PRIu64 " MiB of memory available, but the VM uses %" PRIu64 " MiB",
-             bytes >> 20, arrival->manifest.resident_bytes >> 20);
+    text_fail(&arrival->why, CODE_NO_MEMORY,
+              "this host has %" PRIu64 " MiB of memory available, but the VM uses %" PRIu64 " MiB",
+              bytes >> 20, arrival->manifest.resident_bytes >> 20);
     return false;
 }
 

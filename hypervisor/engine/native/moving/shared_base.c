@@ -14,6 +14,7 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/moving/remote_ram.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/state_file.h"
 
 #define LINK "base"
@@ -64,7 +65,8 @@ static bool fill(int base, uint64_t length, struct section_stream *from)
                    pages_receive(from, &ram) && section_require(from, "state");
     remote_ram_close(&ram);
     return (is_full && fcntl(base, F_ADD_SEALS, SEALS) == 0) ||
-           section_stream_fail(from, "this host does not have enough memory for the linked clone");
+           section_stream_refuse(from, CODE_NO_MEMORY,
+                                 "this host does not have enough memory for the linked clone");
 }
 
 static int load(const struct vm *vm, uint64_t id, const char *path, struct text *why)
@@ -96,7 +98,7 @@ int shared_base_get(const struct vm *vm, uint64_t id, const char *path, struct t
     unlink(link);
     if (base < 0 || symlink(target.bytes, link) == 0)
         return base;
-    text_add(why, "%s: %s", link, strerror(errno));
+    text_fail(why, code_of_errno(errno), "%s: %s", link, strerror(errno));
     close(base);
     return -1;
 }

@@ -11,6 +11,7 @@
 #include "base/host/local_socket.h"
 #include "base/host/socket_files.h"
 #include "hypervisor/engine/native/moving/remote_ram.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/pages.h"
 #include "hypervisor/vm/vm.h"
@@ -60,7 +61,8 @@ bool streams_admit(struct section_stream *first, uint64_t id, const struct remot
     for (uint64_t i = 0; i < count && is_good; i++)
         is_good = hand_out(listener, first->file, ram, pages);
     unlink(path);
-    return is_good || section_stream_fail(first, "not all migration streams connected");
+    return is_good ||
+           section_stream_refuse(first, CODE_STREAM, "not all migration streams connected");
 }
 
 static bool get_memory(uint64_t id, struct remote_ram *ram)

@@ -18,6 +18,7 @@
 #include "hypervisor/engine/native/devices/virtio/vhost_ring.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
 #include "hypervisor/engine/native/parts/parts.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 enum { RETRY_NS = 100 * 1000 * 1000 };
@@ -242,8 +243,9 @@ static bool add_drive(struct part *part, const char *socket, bool is_cdrom)
     const struct vhost_user_driver_wires wires = {on_complete, drive, part->news};
     if (!vhost_user_driver_init(driver, &wires) ||
         (connects && !vhost_user_driver_connect(driver, socket))) {
-        text_add(part->machine->why, "%s: %s", socket != NULL ? socket : "CD-ROM drive",
-                 errno == EPROTO ? "not a vhost-user-blk back end" : strerror(errno));
+        text_fail(part->machine->why, CODE_EXPORT, "%s: %s",
+                  socket != NULL ? socket : "CD-ROM drive",
+                  errno == EPROTO ? "not a vhost-user-blk back end" : strerror(errno));
         return false;
     }
     if (is_cdrom) {
@@ -303,7 +305,8 @@ static void *create(struct machine *machine)
               &(struct ahci_wires){on_message, report_tray, part});
     bool can_wait = epoll_ctl(part->news, EPOLL_CTL_ADD, part->retry_timer, &readable) == 0;
     if (!can_wait)
-        text_add(machine->why, "cannot create the AHCI controller: %s", strerror(errno));
+        text_fail(machine->why, CODE_HOST_RESOURCES, "cannot create the AHCI controller: %s",
+                  strerror(errno));
     if (!can_wait || !add_drives(part, machine->options)) {
         destroy(part);
         return NULL;

@@ -12,6 +12,7 @@
 #include "hypervisor/engine/native/devices/nvram/flash.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
 #include "hypervisor/engine/native/parts/parts.h"
+#include "hypervisor/errors/codes.h"
 
 enum { MEMORY_SLOT = 24 }; // above those of the RAM, the firmware and the PCI devices
 
@@ -50,7 +51,8 @@ static void *create(struct machine *machine)
 {
     struct nvram *nvram = nvram_map(machine->options->files[MACHINE_FILE_VARIABLES]);
     if (nvram == NULL) {
-        text_add(machine->why, "cannot map the UEFI variables: %s", strerror(errno));
+        text_fail(machine->why, CODE_HOST_RESOURCES, "cannot map the UEFI variables: %s",
+                  strerror(errno));
         return NULL;
     }
     struct flash_part *part = memory_new(sizeof(*part));

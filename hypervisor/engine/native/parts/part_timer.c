@@ -8,12 +8,13 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 int part_timer_open(struct text *why)
 {
     int timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
     if (timer < 0)
-        text_add(why, "cannot create a timer: %s", strerror(errno));
+        text_fail(why, CODE_HOST_RESOURCES, "cannot create a timer: %s", strerror(errno));
     return timer;
 }
 

@@ -9,6 +9,7 @@
 #include "hypervisor/engine/native/devices/nvram/tpm.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
 #include "hypervisor/engine/native/parts/parts.h"
+#include "hypervisor/errors/codes.h"
 
 enum { START_PATIENCE_MS = 60000 };
 
@@ -62,12 +63,13 @@ static void *create(struct machine *machine)
 {
     const int *files = machine->options->files;
     if (files[MACHINE_FILE_TPM_COMMANDS] == 0) {
-        text_add(machine->why, "the VM cannot boot without its TPM");
+        text_fail(machine->why, CODE_NVRAM, "the VM cannot boot without its TPM");
         return NULL;
     }
     struct nvram *nvram = nvram_map(files[MACHINE_FILE_TPM]);
     if (nvram == NULL) {
-        text_add(machine->why, "cannot map the TPM's state: %s", strerror(errno));
+        text_fail(machine->why, CODE_HOST_RESOURCES, "cannot map the TPM's state: %s",
+                  strerror(errno));
         return NULL;
     }
     struct tpm_part *part = memory_new(sizeof(*part));
@@ -76,8 +78,9 @@ static void *create(struct machine *machine)
         tpm_init(&part->tpm, nvram, &(struct tpm_wires){on_changed, on_disconnected, part}) &&
         start(&part->tpm, files);
     if (!part->has_started) {
-        text_add(machine->why, "swtpm cannot start the TPM; its file tpm-state may be damaged, or "
-                               "from a newer version of libtpms than this host has");
+        text_fail(machine->why, CODE_NVRAM,
+                  "swtpm cannot start the TPM; its file tpm-state may be damaged, or "
+                  "from a newer version of libtpms than this host has");
         destroy(part);
         return NULL;
     }

@@ -14,6 +14,7 @@
 #include "hypervisor/engine/native/machine/kvm_machine.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
 #include "hypervisor/engine/native/parts/parts.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/screen/screen_files.h"
 
 #define VGA_BIOS "/usr/share/seabios/vgabios-stdvga.bin"
@@ -111,7 +112,7 @@ static bool read_bios(uint8_t *bytes, struct text *why)
         return false;
     }
     if (file.bytes > VGA_BIOS_BYTES)
-        text_add(why, VGA_BIOS ": is too large for a VGA BIOS");
+        text_fail(why, CODE_BOOT_FILE, VGA_BIOS ": is too large for a VGA BIOS");
     bool is_read = file.bytes <= VGA_BIOS_BYTES && boot_file_read(&file, 0, bytes, file.bytes, why);
     boot_file_close(&file);
     return is_read;
@@ -193,9 +194,11 @@ static struct screen_frame *map_frame(const struct machine *machine)
     int file = machine->options->files[MACHINE_FILE_SCREEN];
     struct screen_frame *frame = file != 0 ? screen_frame_map(file, true) : NULL;
     if (file == 0)
-        text_add(machine->why, "a temporary VM cannot have a screen; use `lunvm create`");
+        text_fail(machine->why, CODE_UNSUPPORTED,
+                  "a temporary VM cannot have a screen; use `lunvm create`");
     else if (frame == NULL)
-        text_add(machine->why, "cannot map the screen's memory: %s", strerror(errno));
+        text_fail(machine->why, CODE_HOST_RESOURCES, "cannot map the screen's memory: %s",
+                  strerror(errno));
     return frame;
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 
 #define DEFAULT_CHARSET "WINDOWS-1252"
 
@@ -91,7 +92,8 @@ static bool convert(const char *name, const char *bytes, size_t length, char *to
 {
     iconv_t converter = iconv_open("UTF-8", name);
     if (!is_open(converter)) {
-        text_add(why, "the encoding '%.40s' is not supported; convert the file to UTF-8", name);
+        text_fail(why, CODE_SOURCE,
+                  "the encoding '%.40s' is not supported; convert the file to UTF-8", name);
         return false;
     }
     char *in = (char *)bytes, *out = to;
@@ -100,8 +102,8 @@ static bool convert(const char *name, const char *bytes, size_t length, char *to
     iconv_close(converter);
     *written = (size_t)(out - to);
     if (!is_valid)
-        text_add(why, "byte %zu is not valid %.40s; convert the file to UTF-8", length - left,
-                 name);
+        text_fail(why, CODE_SOURCE, "byte %zu is not valid %.40s; convert the file to UTF-8",
+                  length - left, name);
     return is_valid;
 }
 
@@ -129,7 +131,7 @@ char *charset_decode(const char *bytes, size_t length, const char *declared, str
     // Some programs pad a file with zeros.
     size_t end = strlen(string);
     if (is_valid && end < written && !memory_is_zero(string + end, written - end)) {
-        text_add(why, "it is not a text file");
+        text_fail(why, CODE_SOURCE, "it is not a text file");
         is_valid = false;
     }
     if (!is_valid) {

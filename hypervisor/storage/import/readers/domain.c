@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/import/readers/xml.h"
 
 enum { LETTERS = 26, RANK_SHIFT = 32, BOOT_ORDER_MAX = 0xffff, VLAN_MAX = 4094 };
@@ -22,7 +23,7 @@ static bool parse_unit(const char *name, uint64_t *unit, struct text *why)
         return true;
     bool is_decimal = strcasecmp(rest, "b") == 0;
     if (prefix == NULL || (*rest != '\0' && !is_decimal && strcasecmp(rest, "ib") != 0)) {
-        text_add(why, "unknown memory unit '%.60s' (example: MiB)", name);
+        text_fail(why, CODE_SOURCE, "unknown memory unit '%.60s' (example: MiB)", name);
         return false;
     }
     for (const char *at = prefixes; at <= prefix; at++)
@@ -202,12 +203,13 @@ bool xml_read_domain(const xmlNode *root, struct source_vm *vm, struct text *why
     const xmlNode *os = xml_child(root, "os"), *type = xml_child(os, "type");
     const char *arch = xml_attribute(type, "arch");
     if (*arch != '\0' && strcasecmp(arch, "x86_64") != 0 && strcasecmp(arch, "i686") != 0) {
-        text_add(why, "the guest is for %.40s processors, not x86", arch);
+        text_fail(why, CODE_SOURCE, "the guest is for %.40s processors, not x86", arch);
         return false;
     }
     if (*xml_text(type) != '\0' && strcasecmp(xml_text(type), "hvm") != 0) {
-        text_add(why, "it is a container or a paravirtualized guest (OS type '%.40s', not hvm)",
-                 xml_text(type));
+        text_fail(why, CODE_SOURCE,
+                  "it is a container or a paravirtualized guest (OS type '%.40s', not hvm)",
+                  xml_text(type));
         return false;
     }
     text_copy(vm->name, sizeof(vm->name), xml_child_text(root, "name"));

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/import/readers/xml.h"
 
 enum { MIB = 1 << 20 };
@@ -73,7 +74,7 @@ bool xml_read_hyperv(const xmlNode *root, struct source_vm *vm, struct text *why
     const xmlNode *settings = xml_child(root, "settings");
     const xmlNode *bank = xml_child(xml_child(settings, "memory"), "bank");
     if (properties == NULL || bank == NULL) {
-        text_add(why, "it is not the configuration of a Hyper-V VM");
+        text_fail(why, CODE_SOURCE, "it is not the configuration of a Hyper-V VM");
         return false;
     }
     text_copy(vm->name, sizeof(vm->name), xml_child_text(properties, "name"));

@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/import/readers/xml.h"
 
 // ResourceType of CIM_ResourceAllocationSettingData.
@@ -107,7 +108,8 @@ static bool parse_unit(const char *units, uint64_t *unit, struct text *why)
         }
     }
     if (*units != '\0')
-        text_add(why, "unknown allocation unit '%.60s' (example: byte * 2^20)", units);
+        text_fail(why, CODE_SOURCE, "unknown allocation unit '%.60s' (example: byte * 2^20)",
+                  units);
     return *units == '\0';
 }
 
@@ -137,8 +139,8 @@ static bool read_file(struct reader *reader, const char *id, struct source_disk 
     const xmlNode *file = find_by(xml_child(reader->root, "References"), "File", "id", id);
     const char *href = xml_attribute(file, "href"), *packing = xml_attribute(file, "compression");
     if (*href == '\0') {
-        text_add(reader->why, "the file '%.60s' of the disk '%.60s' is not in References", id,
-                 disk->label);
+        text_fail(reader->why, CODE_SOURCE,
+                  "the file '%.60s' of the disk '%.60s' is not in References", id, disk->label);
         return false;
     }
     source_set_file(disk, href);
@@ -181,7 +183,8 @@ static bool read_disk(struct reader *reader, const xmlNode *item)
     if (strstr(resource, "/file/") != NULL)
         return read_file(reader, id, disk);
     if (element == NULL) {
-        text_add(reader->why, "the disk '%.60s' is not in the DiskSection", disk->label);
+        text_fail(reader->why, CODE_SOURCE, "the disk '%.60s' is not in the DiskSection",
+                  disk->label);
         return false;
     }
     const char *file = xml_attribute(element, "fileRef");
@@ -355,9 +358,11 @@ static bool find_system(struct reader *reader)
     reader->hardware = find_section(reader->system, "VirtualHardwareSection");
     if (xml_next(reader->system, "VirtualSystem") != NULL ||
         xml_child(parent, "VirtualSystemCollection") != NULL)
-        text_add(reader->why, "it describes several VMs (a vApp); export each VM by itself");
+        text_fail(reader->why, CODE_SOURCE,
+                  "it describes several VMs (a vApp); export each VM by itself");
     else if (reader->hardware == NULL)
-        text_add(reader->why, "it has no VirtualSystem with a VirtualHardwareSection");
+        text_fail(reader->why, CODE_SOURCE,
+                  "it has no VirtualSystem with a VirtualHardwareSection");
     else
         return true;
     return false;

@@ -8,13 +8,14 @@
 
 #include "base/cli/value.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/import/readers/charset.h"
 
 struct source_disk *source_add_disk(struct source_vm *vm, struct text *why)
 {
     if (vm->disk_count < SOURCE_DISKS_MAX)
         return &vm->disks[vm->disk_count++];
-    text_add(why, "it has more than %d disks", SOURCE_DISKS_MAX);
+    text_fail(why, CODE_SOURCE, "it has more than %d disks", SOURCE_DISKS_MAX);
     return NULL;
 }
 
@@ -22,7 +23,7 @@ struct source_nic *source_add_nic(struct source_vm *vm, struct text *why)
 {
     if (vm->nic_count < SOURCE_NICS_MAX)
         return &vm->nics[vm->nic_count++];
-    text_add(why, "it has more than %d NICs", SOURCE_NICS_MAX);
+    text_fail(why, CODE_SOURCE, "it has more than %d NICs", SOURCE_NICS_MAX);
     return NULL;
 }
 

@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/import/readers/source_vm.h"
 #include "hypervisor/storage/import/readers/vmx_file.h"
 
@@ -189,8 +190,8 @@ static bool read_devices(struct reader *reader)
         // A misspelt value must not make a disk disappear.
         if (!source_is_true(entry->value) && strcasecmp(entry->value, "false") != 0 &&
             strcasecmp(entry->value, "no") != 0 && strcmp(entry->value, "0") != 0) {
-            text_add(reader->why, "line %u: %.60s is '%.60s', not TRUE or FALSE", entry->line,
-                     entry->key, entry->value);
+            text_fail(reader->why, CODE_SOURCE, "line %u: %.60s is '%.60s', not TRUE or FALSE",
+                      entry->line, entry->key, entry->value);
             return false;
         }
         if (!source_is_true(entry->value))
@@ -260,19 +261,21 @@ static bool read_firmware(const struct reader *reader)
                                                                          : SOURCE_UEFI;
     if (is_bios || strcasestr(firmware, "efi") != NULL)
         return true;
-    text_add(reader->why, "the firmware is '%.60s', not bios or efi", firmware);
+    text_fail(reader->why, CODE_SOURCE, "the firmware is '%.60s', not bios or efi", firmware);
     return false;
 }
 
 static bool check_kind(const struct reader *reader)
 {
     if (*get(reader, "encryption", "data") != '\0' && *get(reader, NULL, "memsize") == '\0')
-        text_add(reader->why, "the VM is encrypted; remove the encryption in VMware first");
+        text_fail(reader->why, CODE_SOURCE,
+                  "the VM is encrypted; remove the encryption in VMware first");
     else if (*get(reader, "config", "version") == '\0' && *get(reader, NULL, "memsize") == '\0' &&
              *get(reader, "virtualhw", "version") == '\0')
-        text_add(reader->why, "it is not a .vmx file: it has no config.version and no memSize");
+        text_fail(reader->why, CODE_SOURCE,
+                  "it is not a .vmx file: it has no config.version and no memSize");
     else if (strncasecmp(get(reader, NULL, "guestos"), "arm-", strlen("arm-")) == 0)
-        text_add(reader->why, "the guest is for Arm processors, not x86");
+        text_fail(reader->why, CODE_SOURCE, "the guest is for Arm processors, not x86");
     else
         return true;
     return false;

@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/import/readers/charset.h"
 
 #define BLANKS " \t\f\v\x1a"
@@ -93,11 +94,12 @@ static bool parse_line(struct vmx_file *file, char *line, unsigned number, const
     char *equals = strchr(line, '=');
     char *value = equals != NULL && equals != line ? cut_value(equals + 1) : NULL;
     if (value == NULL) {
-        text_add(why, "line %u is not of the form key = \"value\": %.60s", number, line);
+        text_fail(why, CODE_SOURCE, "line %u is not of the form key = \"value\": %.60s", number,
+                  line);
         return false;
     }
     if (file->count == ENTRIES_MAX) {
-        text_add(why, "it has more than %d settings", ENTRIES_MAX);
+        text_fail(why, CODE_SOURCE, "it has more than %d settings", ENTRIES_MAX);
         return false;
     }
     *equals = '\0';
@@ -105,8 +107,8 @@ static bool parse_line(struct vmx_file *file, char *line, unsigned number, const
     for (char *at = line; *at != '\0'; at++) {
         *at = (char)tolower((unsigned char)*at);
         if ((unsigned char)*at > 0x7e) { // a no-break space would hide the setting
-            text_add(why, "line %u has a character in its key that is not ASCII: %.60s", number,
-                     line);
+            text_fail(why, CODE_SOURCE,
+                      "line %u has a character in its key that is not ASCII: %.60s", number, line);
             return false;
         }
     }

@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/import/readers/charset.h"
 
 #define BLANKS " \t\r\n"
@@ -116,8 +117,8 @@ static void note_error(xmlParserCtxt *parser, const xmlError *error)
 {
     struct text *why = parser->_private;
     if (error->level == XML_ERR_FATAL && error->message != NULL && why->length == 0)
-        text_add(why, "invalid XML in line %d: %.*s", error->line,
-                 (int)strcspn(error->message, "\n"), error->message);
+        text_fail(why, CODE_SOURCE, "invalid XML in line %d: %.*s", error->line,
+                  (int)strcspn(error->message, "\n"), error->message);
 }
 
 // libxml2 2.12 made the error const.
@@ -163,7 +164,8 @@ static xmlDoc *parse(const char *bytes, size_t length, struct text *why)
     xmlFreeParserCtxt(parser);
     if (document != NULL && problem.length == 0)
         return document;
-    text_add(why, "%s", problem.length > 0 ? problem.bytes : "it is empty, or not XML");
+    text_fail(why, CODE_SOURCE, "%s",
+              problem.length > 0 ? problem.bytes : "it is empty, or not XML");
     xmlFreeDoc(document);
     return NULL;
 }
@@ -179,10 +181,10 @@ bool source_read_xml(const char *bytes, size_t length, struct source_vm *vm, str
                          : xml_is(root, "configuration") ? xml_read_hyperv
                                                          : NULL;
     if (reader == NULL)
-        text_add(why,
-                 "its root element is <%.60s>, so it is no OVF descriptor, libvirt domain or "
-                 "Hyper-V configuration",
-                 xml_name(root));
+        text_fail(why, CODE_SOURCE,
+                  "its root element is <%.60s>, so it is no OVF descriptor, libvirt domain or "
+                  "Hyper-V configuration",
+                  xml_name(root));
     bool is_valid = reader != NULL && reader(root, vm, why);
     xmlFreeDoc(document);
     return is_valid;

@@ -14,6 +14,7 @@
 #include "hypervisor/engine/native/devices/net/frame_port.h"
 #include "hypervisor/engine/native/devices/net/vhost_net.h"
 #include "hypervisor/engine/native/devices/virtio/vhost_ring.h"
+#include "hypervisor/errors/codes.h"
 
 _Static_assert((int)E1000_FRAME_BYTES_MAX <= FRAME_PORT_BYTES_MAX, "frames are built in the port");
 
@@ -110,7 +111,7 @@ struct nic *nic_new(const struct card_options *card, bool is_level_2,
         (card->model == CARD_E1000 ? add_e1000(nic, card, place)
                                    : add_virtio(nic, card, is_level_2, place)))
         return nic;
-    text_add(why, "cannot create a NIC: %s", strerror(errno));
+    text_fail(why, CODE_HOST_RESOURCES, "cannot create a NIC: %s", strerror(errno));
     nic_free(nic);
     return NULL;
 }

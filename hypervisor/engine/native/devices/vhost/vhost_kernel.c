@@ -12,13 +12,14 @@
 #include "hypervisor/engine/native/devices/guest_ram.h"
 #include "hypervisor/engine/native/devices/virtio/vhost_ring.h"
 #include "hypervisor/engine/native/devices/virtio/virtio_pci.h"
+#include "hypervisor/errors/codes.h"
 
 int vhost_kernel_open(const char *path, const char *module, struct text *why)
 {
     int vhost = open(path, O_RDWR | O_CLOEXEC);
     if (vhost < 0)
-        text_add(why, "%s: cannot open the device (kernel module %s): %s", path, module,
-                 strerror(errno));
+        text_fail(why, CODE_KVM, "%s: cannot open the device (kernel module %s): %s", path, module,
+                  strerror(errno));
     return vhost;
 }
 

@@ -22,6 +22,7 @@
 #include "hypervisor/engine/native/devices/vhost/bounce.h"
 #include "hypervisor/engine/native/devices/vhost/vhost_user_call.h"
 #include "hypervisor/engine/native/devices/virtio/vhost_ring.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 enum {
@@ -372,7 +373,7 @@ static void close_all(struct vhost_user_disk *disk)
 
 static bool fail(struct vhost_user_disk *disk, const char *what, struct text *why)
 {
-    text_add(why, "%s: %s", disk->path, what);
+    text_fail(why, CODE_EXPORT, "%s: %s", disk->path, what);
     close_all(disk);
     return false;
 }

@@ -13,6 +13,7 @@
 
 #include "base/text.h"
 #include "hypervisor/engine/native/devices/vhost/vhost_kernel.h"
+#include "hypervisor/errors/codes.h"
 
 // What comes in, what goes out; and events, of which there are none before a guest is moved.
 enum { CARRIED = 2, QUEUES = 3, CLASS_OTHER = 0x078000 };
@@ -45,12 +46,12 @@ static bool on_start(void *context, uint64_t features, const struct virtio_queue
 static bool fail(struct vhost_vsock *vsock, uint32_t cid, struct text *why)
 {
     if (errno == EADDRINUSE)
-        text_add(
-            why,
+        text_fail(
+            why, CODE_SETTING,
             "vsock context ID %u is in use by another VM on this host; choose another with --vsock",
             cid);
     else
-        text_add(why, "cannot create the vsock device: %s", strerror(errno));
+        text_fail(why, CODE_HOST_RESOURCES, "cannot create the vsock device: %s", strerror(errno));
     close(vsock->vhost);
     return false;
 }

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/devices/guest_ram.h"
+#include "hypervisor/errors/codes.h"
 
 #define PORTS (UINT64_C(1) << 40) // what `news` says of the console's files, and above
 
@@ -85,7 +86,8 @@ bool served_devices_init(struct served_devices *devices, const struct virtio_pla
                    (!has_spare_memory || add_memory(devices, place, wires)) &&
                    add_ports(devices, place, ports, why);
     if (!is_good && why->length == 0)
-        text_add(why, "cannot create the VM's built-in virtio devices: %s", strerror(errno));
+        text_fail(why, CODE_HOST_RESOURCES, "cannot create the VM's built-in virtio devices: %s",
+                  strerror(errno));
     return is_good;
 }
 

@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "hypervisor/engine/native/devices/device_state.h"
+#include "hypervisor/errors/codes.h"
 
 enum {
     CLASS_OTHER = 0x078000,
@@ -316,7 +317,8 @@ static bool open_ports(struct virtio_console *console, const struct virtio_conso
         CHECK(sizeof(struct virtio_console_control) + strlen(ports[i].name) <= MESSAGE_BYTES_MAX);
         int listener = open_listener(ports[i].path);
         if (listener < 0) {
-            text_add(why, "%s: cannot create the socket: %s", ports[i].path, strerror(errno));
+            text_fail(why, CODE_HOST_RESOURCES, "%s: cannot create the socket: %s", ports[i].path,
+                      strerror(errno));
             return false;
         }
         console->ports[i] =
@@ -358,7 +360,8 @@ bool virtio_console_init(struct virtio_console *console, const struct virtio_pla
                                              .context = console};
     bool is_good = open_ports(console, ports, why);
     if (is_good && !virtio_served_init(&console->served, place, &kind)) {
-        text_add(why, "cannot create the console's queues: %s", strerror(errno));
+        text_fail(why, CODE_HOST_RESOURCES, "cannot create the console's queues: %s",
+                  strerror(errno));
         is_good = false;
     }
     if (!is_good)

@@ -8,6 +8,7 @@
 #include "base/escape.h"
 #include "base/host/clock.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/members.h"
 #include "hypervisor/manage/ha/agent_private.h"
@@ -58,22 +59,24 @@ static bool await_volume(struct agent *agent, struct text *why)
     }
     if (health.state == MOUNT_RUNNING || (health.state == MOUNT_WAITING && members.is_quorate))
         return true;
-    text_add(why, "the VM's volume is %s on this host", mount_state_name(health.state));
+    text_fail(why, CODE_VOLUME_UNAVAILABLE, "the VM's volume is %s on this host",
+              mount_state_name(health.state));
     return false;
 }
 
 // Where a host was fenced but is still up, its claim on the disks has to be taken from it.
-static bool boot(const struct agent *agent, const struct sighting *seen, struct text *why)
+static bool boot(const struct agent *agent, const struct sighting *seen, struct command_end *end,
+                 struct text *why)
 {
     TEXT(first, AGENT_WHY_BYTES);
-    if (agent_start_here(agent, seen->is_saved, &first))
+    if (agent_start_here(agent, seen->is_saved, end, &first))
         return true;
-    if (seen->is_saved || strstr(first.bytes, "the disk is in use") == NULL) {
-        text_add(why, "%s", first.bytes);
+    if (seen->is_saved || !code_set_has(&end->codes, CODE_DISK_OWNED)) {
+        text_fail(why, first.code, "%s", first.bytes);
         return false;
     }
     agent_release_disks(agent);
-    return agent_start_here(agent, false, why);
+    return agent_start_here(agent, false, end, why);
 }
 
 static void record_boot(const struct agent *agent, const struct sighting *seen)
@@ -103,25 +106,27 @@ static bool bring_here(struct agent *agent, struct text *why)
 {
     static struct nodes nodes;
     struct sighting seen;
+    struct command_end end = {.has_run = false};
     uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + TAKE_OVER_MS;
     for (bool has_booted = false;; usleep(RETRY_US)) {
         agent_look(agent, VOLUME_MS, &seen);
         if (agent_find_instance(agent) && seen.is_here)
             return true;
         // The LUN can be slow after a fence, which resets it.
-        bool is_final = has_booted && !seen.is_running && !strstr(why->bytes, "did not answer");
+        bool is_final =
+            has_booted && !seen.is_running && !code_set_has(&end.codes, CODE_DAEMON_SLOW);
         if (is_final || (why->length > 0 && clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms))
             return false;
         text_init(why, why->bytes, why->capacity);
         if (agent->folder[0] != '\0' && seen.is_known && !seen.is_running)
             agent_kill(agent);
         has_booted = !seen.is_running;
-        if (has_booted && boot(agent, &seen, why)) {
+        if (has_booted && boot(agent, &seen, &end, why)) {
             record_boot(agent, &seen);
             return true;
         }
         if (!has_booted && nodes_read(&nodes, why) &&
-            agent_migrate(agent, nodes.each[nodes.own].name, why))
+            agent_migrate(agent, nodes.each[nodes.own].name, &end, why))
             return true;
         // That host is up and has refused. Pacemaker recovers nothing else meanwhile.
         if (!has_booted && is_healthy_elsewhere(agent))
@@ -232,14 +237,15 @@ static int migrate_to(struct agent *agent)
     if (*target == '\0')
         return agent_fail(OCF_NOT_CONFIGURED, "the destination of the migration is missing");
     for (;; usleep(LOOK_EVERY_MS * US_PER_MS)) {
+        struct command_end end;
         TEXT(why, AGENT_WHY_BYTES);
         agent_look(agent, TAKE_OVER_MS, &seen);
         if (!seen.is_running)
             return agent_fail(OCF_ERROR, seen.is_known ? "the VM is not running"
                                                        : "the VM's directory cannot be read");
-        if (is_on(&seen, target) || agent_migrate(agent, target, &why))
+        if (is_on(&seen, target) || agent_migrate(agent, target, &end, &why))
             return OCF_SUCCESS;
-        if (strstr(why.bytes, "is in progress") == NULL)
+        if (!code_set_has(&end.codes, CODE_MOVE_IN_PROGRESS))
             return agent_fail(OCF_ERROR, "%s", why.bytes);
     }
 }

@@ -238,19 +238,22 @@ bool agent_record_host(const struct agent *agent, const struct sighting *seen, b
                                     agent->directory, nodes.each[node].name, &ignored);
 }
 
-bool agent_start_here(const struct agent *agent, bool is_saved, struct text *why)
+bool agent_start_here(const struct agent *agent, bool is_saved, struct command_end *end,
+                      struct text *why)
 {
-    return command_run((const char *[]){CHILD_SELF, is_saved ? "restore" : "start", "--no-ha",
-                                        agent->directory, NULL},
-                       NULL, NULL, why);
+    return command_run_with_end((const char *[]){CHILD_SELF, is_saved ? "restore" : "start",
+                                                 "--no-ha", agent->directory, NULL},
+                                NULL, NULL, end, why);
 }
 
 // The host may be about to shut down, which is worse than a long pause.
-bool agent_migrate(const struct agent *agent, const char *host, struct text *why)
+bool agent_migrate(const struct agent *agent, const char *host, struct command_end *end,
+                   struct text *why)
 {
-    return command_run((const char *[]){CHILD_SELF, "migrate", "--no-ha", "--if-busy=force", "--",
-                                        agent->directory, host, NULL},
-                       NULL, NULL, why);
+    return command_run_with_end((const char *[]){CHILD_SELF, "migrate", "--no-ha",
+                                                 "--if-busy=force", "--", agent->directory, host,
+                                                 NULL},
+                                NULL, NULL, end, why);
 }
 
 // lunfs refuses this for a disk that is being served. The lock keeps the VM from starting

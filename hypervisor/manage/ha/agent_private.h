@@ -3,6 +3,7 @@
 #pragma once
 
 #include "fs/protocol/mount_health.h"
+#include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/ha/policy.h"
 #include "hypervisor/manage/pacemaker/resources.h"
 #include "hypervisor/vm/status/run_record.h"
@@ -68,8 +69,10 @@ bool agent_waits_for_space(const struct agent *agent);
 // Ends the guest at once, whatever the volume does. The run counts as crashed.
 void agent_kill(struct agent *agent);
 // Starts the VM here, or live-migrates it to `host`, with lunvm's own commands.
-bool agent_start_here(const struct agent *agent, bool is_saved, struct text *why);
-bool agent_migrate(const struct agent *agent, const char *host, struct text *why);
+bool agent_start_here(const struct agent *agent, bool is_saved, struct command_end *end,
+                      struct text *why);
+bool agent_migrate(const struct agent *agent, const char *host, struct command_end *end,
+                   struct text *why);
 // Takes the disks from a host that is up, but no longer serves them.
 void agent_release_disks(const struct agent *agent);
 

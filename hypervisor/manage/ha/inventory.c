@@ -201,6 +201,7 @@ static void read_hosts(struct inventory *inventory, const struct cib *cib,
             host->unusable = "is down";
         else if (cib_node_is_standby(cib, host->name))
             host->unusable = "is in Pacemaker's standby mode";
+        host->is_down = !is_online;
         host->lacks_pacemaker = cib->root != NULL && !cib_node_is_online(cib, host->name);
     }
 }

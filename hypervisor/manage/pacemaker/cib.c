@@ -8,25 +8,33 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/command.h"
 
 #define OPTION_SET "cluster_property_set"
 
 enum { UNCHANGED, CHANGED, ADDED, DEPTH_MAX = 16, WHY_BYTES = 400 };
+// Exit statuses of cibadmin (`crm_error --exit --list`). A patch that does not apply, because an
+// element has gone or come, has no status of its own. An invalid result, a missing permission and
+// a lost connection have others.
+enum { CIBADMIN_PATCH_FAILED = 1, CIBADMIN_OLD = 103 };
 
 static struct xml *read_output(const char *const *arguments, struct text *why)
 {
     CLEANUP_FREE char *output = NULL;
     TEXT(problem, WHY_BYTES);
-    if (command_run(arguments, NULL, &output, &problem))
+    struct command_end end;
+    if (command_run_with_end(arguments, NULL, &output, &end, &problem))
         return xml_parse(output, why);
     if (geteuid() != 0)
-        text_add(why, "permission denied: run as root");
-    else if (strncmp(problem.bytes, "cannot run", strlen("cannot run")) == 0)
-        text_add(why, "Pacemaker is not installed on this host (packages pacemaker and "
-                      "pacemaker-cli-utils)");
+        text_fail(why, CODE_PERMISSION, "permission denied: run as root");
+    else if (!end.has_run)
+        text_fail(why, CODE_NO_PACEMAKER,
+                  "Pacemaker is not installed on this host (packages pacemaker and "
+                  "pacemaker-cli-utils)");
     else
-        text_add(why, "Pacemaker is not running on this host (systemctl start pacemaker)");
+        text_fail(why, CODE_NO_PACEMAKER,
+                  "Pacemaker is not running on this host (systemctl start pacemaker)");
     return NULL;
 }
 
@@ -54,7 +62,7 @@ bool cib_adopt(struct cib *cib, struct xml *root, struct text *why)
         cib->constraints != NULL)
         return true;
     if (cib->root != NULL)
-        text_add(why, "Pacemaker's configuration is incomplete");
+        text_fail(why, CODE_PACEMAKER_REFUSED, "Pacemaker's configuration is incomplete");
     cib_release(cib);
     return false;
 }
@@ -140,16 +148,18 @@ static enum cib_outcome commit(struct cib *cib, bool is_exact, struct text *why)
     CHECK(out != NULL);
     bool has_changes = print_patch(cib, is_exact, out);
     CHECK(fclose(out) == 0);
-    bool is_done =
-        !has_changes || command_run((const char *[]){"cibadmin", "--patch", "--xml-pipe", NULL},
-                                    patch, NULL, &problem);
-    bool is_outdated = strstr(problem.bytes, "update diff failed") != NULL ||
-                       strstr(problem.bytes, "older than existing") != NULL;
+    struct command_end end = {.has_run = false};
+    bool is_done = !has_changes ||
+                   command_run_with_end((const char *[]){"cibadmin", "--patch", "--xml-pipe", NULL},
+                                        patch, NULL, &end, &problem);
+    bool is_outdated =
+        end.has_run && (end.status == CIBADMIN_PATCH_FAILED || end.status == CIBADMIN_OLD);
     if (!is_done)
-        text_add(why, "Pacemaker has refused the change: %s",
-                 is_outdated
-                     ? "another command has changed the same part of its configuration; try again"
-                     : problem.bytes);
+        text_fail(why, is_outdated ? CODE_BUSY : CODE_PACEMAKER_REFUSED,
+                  "Pacemaker has refused the change: %s",
+                  is_outdated
+                      ? "another command has changed the same part of its configuration; try again"
+                      : problem.bytes);
     xml_free(cib->patch);
     cib->patch = NULL;
     for (struct xml *element = cib->root; element != NULL; element = xml_walk(cib->root, element))

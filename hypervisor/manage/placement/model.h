@@ -19,7 +19,8 @@ enum model_resource {
 struct model_host {
     const char *name;
     const char *unusable; // why it takes no VM, to follow its name: "is down"; NULL: it does
-    bool lacks_pacemaker; // so it takes no protected VM
+    bool is_down;
+    bool lacks_pacemaker;               // so it takes no protected VM
     uint64_t capacity[MODEL_RESOURCES]; // of memory: its pool for VMs
     uint64_t other_cpu;                 // what is not a VM of the model
     uint64_t other_bytes;               // ... and the demand of VMs that are not

@@ -5,8 +5,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/json.h"
+#include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/host/host_fitness.h"
 #include "hypervisor/manage/plan/capacity.h"
 #include "hypervisor/manage/plan/copies.h"
@@ -75,12 +78,12 @@ static bool check_undivided(const struct site *site, struct json_object *own,
     if (failover_tell_divergence(site, own, other) == 0)
         return true;
     enum plan_side newer = was_forced(own) ? site->side : plan_other_side(site->side);
-    text_add(why,
-             "both sites have primary copies since a forced fail-over; nothing was changed. To "
-             "keep the %s site's data, run `lunvm plan stop %s` at the %s site and then `lunvm "
-             "plan sync %s --overwrite` at the %s site",
-             plan_side_names[newer], site->name, plan_side_names[plan_other_side(newer)],
-             site->name, plan_side_names[newer]);
+    text_fail(why, CODE_WRONG_SITE,
+              "both sites have primary copies since a forced fail-over; nothing was changed. To "
+              "keep the %s site's data, run `lunvm plan stop %s` at the %s site and then `lunvm "
+              "plan sync %s --overwrite` at the %s site",
+              plan_side_names[newer], site->name, plan_side_names[plan_other_side(newer)],
+              site->name, plan_side_names[newer]);
     return false;
 }
 
@@ -94,14 +97,16 @@ static bool check_roles(const struct site *site, struct json_object *own, struct
         struct json_object *here = json_object_array_get_idx(own, i),
                            *there = json_object_array_get_idx(other, i);
         if (copy_has_role(here, "demoting")) {
-            text_add(why, "%s is on its way to the %s site; first finish `lunvm plan %s %s` there",
-                     name, other_name(site), command_for(plan_other_side(site->side)), site->name);
+            text_fail(why, CODE_WRONG_SITE,
+                      "%s is on its way to the %s site; first finish `lunvm plan %s %s` there",
+                      name, other_name(site), command_for(plan_other_side(site->side)), site->name);
             return false;
         }
         if (!copy_has_role(here, "primary") && !copy_has_role(there, "primary") &&
             !copy_has_role(there, "demoting")) {
-            text_add(why, "neither site has a primary copy of %s; --force uses this site's replica",
-                     name);
+            text_fail(why, CODE_WRONG_SITE,
+                      "neither site has a primary copy of %s; --force uses this site's replica",
+                      name);
             return false;
         }
     }
@@ -117,7 +122,7 @@ static bool check_file(const struct site *site, const char *file, struct text *w
         (strncmp(file, volume, length) == 0 &&
          plan_has_member(site->plan, file + length + (file[length] == '/'))))
         return true;
-    text_add(why, "it needs %s, which this host does not have", file);
+    text_fail(why, CODE_NO_FILE, "it needs %s, which this host does not have", file);
     return false;
 }
 
@@ -144,9 +149,11 @@ static bool check_vm(const struct site *site, const struct vm *vm, struct text *
     const struct boot_options *boot = &vm->machine.boot;
     const char *outside = vm_find_outside_disk(vm);
     if (outside != NULL)
-        text_add(why, "its disk %s is outside its directory, and is not replicated", outside);
+        text_fail(why, CODE_DISK_OUTSIDE,
+                  "its disk %s is outside its directory, and is not replicated", outside);
     else if (vm_is_saved(vm))
-        text_add(why, "it is saved, and its memory would be lost; restore it first");
+        text_fail(why, CODE_VM_SAVED,
+                  "it is saved, and its memory would be lost; restore it first");
     else
         return networks_check_mapped(site->plan, vm, "it", why) && check_bridges(site, vm, why) &&
                check_file(site, boot->kernel, why) && check_file(site, boot->initrd, why) &&
@@ -169,7 +176,8 @@ static bool check_replica(const struct site *site, const struct plan_member *mem
         vm_unload(&vm);
     }
     if (!is_fit)
-        text_add(why, "%s could not run at this site: %s", member->name, problem.bytes);
+        text_fail(why, problem.code, "%s could not run at this site: %s", member->name,
+                  problem.bytes);
     return is_fit;
 }
 
@@ -180,8 +188,8 @@ static bool check_no_stray(const struct site *site, const struct plan_member *me
     const char *stray = json_text(copy, "stray");
     site_path(site, member, path);
     if (*stray != '\0')
-        text_add(why, "the replica of %s must have no files; move %s/%s away", member->name, path,
-                 stray);
+        text_fail(why, CODE_EXISTS, "the replica of %s must have no files; move %s/%s away",
+                  member->name, path, stray);
     return *stray == '\0';
 }
 
@@ -213,7 +221,7 @@ static bool discard_saved_state(const struct site *site, const struct plan_membe
     bool is_stale = vm_is_saved(&vm) && !networks_are_at(&vm, site->side);
     bool is_done = !is_stale || vm_remove_file(&vm, VM_STATE);
     if (!is_done)
-        text_add(why, "%s/" VM_STATE ": %s", path, strerror(errno));
+        text_fail(why, code_of_errno(errno), "%s/" VM_STATE ": %s", path, strerror(errno));
     else if (is_stale)
         site_say(site, "warning: %s was saved at the other site, and boots without its memory",
                  member->name);
@@ -224,6 +232,7 @@ static bool discard_saved_state(const struct site *site, const struct plan_membe
 // A member that fails does not keep the others down.
 static bool settle_and_start(const struct site *site, struct text *why)
 {
+    CLEANUP_FREE int *reported = memory_new((site->plan->member_count + 1) * sizeof(*reported));
     TEXT(problems, PLAN_WHY_BYTES);
     for (size_t i = 0; i < site->plan->member_count; i++) {
         const struct plan_member *member = &site->plan->members[i];
@@ -231,13 +240,15 @@ static bool settle_and_start(const struct site *site, struct text *why)
         if (!copy_check_primary(site, member, &problem) ||
             (member->is_vm && (!discard_saved_state(site, member, &problem) ||
                                !power_prepare(site, member, &problem))) ||
-            !copy_add_job(site, member, &problem))
-            text_add(&problems, "%s%s: %s", problems.length > 0 ? ". " : "", member->name,
-                     problem.bytes);
+            !copy_add_job(site, member, &problem)) {
+            reported[i] = code_or(&problem, CODE_PLAN);
+            text_fail(&problems, reported[i], "%s%s: %s", problems.length > 0 ? ". " : "",
+                      member->name, problem.bytes);
+        }
     }
-    if (power_start_in_order(site, power_start, &problems) && problems.length == 0)
+    if (power_start_in_order(site, power_start, reported, &problems) && problems.length == 0)
         return true;
-    text_add(why, "%s. Correct that, and repeat the command", problems.bytes);
+    text_fail(why, problems.code, "%s. Correct that, and repeat the command", problems.bytes);
     return false;
 }
 
@@ -280,7 +291,8 @@ static bool check_all_primary(const struct site *site, struct json_object *repor
 {
     for (size_t i = 0; i < site->plan->member_count; i++) {
         if (!copy_has_role(json_object_array_get_idx(report, i), "primary")) {
-            text_add(why, "%s is not primary at this site", site->plan->members[i].name);
+            text_fail(why, CODE_WRONG_SITE, "%s is not primary at this site",
+                      site->plan->members[i].name);
             return false;
         }
     }
@@ -339,9 +351,9 @@ static bool check_other_idle(const struct site *site, struct json_object *other,
     for (size_t i = 0; i < site->plan->member_count; i++) {
         const char *node = json_text(json_object_array_get_idx(other, i), "node");
         if (node[0] != '\0') {
-            text_add(why,
-                     "%s is running on %s at the %s site; run `lunvm plan stop %s` there first",
-                     site->plan->members[i].name, node, other_name(site), site->name);
+            text_fail(why, CODE_WRONG_SITE,
+                      "%s is running on %s at the %s site; run `lunvm plan stop %s` there first",
+                      site->plan->members[i].name, node, other_name(site), site->name);
             return false;
         }
     }
@@ -354,8 +366,8 @@ bool failover_sync(const struct site *site, bool overwrites, struct text *why)
     if (own == NULL)
         return false;
     if (count_role(own, "primary") == 0) {
-        text_add(why, "this site has only replicas; run the command at the %s site",
-                 other_name(site));
+        text_fail(why, CODE_WRONG_SITE,
+                  "this site has only replicas; run the command at the %s site", other_name(site));
         return false;
     }
     CLEANUP_JSON struct json_object *other = remote_report(site, own, why);

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/manage/plan/child.h"
 #include "hypervisor/manage/plan/copies.h"
@@ -64,17 +65,16 @@ static void wait_after(const struct site *site, const struct plan_group *group)
     nanosleep(&rest, NULL);
 }
 
-static void report_failure(const struct plan_member *member, const char *problem, struct text *why)
+static void report_failure(const struct plan_member *member, const struct text *problem,
+                           bool is_known, struct text *why)
 {
-    TEXT(cause, PLAN_WHY_BYTES);
-    text_add(&cause, "%s: %s", member->name, problem);
-    bool is_known = strstr(why->bytes, cause.bytes) != NULL;
-    text_add(why, "%s%s did not start", why->length > 0 ? ". " : "", member->name);
+    text_fail(why, problem->code, "%s%s did not start", why->length > 0 ? ". " : "", member->name);
     if (!is_known)
-        text_add(why, ": %s", problem);
+        text_add(why, ": %s", problem->bytes);
 }
 
-bool power_start_in_order(const struct site *site, power_starter *start, struct text *why)
+bool power_start_in_order(const struct site *site, power_starter *start, const int *reported,
+                          struct text *why)
 {
     const struct plan *plan = site->plan;
     bool is_done = true;
@@ -83,7 +83,8 @@ bool power_start_in_order(const struct site *site, power_starter *start, struct 
         for (size_t i = group->first; group->starts && i < group->end; i++) {
             TEXT(problem, PLAN_WHY_BYTES);
             if (plan->members[i].is_vm && !start(site, &plan->members[i], &problem)) {
-                report_failure(&plan->members[i], problem.bytes, why);
+                bool is_known = reported != NULL && reported[i] == code_or(&problem, CODE_PLAN);
+                report_failure(&plan->members[i], &problem, is_known, why);
                 is_done = false;
             }
         }
@@ -139,7 +140,7 @@ static bool stop_together(const struct site *site, size_t first, size_t end, boo
         if (plan_child_end(&children[i - first], &problem) == 0 || !needs_stop(path)) {
             site_say(site, "%s: %s", member->name, is_forced ? "powered off" : "shut down");
         } else {
-            text_add(why, "%s%s", why->length > 0 ? ". " : "", problem.bytes);
+            text_fail(why, problem.code, "%s%s", why->length > 0 ? ". " : "", problem.bytes);
             failures++;
         }
     }

@@ -13,6 +13,7 @@
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/plan/child.h"
 #include "hypervisor/manage/plan/copies.h"
 #include "hypervisor/manage/plan/isolation.h"
@@ -63,7 +64,7 @@ static bool remove_vm(const char *path, bool keeps_files, struct text *why)
     if (is_off)
         card_pool_release(&vm);
     else
-        text_add(why, "cannot power off a clone of the test: %s", problem.bytes);
+        text_fail(why, problem.code, "cannot power off a clone of the test: %s", problem.bytes);
     bool is_removed = is_off && (keeps_files || machine_directory_remove(path, why));
     vm_unload(&vm);
     return is_removed;
@@ -116,8 +117,9 @@ static bool make_clone(const struct site *site, const struct plan_member *member
     char state[PATH_MAX], path[PATH_MAX];
     TEXT(parent, PATH_MAX);
     if (copy_has_role(copy, "primary")) {
-        text_add(why, "%s is primary at this site; run the test at the site that has the replicas",
-                 member->name);
+        text_fail(why, CODE_WRONG_SITE,
+                  "%s is primary at this site; run the test at the site that has the replicas",
+                  member->name);
         return false;
     }
     if (!copy_find_state(site, member, copy, state, why))
@@ -126,7 +128,8 @@ static bool make_clone(const struct site *site, const struct plan_member *member
     *strrchr(parent.bytes, '/') = '\0';
     CLEANUP_CLOSE int folder = path_named_open_folder(site->folder, parent.bytes, true);
     if (folder < 0) {
-        text_add(why, "%s/%s: %s", site->folder, parent.bytes, path_beneath_error_text(-errno));
+        text_fail(why, code_of_errno(errno), "%s/%s: %s", site->folder, parent.bytes,
+                  path_beneath_error_text(-errno));
         return false;
     }
     clone_path(site, member, path);
@@ -167,7 +170,8 @@ static bool isolate(const struct site *site, struct vm *clone, struct text *why)
     char networks[MACHINE_CARDS_MAX][PLAN_NETWORK_BYTES];
     const char *outside = vm_find_outside_disk(clone);
     if (outside != NULL) {
-        text_add(why, "its disk %s is outside its directory, and is not replicated", outside);
+        text_fail(why, CODE_DISK_OUTSIDE,
+                  "its disk %s is outside its directory, and is not replicated", outside);
         return false;
     }
     if (!networks_check_mapped(site->plan, clone, clone->name, why))
@@ -196,7 +200,7 @@ static bool prepare_clone(const struct site *site, const struct plan_member *mem
         vm_unload(&clone);
     }
     if (!is_ready)
-        text_add(why, "%s: %s", member->name, problem.bytes);
+        text_fail(why, problem.code, "%s: %s", member->name, problem.bytes);
     return is_ready;
 }
 
@@ -251,7 +255,7 @@ static bool rehearse(const struct site *site, const char *check, struct text *wh
     for (size_t i = 0; is_well && i < plan->member_count; i++)
         is_well = make_clone(site, &plan->members[i], json_object_array_get_idx(report, i), why) &&
                   (!plan->members[i].is_vm || prepare_clone(site, &plan->members[i], why));
-    is_well = is_well && power_start_in_order(site, start_clone, why);
+    is_well = is_well && power_start_in_order(site, start_clone, NULL, why);
     for (size_t i = 0; is_well && i < plan->group_count; i++) {
         const struct plan_group *group = &plan->groups[i];
         for (size_t k = group->first; is_well && group->starts && k < group->end; k++)
@@ -286,7 +290,8 @@ bool rehearsal_run(const struct site *site, const char *check, bool keeps, struc
         return false;
     pid_t child = socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0 ? fork() : -1;
     if (child < 0) {
-        text_add(why, "cannot start the process that cleans up: %s", strerror(errno));
+        text_fail(why, CODE_HOST_RESOURCES, "cannot start the process that cleans up: %s",
+                  strerror(errno));
         return false;
     }
     close(pair[child == 0 ? 0 : 1]);
@@ -295,8 +300,8 @@ bool rehearsal_run(const struct site *site, const char *check, bool keeps, struc
     bool has_passed = rehearse(site, check, why);
     bool is_clean = (has_passed && keeps) || rehearsal_clean(site, &problem);
     if (!is_clean)
-        text_add(why, "%s%s; run `lunvm plan cleanup %s`", has_passed ? "" : ". ", problem.bytes,
-                 site->name);
+        text_fail(why, problem.code, "%s%s; run `lunvm plan cleanup %s`", has_passed ? "" : ". ",
+                  problem.bytes, site->name);
     (void)send(pair[0], "", 1, MSG_NOSIGNAL);
     close(pair[0]);
     child_reap(child);

@@ -102,8 +102,7 @@ static bool check_hosts(const struct inventory *inventory, const struct cib *cib
 {
     for (int i = 0; i < inventory->model.host_count; i++) {
         const struct model_host *host = &inventory->model.hosts[i];
-        bool is_down = host->unusable != NULL && strstr(host->unusable, "is down") != NULL;
-        if (is_down && resources_are_planned(cib))
+        if (host->is_down && resources_are_planned(cib))
             continue;
         if (host->lacks_pacemaker)
             text_fail(why, CODE_NO_PACEMAKER,

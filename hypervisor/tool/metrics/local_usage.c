@@ -18,14 +18,14 @@
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/vm/vm.h"
 
-#define LAST_ID "\"last\""
+#define LAST_ID "last"
 
 enum { ANSWERS_BYTES_MAX = 16384 };
 
 // The supervisor of an earlier release refuses the last command, but still tells the status.
 static const char requests[] = "{\"execute\":\"qmp_capabilities\"}\n"
                                "{\"execute\":\"query-status\"}\n"
-                               "{\"execute\":\"query-resources\",\"id\":" LAST_ID "}\n";
+                               "{\"execute\":\"query-resources\",\"id\":\"" LAST_ID "\"}\n";
 
 // Does not block, even if a supervisor hangs and its backlog is full. A socket or -errno.
 static int send_requests(const char *path)
@@ -43,12 +43,24 @@ static int send_requests(const char *path)
     return -error;
 }
 
+// Of the complete lines.
+static bool has_last_answer(const char *answers)
+{
+    for (const char *end = strchr(answers, '\n'); end != NULL; end = strchr(answers, '\n')) {
+        CLEANUP_JSON struct json_object *message = json_tokener_parse(answers); // the first value
+        if (strcmp(json_text(message, "id"), LAST_ID) == 0)
+            return true;
+        answers = end + 1;
+    }
+    return false;
+}
+
 // After the deadline it still takes what has arrived.
 static void receive(int peer, uint64_t deadline_ms, char answers[ANSWERS_BYTES_MAX])
 {
     size_t length = 0;
     answers[0] = '\0';
-    while (strstr(answers, LAST_ID) == NULL || answers[length - 1] != '\n') {
+    while (!has_last_answer(answers)) {
         uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
         poll(&(struct pollfd){.fd = peer, .events = POLLIN}, 1,
              now_ms < deadline_ms ? (int)(deadline_ms - now_ms) : 0);

@@ -156,10 +156,11 @@ static enum cib_outcome commit(struct cib *cib, bool is_exact, struct text *why)
         end.has_run && (end.status == CIBADMIN_PATCH_FAILED || end.status == CIBADMIN_OLD);
     if (!is_done)
         text_fail(why, is_outdated ? CODE_BUSY : CODE_PACEMAKER_REFUSED,
-                  "Pacemaker has refused the change: %s",
-                  is_outdated
-                      ? "another command has changed the same part of its configuration; try again"
-                      : problem.bytes);
+                  "Pacemaker has refused the change: %s%s",
+                  is_outdated ? "another command may have changed the same part of its "
+                                "configuration; try again. Pacemaker says: "
+                              : "",
+                  problem.bytes);
     xml_free(cib->patch);
     cib->patch = NULL;
     for (struct xml *element = cib->root; element != NULL; element = xml_walk(cib->root, element))

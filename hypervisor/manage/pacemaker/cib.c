@@ -139,6 +139,14 @@ static bool print_patch(struct cib *cib, bool is_exact, FILE *out)
     return has_changes;
 }
 
+static bool has_changed_since(const struct cib *cib)
+{
+    struct xml *now = cib_read_version();
+    bool has_changed = now != NULL && !xml_has(now, "epoch", xml_get(cib->root, "epoch"));
+    xml_free(now);
+    return has_changed;
+}
+
 static enum cib_outcome commit(struct cib *cib, bool is_exact, struct text *why)
 {
     CLEANUP_FREE char *patch = NULL;
@@ -153,14 +161,14 @@ static enum cib_outcome commit(struct cib *cib, bool is_exact, struct text *why)
                    command_run_with_end((const char *[]){"cibadmin", "--patch", "--xml-pipe", NULL},
                                         patch, NULL, &end, &problem);
     bool is_outdated =
-        end.has_run && (end.status == CIBADMIN_PATCH_FAILED || end.status == CIBADMIN_OLD);
+        end.has_run && ((end.status == CIBADMIN_PATCH_FAILED && has_changed_since(cib)) ||
+                        end.status == CIBADMIN_OLD);
     if (!is_done)
         text_fail(why, is_outdated ? CODE_BUSY : CODE_PACEMAKER_REFUSED,
-                  "Pacemaker has refused the change: %s%s",
-                  is_outdated ? "another command may have changed the same part of its "
-                                "configuration; try again. Pacemaker says: "
-                              : "",
-                  problem.bytes);
+                  "Pacemaker has refused the change: %s",
+                  is_outdated
+                      ? "another command has changed the same part of its configuration; try again"
+                      : problem.bytes);
     xml_free(cib->patch);
     cib->patch = NULL;
     for (struct xml *element = cib->root; element != NULL; element = xml_walk(cib->root, element))

@@ -52,6 +52,8 @@ static inline int code_of_errno(int error)
         return CODE_VOLUME_FULL;
     case ENOTCONN:
         return CODE_VOLUME_UNAVAILABLE;
+    case ECANCELED:
+        return CODE_CANCELLED;
     case ETXTBSY:
         return CODE_FILE_IN_USE;
     case ENOMEM:

@@ -244,7 +244,8 @@ static bool tell_end(struct keeper *keeper)
     json_add_text(data, "reason", why);
     if (!begins)
         keeper_outcome_post(keeper);
-    control_socket_fail(keeper->control, 0, CODE_VM_OFF, "the VM has stopped");
+    control_socket_fail(keeper->control, 0, begins ? CODE_CANCELLED : CODE_VM_OFF,
+                        "the VM has stopped");
     control_socket_announce(keeper->control, begins ? "RESET" : "SHUTDOWN", data);
     return begins;
 }

@@ -147,26 +147,32 @@ void keeper_cdrom_end_boot(struct keeper *keeper)
 
 // --- commands ------------------------------------------------------------------------------------
 
-// NULL if the medium can be changed now.
-static const char *find_hindrance(const struct keeper *keeper, struct json_object *arguments)
+// 0 if the medium can be changed now; else a negative code.
+static int find_hindrance(const struct keeper *keeper, struct json_object *arguments,
+                          const char **why)
 {
     struct json_object *id = json_object_object_get(arguments, "id");
     const char *name =
         json_object_get_string(id != NULL ? id : json_object_object_get(arguments, "device"));
     struct json_object *force = json_object_object_get(arguments, "force");
+    *why = "the VM has no CD-ROM drive; stop it, and add one with `lunvm set --cdrom`";
     if (!keeper->vm->machine.cdrom.is_present)
-        return "the VM has no CD-ROM drive; stop it, and add one with `lunvm set --cdrom`";
+        return -CODE_NO_DEVICE;
+    *why = "no such device: the CD-ROM drive is named " DRIVE_NAME;
     if (name != NULL && strcmp(name, DRIVE_NAME) != 0)
-        return "no such device: the CD-ROM drive is named " DRIVE_NAME;
+        return -CODE_NO_DEVICE;
+    *why = "force must be true or false";
     if (force != NULL && !json_object_is_type(force, json_type_boolean))
-        return "force must be true or false";
+        return -CODE_REQUEST;
+    *why = "the VM is still starting or changing its CD; try again shortly";
     if (keeper->state == KEEPER_STARTS || keeper->cdrom.is_changing)
-        return "the VM is still starting or changing its CD; try again shortly";
+        return -CODE_BUSY;
     if (keeper->cdrom.tray != TRAY_LOCKED || json_object_get_boolean(force))
-        return NULL;
+        return 0;
     keeper_order(keeper, ORDER_OPEN_TRAY, 0);
-    return "the guest has locked the tray, and was asked to open it; unmount the CD in the guest, "
+    *why = "the guest has locked the tray, and was asked to open it; unmount the CD in the guest, "
            "or use --force";
+    return -CODE_REFUSED;
 }
 
 static int change(struct keeper *keeper, const char *file, const char **why)
@@ -192,17 +198,18 @@ static int change(struct keeper *keeper, const char *file, const char **why)
 
 int keeper_cdrom_eject(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
-    *why = find_hindrance(keeper, arguments);
-    return *why != NULL ? -EBUSY : change(keeper, NULL, why);
+    int error = find_hindrance(keeper, arguments, why);
+    return error != 0 ? error : change(keeper, NULL, why);
 }
 
 int keeper_cdrom_change(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     const char *file = json_text_or(arguments, "filename", NULL);
-    *why = file == NULL || *file != '/' || strlen(file) >= PATH_MAX
-               ? "expected the argument filename (the absolute path of a CD image)"
-               : find_hindrance(keeper, arguments);
-    return *why != NULL ? -EBUSY : change(keeper, file, why);
+    *why = "expected the argument filename (the absolute path of a CD image)";
+    if (file == NULL || *file != '/' || strlen(file) >= PATH_MAX)
+        return -EINVAL;
+    int error = find_hindrance(keeper, arguments, why);
+    return error != 0 ? error : change(keeper, file, why);
 }
 
 int keeper_cdrom_query(struct keeper *keeper, struct json_object **result, const char **why)

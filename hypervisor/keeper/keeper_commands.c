@@ -205,11 +205,12 @@ static int switch_disk(struct keeper *keeper, struct json_object *arguments, con
     *why = "the VM has no such disk; another command may have just moved it";
     if (device != NULL && index < 0)
         return -CODE_NO_DEVICE;
-    *why = index < 0 || target == NULL || *target != '/'
-               ? "expected the arguments device (a disk's file) and target (an absolute path)"
-               : keeper_devices_find_hindrance(keeper);
-    if (*why != NULL)
+    *why = "expected the arguments device (a disk's file) and target (an absolute path)";
+    if (index < 0 || target == NULL || *target != '/')
         return -EINVAL;
+    *why = keeper_devices_find_hindrance(keeper);
+    if (*why != NULL)
+        return -CODE_BUSY;
     *why = keeper->why;
     text_init(&text, keeper->why, sizeof(keeper->why));
     text_copy(folder, sizeof(folder), target);
@@ -234,9 +235,10 @@ static int set_host_shutdown(struct keeper *keeper, struct json_object *argument
     *why = keeper_devices_find_hindrance(keeper);
     if (*why == NULL && vm_save(vm, vm->directory, &text))
         return 0;
+    int code = *why != NULL ? CODE_BUSY : code_or(&text, CODE_CHANGE);
     *why = *why != NULL ? *why : keeper->why;
     vm->on_host_shutdown = before;
-    return -EIO;
+    return -code;
 }
 
 static int quit(struct keeper *keeper, struct json_object **result, const char **why)

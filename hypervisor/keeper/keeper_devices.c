@@ -288,7 +288,7 @@ int keeper_set_link(struct keeper *keeper, struct json_object *arguments, const 
     bool is_up = json_object_get_boolean(up);
     int index = vm_set_link(keeper->vm, name, is_up, &text);
     if (index < 0)
-        return -EINVAL;
+        return -code_or(&text, CODE_CHANGE);
     *why = "the VM process does not respond";
     return engine_order(&keeper->life, ORDER_NIC_LINK, keeper->card_slots[index], is_up)
                ? 0

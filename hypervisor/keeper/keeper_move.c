@@ -58,10 +58,12 @@ static void stop_timer(struct keeper_move *move)
     move->timer = NULL;
 }
 
-static void stop_mover(struct keeper_move *move, const char *why)
+static void stop_mover(struct keeper_move *move, int code, const char *why)
 {
-    if (move->mover != 0 && kill(move->mover, SIGKILL) == 0)
-        move->cancelled = why;
+    if (move->mover == 0 || kill(move->mover, SIGKILL) != 0)
+        return;
+    move->cancelled = why;
+    move->cancel_code = code;
 }
 
 static void count_migration(const struct keeper_move *move)
@@ -84,8 +86,7 @@ static void end_departure(struct keeper *keeper, const char *whereabouts)
     TEXT(why, sizeof(departure->why) + 200);
     const char *trouble =
         *departure->why != '\0' ? departure->why : "the operation was interrupted";
-    int code =
-        move->cancelled != NULL || *departure->why == '\0' ? CODE_CANCELLED : departure->code;
+    int code = move->cancelled != NULL ? move->cancel_code : departure->code;
     text_fail(&why, code != CODE_NONE ? code : CODE_MOVE, "%s; %s",
               move->cancelled != NULL ? move->cancelled : trouble, whereabouts);
     if (!is_done)
@@ -220,7 +221,7 @@ void keeper_move_hear_child(struct keeper *keeper)
 // volume.
 void keeper_move_hear_trouble(struct keeper *keeper)
 {
-    stop_mover(&keeper->move, "a disk is out of space or unavailable");
+    stop_mover(&keeper->move, CODE_VM_PAUSED, "a disk is out of space or unavailable");
 }
 
 void keeper_move_end(struct keeper *keeper)
@@ -378,6 +379,6 @@ int keeper_cancel(struct keeper *keeper, struct json_object **result, const char
     *why = "no migration, save or snapshot of the VM is in progress";
     if (keeper->move.departure == NULL)
         return -CODE_NO_MOVE;
-    stop_mover(&keeper->move, "cancelled");
+    stop_mover(&keeper->move, CODE_CANCELLED, "cancelled");
     return 0;
 }

@@ -48,7 +48,7 @@ static int open_socket(const struct node *node, bool listens, struct text *why)
     int file = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     bool is_open = file >= 0 && use_address(file, address, listens);
     if (!is_open)
-        text_fail(why, CODE_HOST_SILENT,
+        text_fail(why, listens ? CODE_HOST_STEP : CODE_HOST_SILENT,
                   "%s, port " LINK_PORT ": %s (check whether `lunvm listen` is%s running there)",
                   node->name, strerror(errno == EINPROGRESS ? ETIMEDOUT : errno),
                   listens ? " already" : "");
@@ -128,7 +128,7 @@ static bool shake_hands(struct section_stream *stream, int (*shake)(SSL *tls))
     explicit_bzero(key, sizeof(key));
     if (result == 1 && SSL_session_reused(tls) == 1)
         return true;
-    return section_stream_refuse(stream, CODE_HOST_SILENT,
+    return section_stream_refuse(stream, CODE_HOST_REFUSED,
                                  SSL_get_error(tls, result) == SSL_ERROR_SSL
                                      ? "TLS handshake failed: the peer is not lunvm, or its "
                                        "corosync key differs from this host's"

@@ -40,7 +40,8 @@ int vm_connect(const struct vm *vm, const char *name, struct text *why)
                   vm->name);
         return -1;
     }
-    text_fail(why, CODE_HOST_SILENT, "%s: the VM is running on %s, which %s", vm->name, runner.node,
+    text_fail(why, socket == -EHOSTUNREACH ? CODE_NO_CLUSTER : CODE_HOST_SILENT,
+              "%s: the VM is running on %s, which %s", vm->name, runner.node,
               socket == -EHOSTUNREACH
                   ? "cannot be reached because corosync is not running on this host"
                   : "does not respond");

@@ -328,7 +328,9 @@ static bool conclude(const struct job *job, int result)
 {
     if (result < 0)
         text_fail(job->import->why,
-                  code_or(job->why, result == -EBUSY ? CODE_FILE_IN_USE : code_of_errno(result)),
+                  code_or(job->why, result == -EBUSY   ? CODE_FILE_IN_USE
+                                    : result == -EPERM ? CODE_IMPORT
+                                                       : code_of_errno(result)),
                   "%s: %s", job->path,
                   job->why->length > 0 ? job->why->bytes
                   : result == -EBUSY   ? "the disk is in use; stop the VM that runs on it"

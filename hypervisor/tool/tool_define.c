@@ -186,9 +186,11 @@ static int edit(struct vm *vm, const struct tool_options *options)
     is_done = input >= 0 && vm_take(vm, &why) && is_as_it_was(vm, before, &why) &&
               replace(vm->directory, input, path, vm, &why);
     json_object_put(before);
-    if (!is_done)
-        return tool_fail(code_or(&why, CODE_CHANGE), "%s\nlunvm: your changes are kept in %s",
-                         why.bytes, path);
+    if (!is_done) {
+        tool_fail_why(CODE_CHANGE, &why);
+        tool_warn("your changes are kept in %s", path);
+        return TOOL_EXIT_FAILURE;
+    }
     unlink(path);
     return TOOL_EXIT_OK;
 }

@@ -26,7 +26,11 @@ bool hand_over_prepare(const struct disk_exports *exports, uint64_t *generations
         if (generations[i] != 0 && !waits && !exports->is_foreign[i])
             continue;
         text_fail(
-            why, CODE_NO_VOLUME, "%s: %s", exports->vm->disks[i],
+            why,
+            exports->is_foreign[i] ? CODE_NO_VOLUME
+            : waits                ? CODE_VOLUME_FULL
+                                   : CODE_EXPORT,
+            "%s: %s", exports->vm->disks[i],
             exports->is_foreign[i]
                 ? "the disk is not on a lunfs volume; move it to one with `lunvm move-storage`"
             : waits ? "the guest is waiting for space on this disk; free some space first"

@@ -127,7 +127,7 @@ static int open_file(const struct site *site, const char *name, int flags, struc
     struct stat status;
     CLEANUP_CLOSE int folder = path_named_open(site->folder, O_RDONLY | O_DIRECTORY, 0);
     if (folder >= 0 && fstat(folder, &status) == 0 && !path_is_root_only(&status)) {
-        text_fail(why, CODE_PERMISSION, "%s: users other than root can change this directory",
+        text_fail(why, CODE_PLAN, "%s: users other than root can change this directory",
                   site->folder);
         return -1;
     }

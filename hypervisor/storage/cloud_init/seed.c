@@ -191,7 +191,8 @@ static bool make_image(const char *scratch, struct text *why)
                                      "-output", image.bytes, content.bytes,   NULL};
     if (program_run_quietly(arguments, &said))
         return true;
-    text_fail(why, CODE_PROGRAM_FAILED, "cannot make the cloud-init seed: %s",
+    text_fail(why, said.length > 0 ? CODE_PROGRAM_FAILED : CODE_PROGRAM_MISSING,
+              "cannot make the cloud-init seed: %s",
               said.length > 0 ? said.bytes : "install the package xorriso");
     return false;
 }

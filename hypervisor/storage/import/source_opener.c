@@ -144,7 +144,11 @@ int source_opener_open(struct source_opener *opener, const struct vhd_file *from
 {
     int result = open_file(&opener->posix.opener, from, path, false, file);
     if (result < 0 && why != NULL)
-        text_fail(why, result == -EBUSY ? CODE_FILE_IN_USE : code_of_errno(result), "%s: %s", path,
+        text_fail(why,
+                  result == -EBUSY   ? CODE_FILE_IN_USE
+                  : result == -EPERM ? CODE_IMPORT
+                                     : code_of_errno(result),
+                  "%s: %s", path,
                   result == -EBUSY    ? "the disk is in use; stop the VM that runs on it"
                   : result == -EINVAL ? "not a regular file"
                   : result == -EPERM

@@ -18,7 +18,8 @@ int kvm_machine_open(struct text *why)
     int system = open("/dev/kvm", O_RDWR | O_CLOEXEC);
     if (system >= 0 && ioctl(system, KVM_GET_API_VERSION, 0) == KVM_API_VERSION)
         return system;
-    text_fail(why, CODE_KVM, "cannot use /dev/kvm: %s; %s", strerror(errno),
+    text_fail(why, errno == EACCES ? CODE_PERMISSION : CODE_KVM, "cannot use /dev/kvm: %s; %s",
+              strerror(errno),
               errno == EACCES ? "run as root"
                               : "check that virtualization is enabled in the firmware and that "
                                 "kvm_intel or kvm_amd is loaded");

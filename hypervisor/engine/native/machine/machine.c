@@ -143,9 +143,9 @@ static void wire(struct machine *machine)
 
 // --- KVM -----------------------------------------------------------------------------------------
 
-static bool fail(const struct machine *machine, const char *what)
+static bool fail(const struct machine *machine, int code, const char *what)
 {
-    text_fail(machine->why, CODE_KVM, "%s: %s", what, strerror(errno));
+    text_fail(machine->why, code, "%s: %s", what, strerror(errno));
     return false;
 }
 
@@ -162,7 +162,7 @@ static bool make_machine(struct machine *machine)
                    interrupts_init(&machine->interrupts, machine->file, options.has_timer) == 0 &&
                    (!hardware_has_level(&machine->options->hardware, 2) ||
                     interrupts_add_pins(&machine->interrupts) == 0);
-    return is_made || fail(machine, "cannot create the KVM virtual machine");
+    return is_made || fail(machine, CODE_KVM, "cannot create the KVM virtual machine");
 }
 
 static void on_memory_told(void *context, unsigned kind, uint64_t number)
@@ -221,10 +221,11 @@ static bool build(struct machine *machine)
                                 machine->options->pages);
     if (result != 0) {
         errno = -result;
-        return fail(machine, machine->options->pages == GUEST_PAGES_HUGETLB
-                                 ? "this host has too few huge pages for the VM (increase the "
-                                   "sysctl vm.nr_hugepages)"
-                                 : "cannot allocate the VM's memory");
+        return fail(machine, CODE_NO_MEMORY,
+                    machine->options->pages == GUEST_PAGES_HUGETLB
+                        ? "this host has too few huge pages for the VM (increase the "
+                          "sysctl vm.nr_hugepages)"
+                        : "cannot allocate the VM's memory");
     }
     if (!load(machine, &entry))
         return false;
@@ -239,15 +240,17 @@ static bool build(struct machine *machine)
 static bool start(struct machine *machine)
 {
     machine->pci.is_running = true;
-    return vcpus_start(&machine->vcpus) || fail(machine, "cannot start a vCPU thread");
+    return vcpus_start(&machine->vcpus) ||
+           fail(machine, CODE_HOST_RESOURCES, "cannot start a vCPU thread");
 }
 
 static bool confine(struct machine *machine)
 {
     int result = machine->options->is_unconfined ? 0 : confinement_enter();
     errno = -result;
-    return result == 0 || fail(machine, "cannot confine the VM process with seccomp (only `lunvm "
-                                        "run --unconfined` works without it)");
+    return result == 0 || fail(machine, CODE_START,
+                               "cannot confine the VM process with seccomp (only `lunvm "
+                               "run --unconfined` works without it)");
 }
 
 static void take_down(struct machine *machine)

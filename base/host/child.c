@@ -6,9 +6,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <json-c/json.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/param.h>
@@ -91,6 +93,31 @@ static void reset_signals(bool also_ignored)
 static bool follow_parent(int number, pid_t parent)
 {
     return number == 0 || (prctl(PR_SET_PDEATHSIG, number) == 0 && getppid() == parent);
+}
+
+// execvpe(3) would pass a file that is no program to the shell, and an empty one would succeed.
+// Returns only with errno.
+static void become(const char *program, char *const *arguments, char *const *variables)
+{
+    const char *search = getenv("PATH");
+    int error = ENOENT;
+    if (strchr(program, '/') != NULL) {
+        execve(program, arguments, variables);
+        return;
+    }
+    for (const char *rest = search != NULL ? search : "/bin:/usr/bin";; rest++) {
+        int length = (int)strcspn(rest, ":");
+        TEXT(path, PATH_MAX);
+        text_add(&path, "%.*s%s%s", length, rest, length > 0 ? "/" : "", program);
+        execve(path.bytes, arguments, variables);
+        if (errno == ENOEXEC)
+            return;
+        error = errno == ENOENT || errno == ENOTDIR ? error : errno;
+        rest += length;
+        if (*rest == '\0')
+            break;
+    }
+    errno = error;
 }
 
 // Tells the parent why, unless `report` is -1.
@@ -188,8 +215,8 @@ int child_start(struct child *child, const char *const *arguments,
     if (result == 0 && child->pid == 0) {
         reset_signals(options->has_session);
         if (options->prepare == NULL || options->prepare(options->context))
-            execvpe(options->program != NULL ? options->program : arguments[0],
-                    (char *const *)arguments, (char *const *)variables);
+            become(options->program != NULL ? options->program : arguments[0],
+                   (char *const *)arguments, (char *const *)variables);
         give_up(report);
     }
     cleanup_close_descriptor(&report);

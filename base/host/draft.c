@@ -139,12 +139,20 @@ static int give_name(struct draft *draft, int file, const char *name, bool repla
     return result;
 }
 
+static int sync_directory(int directory)
+{
+    return fsync(directory) == 0 || errno == EINVAL ? 0 : -errno;
+}
+
 static int sync_folder(int folder, int file)
 {
+    int result = sync_directory(folder);
+    if (result != -EBADF) // of O_PATH
+        return result;
     CLEANUP_CLOSE int directory = openat(folder, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (directory < 0) // it may be writable without being readable
-        return result_of(syncfs(file));
-    return fsync(directory) == 0 || errno == EINVAL ? 0 : -errno;
+    if (directory >= 0)
+        return sync_directory(directory);
+    return errno == EACCES ? result_of(syncfs(file)) : -errno; // writable, but not readable
 }
 
 int draft_publish(struct draft *draft, int file, const char *name, bool replaces)

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm: virtual machines on KVM. The table of each subcommand is beside its code.
+#include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/events/command_rows.h"
@@ -119,6 +121,8 @@ static bool wants_outcome(const struct cli_command *command, int argc, char **ar
 int main(int argc, char **argv)
 {
     struct cli_call call;
+    if (fcntl(STDIN_FILENO, F_GETFD) < 0) // a file that took its number could not go to a child
+        (void)open("/dev/null", O_RDONLY);
     int status = cli_parse(&program, argc, argv, &call);
     if (status == CLI_CONTINUE && call.command == &tool_import_command)
         status = tool_import_hand_over(&call);

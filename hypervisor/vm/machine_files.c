@@ -185,10 +185,12 @@ static bool copy_to_name(int source, const char *path)
     if (folder < 0)
         return false;
     draft_init(&draft, folder, ".", ".partial");
-    CLEANUP_CLOSE int target = draft_open(&draft);
-    bool is_copied = copy(source, target) && draft_publish(&draft, target, name, false) == 0;
-    draft_discard(&draft);
-    return is_copied;
+    CLEANUP_CLOSE int target = draft_open_unnamed(&draft);
+    if (target == -EOPNOTSUPP) { // the next attempt removes what stays under this name
+        target = path_named_open(path, O_WRONLY | O_CREAT | O_EXCL, 0600);
+        return copy(source, target) && fsync(target) == 0;
+    }
+    return copy(source, target) && draft_publish(&draft, target, name, false) == 0;
 }
 
 bool machine_file_take_in(const char *directory, const char *from, const char *name,

@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/time.h>
 
 #include <cmocka.h>
@@ -95,6 +96,19 @@ static void a_program_that_cannot_run_is_an_error_of_the_start(void **state)
         assert_true(child_wait(&child, 0));
         assert_int_not_equal(child.status, 0);
     }
+}
+
+static void an_empty_program_does_not_succeed(void **state)
+{
+    char path[] = "/tmp/child.XXXXXX";
+    CLEANUP_CHILD struct child child = {0};
+    int file = mkstemp(path);
+    (void)state;
+    assert_int_equal(fchmod(file, 0700), 0);
+    close(file);
+    int result = child_start(&child, CHILD_ARGUMENTS(path), &(struct child_options){0});
+    unlink(path);
+    assert_true(result == -ENOEXEC || result == -EACCES); // /tmp may be mounted with noexec
 }
 
 static void it_gets_only_what_it_is_given(void **state)
@@ -219,6 +233,7 @@ int main(void)
         cmocka_unit_test(streams_larger_than_a_pipe_need_no_reader),
         cmocka_unit_test(a_failure_has_its_status_and_its_lines),
         cmocka_unit_test(a_program_that_cannot_run_is_an_error_of_the_start),
+        cmocka_unit_test(an_empty_program_does_not_succeed),
         cmocka_unit_test(it_gets_only_what_it_is_given),
         cmocka_unit_test(signals_are_unblocked_and_ignored_only_outside_a_session),
         cmocka_unit_test(a_late_child_is_killed_with_its_group),

@@ -2,6 +2,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
@@ -42,6 +43,31 @@ static struct xml *load(const struct world *world, const char *path)
 }
 
 // The files of the last run stay, for a look at a failure.
+static bool has_action(const struct xml *graph, const char *id)
+{
+    for (const struct xml *synapse = graph->first; synapse != NULL; synapse = synapse->next) {
+        if (xml_has(xml_child(synapse, "action_set")->first, "id", id))
+            return true;
+    }
+    return false;
+}
+
+// Pacemaker lets a migration wait for the start of the VM that it is ordered after, even if that
+// has no host. It executes the other actions, and migrates in the next transition.
+static bool drop_stuck_action(struct xml *graph)
+{
+    for (struct xml *synapse = graph->first; synapse != NULL; synapse = synapse->next) {
+        const struct xml *trigger = xml_child(synapse, "inputs")->first;
+        while (trigger != NULL && has_action(graph, xml_get(trigger->first, "id")))
+            trigger = trigger->next;
+        if (trigger != NULL) {
+            xml_remove(synapse);
+            return true;
+        }
+    }
+    return false;
+}
+
 static void simulate(const struct world *world, struct xml **graph, struct xml **after)
 {
     const char *arguments[ARGUMENTS_MAX] = {NULL};
@@ -59,9 +85,15 @@ static void simulate(const struct world *world, struct xml **graph, struct xml *
         arguments[count] = world->simulate[count];
     CHECK(count + sizeof(options) / sizeof(options[0]) < ARGUMENTS_MAX);
     memcpy((void *)&arguments[count], (const void *)options, sizeof(options));
-    if (!command_run(arguments, input, NULL, &why))
+    unlink(graph_path.bytes);
+    bool is_complete = command_run(arguments, input, NULL, &why), is_stuck = false;
+    if (access(graph_path.bytes, F_OK) != 0)
         world_fail(world, "crm_simulate: %s", why.bytes);
     *graph = load(world, graph_path.bytes);
+    while (!is_complete && drop_stuck_action(*graph))
+        is_stuck = true;
+    if (!is_complete && (!is_stuck || (*graph)->first == NULL))
+        world_fail(world, "crm_simulate: %s", why.bytes);
     *after = load(world, after_path.bytes);
 }
 

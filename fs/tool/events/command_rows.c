@@ -11,6 +11,7 @@ const struct command_event_row lunfs_command_rows[] = {
     {"allocate", "file.allocate", "allocate", "allocated", "%2 for %1", 0, NULL},
     {"clone", "file.clone", "clone", "cloned", "%1 as %2", 0, NULL},
     {"defrag", "file.defrag", "defragment", "defragmented", "%1", 0, NULL},
+    {"delta apply", "file.delta", "apply", "applied", "a delta to %1", 0, NULL},
     {"loop", "file.loop", "attach", "attached", "%1 to a loop device", 0, "!is-attached"},
     {"snapshot create", "snapshot.create", "create", "created", "snapshot[ %2] of %1", 0, NULL},
     {"snapshot revert", "snapshot.revert", "revert", "reverted", "%1 to snapshot %2", 0, NULL},
@@ -27,6 +28,7 @@ const struct command_event_row lunfs_command_rows[] = {
     {"export set", "export.set", "change", "changed", "the export of %1", 0, NULL},
     {"export delete", "export.delete", "delete", "deleted", "the export[ of %1]", 0, NULL},
     {"export offer", "export.offer", "offer", "offered", "the export[ of %1]", 0, NULL},
+    {"export release", "export.release", "request", "requested", "the release of %1", 0, NULL},
     {"io-control", "volume.io-control", "set", "set", "I/O control of %1 to %2", 0, "2"},
     {"grow", "volume.grow", "grow", "grew", "%1", 0, NULL},
     {"slots add", "volume.slots", "add", "added", "%1 node slots to %2", 0, NULL},
@@ -57,6 +59,7 @@ const struct command_event_row lunfs_command_rows[] = {
 
     // These change nothing.
     {.name = "device list"},
+    {.name = "delta send"},
     {.name = "df"},
     {.name = "du"},
     {.name = "dump"},

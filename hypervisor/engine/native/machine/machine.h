@@ -21,5 +21,5 @@ enum machine_end {
 
 // Makes the machine, runs it with its console on standard input and output, and takes it down. The
 // process is confined from then on, and can make no other one. `channel`: its keeper's orders
-// (hypervisor/engine/native/machine/orders.h); -1: it has none.
+// (hypervisor/engine/channel/orders.h); -1: it has none.
 enum machine_end machine_run(const struct machine_options *options, int channel, struct text *why);

@@ -9,7 +9,7 @@
 #include <poll.h>
 #include <stdbool.h>
 
-#include "hypervisor/engine/native/machine/orders.h"
+#include "hypervisor/engine/channel/orders.h"
 
 struct device_state;
 struct machine;

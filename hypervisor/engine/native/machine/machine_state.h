@@ -5,6 +5,8 @@
 
 #include <stdatomic.h>
 
+#include "hypervisor/engine/channel/nic_orders.h"
+#include "hypervisor/engine/channel/orders.h"
 #include "hypervisor/engine/native/boot/firmware.h"
 #include "hypervisor/engine/native/devices/guest_ram.h"
 #include "hypervisor/engine/native/devices/interrupts.h"
@@ -19,8 +21,6 @@
 #include "hypervisor/engine/native/machine/machine.h"
 #include "hypervisor/engine/native/machine/machine_move.h"
 #include "hypervisor/engine/native/machine/machine_part.h"
-#include "hypervisor/engine/native/machine/nic_orders.h"
-#include "hypervisor/engine/native/machine/orders.h"
 #include "hypervisor/engine/native/machine/vcpus.h"
 #include "hypervisor/engine/native/machine/virtio_devices.h"
 

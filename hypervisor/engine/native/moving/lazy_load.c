@@ -18,7 +18,7 @@
 #include "base/host/clock.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/machine/orders.h"
+#include "hypervisor/engine/channel/orders.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 enum { PAGE = GUEST_RAM_PAGE_BYTES, MS_NS = 1000000 };

@@ -14,7 +14,7 @@
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
 #include "base/virtio/vhost_user.h"
-#include "hypervisor/engine/native/devices/vhost/vhost_user_call.h"
+#include "hypervisor/engine/channel/vhost_user_call.h"
 
 #define BIT(number) (UINT64_C(1) << (number))
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/engine/native/devices/vhost/vhost_user_call.h"
+#include "hypervisor/engine/channel/vhost_user_call.h"
 
 #include <sys/socket.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/engine/native/machine/orders.h"
+#include "hypervisor/engine/channel/orders.h"
 
 #include <sys/socket.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/engine/native/machine/nic_orders.h"
+#include "hypervisor/engine/channel/nic_orders.h"
 
 #include <string.h>
 

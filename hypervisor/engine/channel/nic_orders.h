@@ -3,7 +3,7 @@
 // its files, and then ORDER_PLUG with its MAC address.
 #pragma once
 
-#include "hypervisor/engine/native/machine/orders.h"
+#include "hypervisor/engine/channel/orders.h"
 #include "hypervisor/vm/hardware/card.h"
 
 // What has arrived for the next ORDER_PLUG. Zeroed: nothing.

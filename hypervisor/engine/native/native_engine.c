@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/engine/native/native_engine.h"
 
-#include <signal.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -12,11 +10,12 @@
 #include "hypervisor/engine/channel/nic_orders.h"
 #include "hypervisor/engine/native/cpu/cpu_host.h"
 #include "hypervisor/engine/native/machine/life.h"
-#include "hypervisor/engine/native/moving/mover.h"
 #include "hypervisor/engine/native/moving/receiving.h"
+#include "hypervisor/engine/native/moving/sending.h"
 #include "hypervisor/engine/native/moving/shared_base.h"
 #include "hypervisor/engine/native/moving/streams.h"
 #include "hypervisor/engine/native/parts/parts.h"
+#include "hypervisor/link/moving/mover.h"
 
 struct native_life {
     struct arrival_target target; // zeroed if the guest has booted
@@ -104,14 +103,18 @@ static pid_t depart(const struct life *life, struct departure *departure,
     CLEANUP_CLOSE int dirty_pages = dirty_pages_make(machine_all_memory(&exports->vm->machine));
     CLEANUP_CLOSE int machine = dirty_pages >= 0 ? call_machine(life, dirty_pages) : -1;
     departure->process = life->process;
-    pid_t parent = getpid(), child = machine >= 0 ? fork() : -1;
+    pid_t child = machine >= 0 ? mover_fork() : -1;
     if (child != 0)
         return child;
-    if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent) {
-        lazy_load_wait(own->target.load);
-        departure_run(departure, exports, machine, dirty_pages);
-    }
+    lazy_load_wait(own->target.load);
+    departure_run(departure, exports, machine, dirty_pages);
     _exit(0);
+}
+
+static bool can_receive(struct arrival *arrival, const struct vm *vm)
+{
+    return (arrival->manifest.is_linked && shared_base_is_here(arrival->manifest.id)) ||
+           arrival_has_memory(arrival, vm);
 }
 
 static bool receive(struct life *life, struct arrival *arrival, const struct vm *vm)
@@ -140,7 +143,7 @@ const struct engine native_engine = {
     .hear = hear,
     .status = status,
     .depart = depart,
-    .can_receive = arrival_has_memory,
+    .can_receive = can_receive,
     .receive = receive,
     .end_receiving = end_receiving,
     .serve_stream = streams_serve,

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/link/moving/arrival.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/step.h"
@@ -83,6 +86,49 @@ bool arrival_open(struct arrival *arrival, const struct vm *vm, const struct arr
         !wish->is_eager && !arrival->manifest.is_linked && le64_get(arrival->places.index) != 0;
     if (snapshot != NULL)
         memset(arrival->manifest.generations, 0, sizeof(arrival->manifest.generations));
+    return true;
+}
+
+// With swap. Huge pages of hugetlb are reserved when the machine is built.
+bool arrival_has_memory(struct arrival *arrival, const struct vm *vm)
+{
+    char line[128];
+    uint64_t kib, bytes = 0;
+    FILE *file = fopen("/proc/meminfo", "re");
+    if (file == NULL)
+        return true;
+    while (fgets(line, sizeof(line), file) != NULL) {
+        if (sscanf(line, "MemAvailable: %" SCNu64, &kib) == 1 ||
+            sscanf(line, "SwapFree: %" SCNu64, &kib) == 1)
+            bytes += kib << 10;
+    }
+    fclose(file);
+    if (bytes >= arrival->manifest.resident_bytes || vm->machine.pages == GUEST_PAGES_HUGETLB)
+        return true;
+    text_fail(&arrival->why, CODE_NO_MEMORY,
+              "this host has %" PRIu64 " MiB of memory available, but the VM uses %" PRIu64 " MiB",
+              bytes >> 20, arrival->manifest.resident_bytes >> 20);
+    return false;
+}
+
+bool arrival_greet(struct arrival *arrival)
+{
+    uint64_t its = arrival->manifest.protocol,
+             protocol = its < link_protocol() ? its : link_protocol();
+    if (!arrival->is_live)
+        return true;
+    return (protocol <= LINK_PROTOCOL_FIRST ||
+            section_put_number(&arrival->from, "protocol", protocol)) &&
+           section_put_number(&arrival->from, "welcome", clock_now_ns(CLOCK_REALTIME));
+}
+
+bool arrival_await_offer(struct arrival *arrival)
+{
+    move_step_reach(MOVE_loaded);
+    if (!arrival_say(arrival, "loaded") ||
+        (arrival->is_live && !section_expect(&arrival->from, "go")))
+        return false;
+    move_step_reach(MOVE_told_to_go);
     return true;
 }
 

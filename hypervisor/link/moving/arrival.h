@@ -34,6 +34,12 @@ bool arrival_find_machine(struct arrival *arrival, struct vm *vm);
 // A state of `vm`, which has been taken. After either, its engine's can_receive is the last check.
 bool arrival_open(struct arrival *arrival, const struct vm *vm, const struct arrival_wish *wish);
 
+// For an engine: whether this host has room for the guest's memory; the answer to the manifest; and
+// the last step, when all is loaded, after which the disks are offered.
+bool arrival_has_memory(struct arrival *arrival, const struct vm *vm);
+bool arrival_greet(struct arrival *arrival);
+bool arrival_await_offer(struct arrival *arrival);
+
 // A section for the source, if there is one.
 bool arrival_say(struct arrival *arrival, const char *name);
 // After arrival_accept or _open, whatever they returned. The source is told what `why` says.

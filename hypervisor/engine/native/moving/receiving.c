@@ -2,43 +2,12 @@
 #include "hypervisor/engine/native/moving/receiving.h"
 
 #include <errno.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
-#include "base/host/clock.h"
 #include "base/host/path_beneath.h"
 #include "hypervisor/engine/native/moving/saved_msrs.h"
-#include "hypervisor/engine/native/moving/shared_base.h"
 #include "hypervisor/engine/native/moving/streams.h"
-#include "hypervisor/errors/codes.h"
-#include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/step.h"
-
-// With swap. Huge pages of hugetlb are reserved when the machine is built.
-bool arrival_has_memory(struct arrival *arrival, const struct vm *vm)
-{
-    char line[128];
-    uint64_t kib, bytes = 0;
-    FILE *file = fopen("/proc/meminfo", "re");
-    if (file == NULL)
-        return true;
-    while (fgets(line, sizeof(line), file) != NULL) {
-        if (sscanf(line, "MemAvailable: %" SCNu64, &kib) == 1 ||
-            sscanf(line, "SwapFree: %" SCNu64, &kib) == 1)
-            bytes += kib << 10;
-    }
-    fclose(file);
-    if (bytes >= arrival->manifest.resident_bytes || vm->machine.pages == GUEST_PAGES_HUGETLB ||
-        (arrival->manifest.is_linked && shared_base_is_here(arrival->manifest.id)))
-        return true;
-    text_fail(&arrival->why, CODE_NO_MEMORY,
-              "this host has %" PRIu64 " MiB of memory available, but the VM uses %" PRIu64 " MiB",
-              bytes >> 20, arrival->manifest.resident_bytes >> 20);
-    return false;
-}
-
-// --- into the machine's process ------------------------------------------------------------------
 
 struct receiving {
     struct arrival *arrival;
@@ -48,21 +17,12 @@ struct receiving {
     char spool_path[VM_PATH_BYTES];
 };
 
-static bool greet(struct arrival *arrival)
-{
-    uint64_t its = arrival->manifest.protocol,
-             protocol = its < link_protocol() ? its : link_protocol();
-    return (protocol <= LINK_PROTOCOL_FIRST ||
-            section_put_number(&arrival->from, "protocol", protocol)) &&
-           section_put_number(&arrival->from, "welcome", clock_now_ns(CLOCK_REALTIME));
-}
-
 static bool welcome(struct receiving *r)
 {
     struct arrival *arrival = r->arrival;
     if (!remote_ram_get(&r->target->ram, &r->machine, r->target->process,
                         machine_all_memory(&r->vm->machine)) ||
-        (arrival->is_live && !greet(arrival)))
+        !arrival_greet(arrival))
         return false;
     if (!section_expect(&arrival->from, "model") || !section_pass(&arrival->from, &r->machine) ||
         !section_expect(&r->machine, "fits"))
@@ -123,16 +83,9 @@ static bool take_memory(struct receiving *r)
 static bool take_state(struct receiving *r)
 {
     struct arrival *arrival = r->arrival;
-    if (!section_pass_all(&arrival->from, &r->machine,
-                          arrival->manifest.is_linked ? "card " : NULL) ||
-        !section_expect(&r->machine, "loaded"))
-        return false;
-    move_step_reach(MOVE_loaded);
-    if (!arrival_say(arrival, "loaded") ||
-        (arrival->is_live && !section_expect(&arrival->from, "go")))
-        return false;
-    move_step_reach(MOVE_told_to_go);
-    return true;
+    return section_pass_all(&arrival->from, &r->machine,
+                            arrival->manifest.is_linked ? "card " : NULL) &&
+           section_expect(&r->machine, "loaded") && arrival_await_offer(arrival);
 }
 
 bool arrival_receive(struct arrival *arrival, const struct vm *vm, struct arrival_target *target)

@@ -5,9 +5,6 @@
 #include "hypervisor/engine/native/moving/lazy_load.h"
 #include "hypervisor/link/moving/arrival.h"
 
-// Whether this host has room for the guest's memory.
-bool arrival_has_memory(struct arrival *arrival, const struct vm *vm);
-
 // The machine's process.
 struct arrival_target {
     pid_t process;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The mover's work: the source's side of a move.
+// The compact engine's work in a mover (hypervisor/link/moving/mover.h).
 #pragma once
 
 #include "hypervisor/link/moving/departure.h"

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/link/moving/mover.h"
+
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/host/clock.h"
+#include "hypervisor/link/link.h"
+#include "hypervisor/link/moving/state_file.h"
+#include "hypervisor/link/moving/step.h"
+#include "hypervisor/vm/catalog/snapshot.h"
+#include "hypervisor/vm/nvram/nvram_file.h"
+
+static const uint64_t skew_ns_max = 2000000000; // by so much a guest's clock may jump
+
+// --- what all ways share -------------------------------------------------------------------------
+
+static bool put_manifest(struct mover *mover)
+{
+    struct manifest *manifest = &mover->departure->manifest;
+    manifest->protocol = link_protocol();
+    CHECK(getrandom(&manifest->id, sizeof(manifest->id), 0) == sizeof(manifest->id));
+    if (!hand_over_prepare(mover->exports, manifest->generations, &mover->why))
+        return false;
+    hand_over_init(&mover->hand_over, mover->exports, manifest->generations, 0);
+    return manifest_put(manifest, mover->exports->vm, &mover->to);
+}
+
+// A write of this host that is still under way could replace a later one of the destination.
+bool mover_leave_nvram(struct mover *mover)
+{
+    if (!mover_is_live(mover))
+        return true;
+    mover->departure->leaves_nvram = true;
+    return nvram_files_await_idle(mover->exports->vm, &mover->why);
+}
+
+bool mover_await_nvram(struct mover *mover)
+{
+    return mover_is_live(mover) || nvram_files_await_saved(mover->exports->vm, &mover->why);
+}
+
+static bool offer(struct mover *mover)
+{
+    move_step_reach(MOVE_sent);
+    mover->offered_ns = clock_now_ns(CLOCK_MONOTONIC);
+    mover->departure->may_be_offered = true;
+    if (!hand_over_offer(&mover->hand_over, &mover->why))
+        return false;
+    move_step_reach(MOVE_offered);
+    return true;
+}
+
+// --- to another node -----------------------------------------------------------------------------
+
+// One that speaks only the first version does not say so.
+static bool hear_welcome(struct section_stream *to, uint64_t *protocol)
+{
+    *protocol = LINK_PROTOCOL_FIRST;
+    if (!section_get(to))
+        return false;
+    if (!section_is(to, "protocol"))
+        return section_require(to, "welcome");
+    *protocol = section_number(to);
+    return section_expect(to, "welcome");
+}
+
+// Its clock was read between two looks at ours, however long it took to answer.
+static bool knock(struct mover *mover)
+{
+    uint64_t protocol, asked_ns = clock_now_ns(CLOCK_REALTIME);
+    move_step_reach(MOVE_connected);
+    if (!put_manifest(mover) || !hear_welcome(&mover->to, &protocol))
+        return false;
+    uint64_t its_ns = section_number(&mover->to), now_ns = clock_now_ns(CLOCK_REALTIME);
+    if (its_ns + skew_ns_max < asked_ns || its_ns > now_ns + skew_ns_max)
+        return section_stream_fail(
+            &mover->to, "its clock differs from this node's by %+.1f s; synchronize both with NTP",
+            ((double)its_ns - (double)now_ns) / 1e9);
+    move_step_reach(MOVE_welcomed);
+    return mover->work->put_model(mover, protocol);
+}
+
+static bool migrate(struct mover *mover)
+{
+    if (!link_connect(&mover->to, mover->departure->wish.name, &mover->why) ||
+        !vm_lock_share(mover->exports->vm, &mover->why) || !knock(mover) ||
+        !mover->work->put_guest(mover) || !section_expect(&mover->to, "loaded") || !offer(mover))
+        return false;
+    mover->departure->may_have_gone = true;
+    if (!section_say(&mover->to, "go"))
+        return false;
+    move_step_reach(MOVE_said_go);
+    return section_expect(&mover->to, "runs");
+}
+
+// --- into a file ---------------------------------------------------------------------------------
+
+// It has no name until it is whole, and its disks are as it knows them.
+static bool write_state(struct mover *mover)
+{
+    struct section_stream *to = &mover->to;
+    return state_file_create(to, mover->exports->vm, &mover->why) && put_manifest(mover) &&
+           mover->work->put_model(mover, 0) && mover->work->put_guest(mover) && state_file_sync(to);
+}
+
+static bool save(struct mover *mover)
+{
+    return write_state(mover) && offer(mover) &&
+           state_file_name(&mover->to, mover->exports->vm->directory, VM_STATE);
+}
+
+static bool snapshot(struct mover *mover)
+{
+    const struct vm *vm = mover->exports->vm;
+    const char *name = mover->departure->wish.name;
+    char directory[VM_PATH_BYTES];
+    snapshot_path(vm, name, "", directory);
+    return snapshot_prepare(vm, name, &mover->why) && write_state(mover) &&
+           snapshot_create(vm, name, &mover->why) &&
+           state_file_name(&mover->to, directory, SNAPSHOT_STATE);
+}
+
+// --- the process ---------------------------------------------------------------------------------
+
+pid_t mover_fork(void)
+{
+    pid_t parent = getpid(), child = fork();
+    if (child == 0 && (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent))
+        _exit(0);
+    return child;
+}
+
+void mover_run(struct mover *mover, int machine)
+{
+    struct departure *departure = mover->departure;
+    bool (*const ways[])(struct mover * mover) = {[DEPARTURE_MIGRATES] = migrate,
+                                                  [DEPARTURE_SAVES] = save,
+                                                  [DEPARTURE_SNAPSHOTS] = snapshot,
+                                                  [DEPARTURE_MEASURES] = mover->work->measure};
+    text_init(&mover->why, departure->why, sizeof(departure->why));
+    section_stream_open(&mover->machine, machine, "", &mover->why);
+    departure->is_done = mover->work->meet(mover) && ways[departure->wish.kind](mover);
+    if (departure->is_done && mover->frozen_ns != 0)
+        departure->downtime_us = (clock_now_ns(CLOCK_MONOTONIC) - mover->frozen_ns) / 1000;
+    if (departure->is_done && mover->offered_ns != 0)
+        departure->hand_over_us = (clock_now_ns(CLOCK_MONOTONIC) - mover->offered_ns) / 1000;
+    if (departure->is_done && departure->may_have_gone) // who is told finds it over there
+        section_expect(&mover->to, "settled");
+    departure->code = mover->why.code;
+    hand_over_deinit(&mover->hand_over);
+    section_stream_close(&mover->machine);
+    link_close(&mover->to);
+}

@@ -11,7 +11,7 @@
 #include "hypervisor/manage/ha/ha_plan.h"
 #include "tests/ha/scheduler/world.h"
 
-enum { ROUNDS_MAX = 12, ARGUMENTS_MAX = 20, WHY_BYTES = 600 };
+enum { ROUNDS_MAX = 12, ARGUMENTS_MAX = 20, WHY_BYTES = 600, DECIMAL = 10 };
 
 // What one transition does to a VM; each is a host or WORLD_NOWHERE.
 struct actions {
@@ -42,7 +42,6 @@ static struct xml *load(const struct world *world, const char *path)
     return root;
 }
 
-// The files of the last run stay, for a look at a failure.
 static bool has_action(const struct xml *graph, const char *id)
 {
     for (const struct xml *synapse = graph->first; synapse != NULL; synapse = synapse->next) {
@@ -68,6 +67,7 @@ static bool drop_stuck_action(struct xml *graph)
     return false;
 }
 
+// The files of the last run stay, for a look at a failure.
 static void simulate(const struct world *world, struct xml **graph, struct xml **after)
 {
     const char *arguments[ARGUMENTS_MAX] = {NULL};
@@ -169,6 +169,19 @@ static void record_refusal(struct world *world, int vm, int host)
     world->refusals++;
 }
 
+// Pacemaker orders the actions of two hosts by the second in which they ended, and the simulator
+// takes that from the real clock. Here a host can fail, return and start a VM within the second of
+// a migration to it, which then looks unfinished. So each transition is a second of its own.
+static void stamp_new_actions(const struct world *world, struct xml *status)
+{
+    TEXT(now, WORLD_NAME_BYTES);
+    text_add(&now, "%u", world->transitions);
+    for (struct xml *action = status; action != NULL; action = xml_walk(status, action)) {
+        if (strtoull(xml_get(action, "last-rc-change"), NULL, DECIMAL) > world->transitions)
+            xml_set(action, "last-rc-change", now.bytes);
+    }
+}
+
 // Keeps the configuration, which the agents may have changed meanwhile.
 static void take_status(struct world *world, const struct xml *after)
 {
@@ -203,6 +216,7 @@ static bool run_transition(struct world *world)
         judge(world, vm, &actions);
         refusers[vm] = execute(world, vm, &actions);
     }
+    stamp_new_actions(world, xml_child(after, "status"));
     take_status(world, after);
     for (int vm = 0; vm < world->vm_count; vm++) {
         if (refusers[vm] != WORLD_NOWHERE)

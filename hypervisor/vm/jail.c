@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/vm/jail.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <signal.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "hypervisor/vm/vm.h"
+
+enum { NAMESPACES = CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWPID | CLONE_NEWIPC | CLONE_NEWUTS };
+
+// The C library does not know of the new process, so these functions make only system calls. They
+// return false with errno.
+
+// `errors` follows the jail's files, until the program runs.
+static bool take_files(const struct jail *jail, int *errors)
+{
+    int copies[JAIL_FILES_MAX], last = JAIL_FIRST_FILE + (int)jail->file_count;
+    int spare = fcntl(*errors, F_DUPFD, last + 1);
+    if (spare < 0)
+        return false;
+    *errors = spare;
+    if (jail->output != 0 &&
+        (dup2(jail->output, STDOUT_FILENO) < 0 || dup2(jail->output, STDERR_FILENO) < 0))
+        return false;
+    for (unsigned i = 0; i < jail->file_count; i++)
+        copies[i] = fcntl(jail->files[i], F_DUPFD, last + 1);
+    for (unsigned i = 0; i < jail->file_count; i++) {
+        if (dup2(copies[i], JAIL_FIRST_FILE + (int)i) < 0)
+            return false;
+    }
+    if (dup3(spare, last, O_CLOEXEC) < 0)
+        return false;
+    *errors = last;
+    return close_range((unsigned)last + 1, ~0U, 0) == 0;
+}
+
+bool jail_add_device(const struct jail *jail, const char *path)
+{
+    struct stat found;
+    return stat(path, &found) == 0 && mknod(path + 1, S_IFCHR | 0600, found.st_rdev) == 0 &&
+           chown(path + 1, jail->user, jail->user) == 0;
+}
+
+// The old root is detached, so that the program keeps no volume mounted.
+static bool enter_empty_root(const struct jail *jail)
+{
+    const unsigned long read_only = MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NOSUID | MS_NODEV;
+    umask(022);
+    return mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 &&
+           mount("jail", VM_RUN, "tmpfs", MS_NOSUID | MS_NOEXEC, "size=4m,nr_inodes=64,mode=755") ==
+               0 &&
+           chdir(VM_RUN) == 0 && mkdir("usr", 0755) == 0 && symlink("usr/lib", "lib") == 0 &&
+           symlink("usr/lib64", "lib64") == 0 &&
+           mount(jail->usr, "usr", NULL, MS_BIND, NULL) == 0 &&
+           mount(NULL, "usr", NULL, read_only, NULL) == 0 && jail->furnish(jail) &&
+           syscall(SYS_pivot_root, ".", ".") == 0 && umount2(".", MNT_DETACH) == 0 &&
+           chdir("/") == 0;
+}
+
+// A change of the user clears the parent's death signal, so that comes last.
+static bool drop_rights(uid_t user)
+{
+    const struct rlimit none = {0, 0};
+    sigset_t no_signals;
+    sigemptyset(&no_signals);
+    return sigprocmask(SIG_SETMASK, &no_signals, NULL) == 0 && setrlimit(RLIMIT_CORE, &none) == 0 &&
+           prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && syscall(SYS_setgroups, 0, NULL) == 0 &&
+           syscall(SYS_setresgid, user, user, user) == 0 &&
+           syscall(SYS_setresuid, user, user, user) == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0;
+}
+
+// `errors` is a pipe that gets the errno if the program cannot start.
+_Noreturn static void become_program(const struct jail *jail, int errors)
+{
+    static const char *const environment[] = {NULL};
+    if (take_files(jail, &errors) && enter_empty_root(jail) && drop_rights(jail->user))
+        execve(jail->arguments[0], (char *const *)jail->arguments, (char *const *)environment);
+    int error = errno;
+    _exit(write(errors, &error, sizeof(error)) < 0 ? 2 : 1);
+}
+
+int jail_start(const struct jail *jail, pid_t *pid)
+{
+    int errors[2], error = 0;
+    long flags = NAMESPACES | SIGCHLD | CLONE_PARENT_SETTID | (jail->is_sibling ? CLONE_PARENT : 0);
+    CHECK(jail->file_count <= JAIL_FILES_MAX);
+    if (pipe2(errors, O_CLOEXEC) != 0)
+        return errno;
+    long child = syscall(SYS_clone, flags, NULL, pid, NULL, NULL);
+    if (child == 0)
+        become_program(jail, errors[1]);
+    if (child < 0)
+        error = errno;
+    close(errors[1]);
+    if (child > 0 && TEMP_FAILURE_RETRY(read(errors[0], &error, sizeof(error))) < 0)
+        error = errno;
+    close(errors[0]);
+    return error;
+}

@@ -58,6 +58,14 @@ static inline size_t virtio_inflight_bytes(uint16_t ring_size)
     return (bytes + ALIGNMENT - 1) / ALIGNMENT * ALIGNMENT;
 }
 
+// Of the whole region as lunfsd uses it: behind the announced parts, each ring has one of the
+// largest size. Parts that no ring uses take no memory.
+static inline size_t virtio_inflight_region_bytes(uint16_t ring_count, uint16_t ring_size)
+{
+    return ring_count *
+           (virtio_inflight_bytes(ring_size) + virtio_inflight_bytes(VIRTIO_RING_SIZE_MAX));
+}
+
 // A request as the guest described it: the first `readable_count` vectors are ours to read, the
 // rest to write to.
 struct virtio_chain {

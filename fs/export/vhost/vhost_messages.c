@@ -160,11 +160,9 @@ static size_t inflight_first_part_bytes(const struct vhost_user_inflight *inflig
     return virtio_inflight_bytes(inflight->queue_size) * inflight->queues;
 }
 
-// Of both parts (vhost_session.h). Areas that no ring uses take no memory.
 static size_t inflight_bytes(const struct vhost_user_inflight *inflight)
 {
-    return inflight_first_part_bytes(inflight) +
-           virtio_inflight_bytes(VIRTIO_RING_SIZE_MAX) * inflight->queues;
+    return virtio_inflight_region_bytes(inflight->queues, inflight->queue_size);
 }
 
 static size_t inflight_bytes_to_map(const struct vhost_user_inflight *inflight)

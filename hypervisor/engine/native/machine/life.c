@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/engine/native/machine/life.h"
 
-#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +11,7 @@
 
 #include "base/host/descriptors.h"
 #include "base/text.h"
+#include "hypervisor/engine/channel/inheritance.h"
 #include "hypervisor/engine/native/machine/machine.h"
 #include "hypervisor/vm/log/vm_log.h"
 
@@ -26,37 +26,6 @@ static void begin_as_new(void)
     prctl(PR_SET_PDEATHSIG, SIGKILL);
 }
 
-// A guest that breaks out finds nothing of the keeper's.
-static void close_others(const int *kept, unsigned count)
-{
-    int next = STDERR_FILENO + 1, first = 0;
-    while (first < INT_MAX) {
-        first = INT_MAX;
-        for (unsigned i = 0; i < count; i++) {
-            if (kept[i] >= next && kept[i] < first)
-                first = kept[i];
-        }
-        if (first > next)
-            close_range((unsigned)next, (unsigned)first - 1, 0);
-        next = first < INT_MAX ? first + 1 : first;
-    }
-}
-
-static void keep_only_own(const struct machine_options *machine, const struct life_files *files,
-                          int channel)
-{
-    int kept[3 + MACHINE_FILES + MACHINE_CARDS_MAX * CARD_QUEUES_MAX] = {channel, files->locks[0],
-                                                                         files->locks[1]};
-    unsigned count = 3 + MACHINE_FILES;
-    memcpy(kept + 3, machine->files, sizeof(machine->files));
-    for (unsigned i = 0; i < machine->card_count; i++) {
-        const struct card_files *held = &machine->cards[i].held;
-        memcpy(kept + count, held->taps, held->count * sizeof(*kept));
-        count += held->count;
-    }
-    close_others(kept, count);
-}
-
 _Noreturn static void live(const struct machine_options *machine, const struct life_files *files,
                            int channel)
 {
@@ -69,7 +38,7 @@ _Noreturn static void live(const struct machine_options *machine, const struct l
     if (files->console >= 0 &&
         (dup2(files->console, STDIN_FILENO) < 0 || dup2(files->console, STDOUT_FILENO) < 0))
         _exit(EXIT_FAILURE);
-    keep_only_own(machine, files, channel);
+    inheritance_keep_own(machine, files, channel);
     descriptors_reserve(DESCRIPTORS);
     enum machine_end end = machine_run(machine, channel, &why);
     char *rest = end == MACHINE_FAILED ? why.bytes : NULL;

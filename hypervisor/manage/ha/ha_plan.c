@@ -136,6 +136,8 @@ static void read_history(struct ha_plan *plan, const struct xml *history, size_t
             continue;
         is_pending = is_pending || (xml_has(action, "op-status", "-1") &&
                                     !xml_has(action, "operation", "monitor"));
+        plan->each[vm].is_starting |=
+            xml_has(action, "op-status", "-1") && xml_has(action, "operation", "start");
         if (last == NULL || strtol(xml_get(action, "call-id"), NULL, DECIMAL) >
                                 strtol(xml_get(last, "call-id"), NULL, DECIMAL))
             last = action;
@@ -184,7 +186,9 @@ static void settle_arrivals(struct ha_plan *plan)
         if (host == MODEL_NOWHERE || restart->active_hosts != model_host_bit(host))
             continue;
         // Pacemaker may have followed the plan before anybody has recorded that the home is lost.
-        restart->is_leaving |= host == restart->next && has_lost_home(plan, vm);
+        // A start that has only begun proves nothing: its agent is about to ask this plan.
+        restart->is_leaving |=
+            host == restart->next && has_lost_home(plan, vm) && !restart->is_starting;
         if (!restart->is_leaving)
             continue;
         if (plan->model.vms[vm].host == MODEL_NOWHERE ||

@@ -20,6 +20,7 @@ void restart_explain(const struct layout *layout, size_t vm, uint64_t excluded, 
 struct restart {
     bool is_wanted;        // it is to run; otherwise it takes no memory
     uint64_t active_hosts; // where Pacemaker has it running or starting
+    bool is_starting;      // Pacemaker's start has not ended, so the agent may still refuse it
     bool is_leaving;       // its home cannot run it, so it counts at `next`
     int next;              // where it goes when its home cannot run it; or MODEL_NOWHERE
 };

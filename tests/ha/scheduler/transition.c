@@ -134,6 +134,24 @@ static void judge(const struct world *world, int index, const struct actions *ac
         world_fail(world, "rule 82: %s is started, but a user has stopped it", vm->id);
 }
 
+static struct xml *find_or_add(struct xml *parent, const char *name, const char *id)
+{
+    struct xml *child = id != NULL ? xml_find(parent, name, "id", id) : xml_child(parent, name);
+    return child != NULL ? child : xml_add(parent, name, XML_ATTRIBUTES(id ? "id" : NULL, id));
+}
+
+// Pacemaker records a start as pending before it runs the agent.
+static void record_pending(struct world *world, int vm, int host)
+{
+    const char *name = world->hosts[host].name;
+    struct xml *state = xml_find(world->cib.status, "node_state", "uname", name);
+    struct xml *all = find_or_add(find_or_add(state, "lrm", NULL), "lrm_resources", NULL);
+    struct xml *history = find_or_add(all, "lrm_resource", world->vms[vm].id);
+    xml_add(
+        history, "lrm_rsc_op",
+        XML_ATTRIBUTES("operation", "start", "interval", "0", "call-id", "-1", "op-status", "-1"));
+}
+
 // Returns the host whose agent has refused the start, or WORLD_NOWHERE.
 static int execute(struct world *world, int index, const struct actions *actions)
 {
@@ -208,14 +226,18 @@ static void take_status(struct world *world, const struct xml *after)
 static bool run_transition(struct world *world)
 {
     struct xml *graph, *after;
+    struct actions actions[WORLD_VMS];
     int refusers[WORLD_VMS] = {0};
     simulate(world, &graph, &after);
     world->transitions++;
     for (int vm = 0; vm < world->vm_count; vm++) {
-        struct actions actions = find_actions(world, graph, vm);
-        judge(world, vm, &actions);
-        refusers[vm] = execute(world, vm, &actions);
+        actions[vm] = find_actions(world, graph, vm);
+        judge(world, vm, &actions[vm]);
+        if (actions[vm].start != WORLD_NOWHERE)
+            record_pending(world, vm, actions[vm].start);
     }
+    for (int vm = 0; vm < world->vm_count; vm++)
+        refusers[vm] = execute(world, vm, &actions[vm]);
     stamp_new_actions(world, xml_child(after, "status"));
     take_status(world, after);
     for (int vm = 0; vm < world->vm_count; vm++) {

@@ -15,6 +15,10 @@ bool engine_can(const struct engine *engine, enum engine_ability ability, struct
         [ENGINE_LAZY_RESTORE] = "run a guest while its memory is being read",
         [ENGINE_MERGED_PAGES] = "merge equal pages (--pages ksm)",
         [ENGINE_FORCED_DETACH] = "detach a device that the guest does not release",
+        [ENGINE_TEMPORARY_VMS] = "run a VM that has no directory (lunvm run)",
+        [ENGINE_PARALLEL_STREAMS] = "migrate over several connections (--streams)",
+        [ENGINE_COMPRESSION] = "compress the guest's memory (--compress)",
+        [ENGINE_MEMORY_THROUGH_LUN] = "migrate the guest's memory through the LUN",
     };
     bool can = (engine->abilities >> ability & 1) != 0;
     if (!can && why != NULL)

@@ -105,11 +105,12 @@ struct life {
 enum { LIFE_RESET = 3 }; // the guest wants another one
 
 // All that the process has of its parent's descriptors, but for those of its machine and what it
-// prints; -1: none.
+// prints (-1: none), and where its guest comes from.
 struct life_files {
     int console;        // the machine's serial port, instead of standard input and output
     int locks[2];       // which it holds, too
     bool is_supervised; // it takes orders and sends reports
+    const struct arrival *arrival; // NULL: the guest boots
 };
 
 // --- an engine
@@ -121,6 +122,10 @@ enum engine_ability {
     ENGINE_LAZY_RESTORE,
     ENGINE_MERGED_PAGES,
     ENGINE_FORCED_DETACH,
+    ENGINE_TEMPORARY_VMS,
+    ENGINE_PARALLEL_STREAMS,
+    ENGINE_COMPRESSION,
+    ENGINE_MEMORY_THROUGH_LUN,
     ENGINE_ABILITIES
 };
 
@@ -131,6 +136,9 @@ struct engine {
     unsigned abilities; // a bit for each enum engine_ability
     // The features that this host can contribute to a CPU baseline.
     bool (*find_cpu)(struct cpu_features *features, struct text *why);
+
+    // Whether this host has what the engine needs for that machine.
+    bool (*check_host)(const struct machine_options *machine, struct text *why);
 
     // Called through the functions below.
     void (*begin)(struct life *life, struct machine_options *machine,
@@ -171,8 +179,8 @@ const struct engine *engine_default(void);
 // False with one sentence in `why`, unless that is NULL.
 bool engine_can(const struct engine *engine, enum engine_ability ability, struct text *why);
 
-// `life` is zeroed or has been ended. If no process can begin, `process` is -1 and errno says why;
-// the life is to be ended in any case.
+// `life` is zeroed or has been ended. If no process can begin, `process` is -1, and errno or the
+// log says why; the life is to be ended in any case.
 void engine_begin(const struct engine *engine, struct life *life, struct machine_options *machine,
                   const struct life_files *files);
 // Never waits. False: the process does not listen. Only ORDER_TPM has files, which stay the

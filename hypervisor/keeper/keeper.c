@@ -200,7 +200,7 @@ static void live(struct keeper *keeper)
 {
     struct machine_options *machine = &keeper->vm->machine;
     const struct life_files files = {
-        keeper->line.its_end, {keeper->vm->lock, keeper->vm->here}, true};
+        keeper->line.its_end, {keeper->vm->lock, keeper->vm->here}, true, keeper->move.arrival};
     keeper->state = KEEPER_STARTS;
     keeper->is_held = keeper->is_cut = keeper->begins = false;
     keeper->waited = W_EXITCODE(EXIT_FAILURE, 0);

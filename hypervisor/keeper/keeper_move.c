@@ -294,8 +294,22 @@ static void describe(const struct keeper *keeper, struct manifest *manifest)
     manifest->plugged_bytes = keeper->memory[VIRTIO_MEM_PLUGGED];
 }
 
+static bool can_do(struct keeper *keeper, const struct departure_wish *wish)
+{
+    const struct engine *engine = keeper->life.engine;
+    bool needs_lun = wish->is_through_lun || wish->if_busy == DEPARTURE_THROUGH_LUN;
+    struct text why;
+    text_init(&why, keeper->why, sizeof(keeper->why));
+    return (wish->stream_count <= 1 || engine_can(engine, ENGINE_PARALLEL_STREAMS, &why)) &&
+           (!wish->compresses || engine_can(engine, ENGINE_COMPRESSION, &why)) &&
+           (!needs_lun || engine_can(engine, ENGINE_MEMORY_THROUGH_LUN, &why));
+}
+
 static int depart(struct keeper *keeper, const struct departure_wish *wish, const char **why)
 {
+    *why = keeper->why;
+    if (!can_do(keeper, wish))
+        return -CODE_UNSUPPORTED;
     *why = keeper->is_held ? "the VM is paused because a disk is unavailable or out of space"
                            : keeper_devices_find_hindrance(keeper);
     if (*why != NULL)

@@ -9,6 +9,9 @@ const struct cli_option tool_setting_options[] = {
     {.name = "hardware",
      .value = "1|2",
      .help = "Hardware level; 1 also runs on nodes that are not upgraded yet (default: 2)"},
+    {.name = "engine",
+     .value = "compact|qemu",
+     .help = "What runs the guest: lunvm's own hypervisor, or QEMU (default: compact)"},
 
     // Processors
     {.name = "cpu",

@@ -23,7 +23,7 @@ static void on_end(int signal)
 static int live_once(struct machine_options *machine)
 {
     const struct engine *engine = engine_of(machine);
-    const struct life_files none = {-1, {-1, -1}, false};
+    const struct life_files none = {-1, {-1, -1}, false, NULL};
     struct life life = {0};
     int waited = 0;
     engine_begin(engine, &life, machine, &none);
@@ -46,7 +46,8 @@ static int run_run(const struct cli_call *call)
     if ((status = tool_check_start(&options)) != 0)
         return status;
     TEXT(problem, VM_PATH_BYTES);
-    if (!tool_firmware_prepare_run(&options.machine, &problem))
+    if (!engine_can(engine_of(&options.machine), ENGINE_TEMPORARY_VMS, &problem) ||
+        !tool_firmware_prepare_run(&options.machine, &problem))
         return tool_fail_why(CODE_START, &problem);
     if (options.machine.cdrom.file != NULL)
         return tool_refuse("a CD image is served from a VM's volume; use `lunvm create --cdrom`");

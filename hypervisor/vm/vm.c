@@ -264,7 +264,7 @@ static const struct member {
     const char *rule;
     bool is_needed;
 } members[] = {
-    {"version", read_version, "must be 1 or 2", true},
+    {"version", read_version, "must be 1, 2 or 3", true},
     {"memory_bytes", read_memory, memory_rule, true},
     {"memory_max_bytes", read_memory_max, memory_rule, false},
     {"memory_reserved_bytes", read_reserved, memory_rule, false},

@@ -25,7 +25,7 @@ struct text;
 struct vm_glance;
 
 enum {
-    VM_VERSION = 2, // of vm.json; one that has only the members of version 1 is written as that
+    VM_VERSION = 3, // of vm.json; each is written with the lowest version that has its members
     VM_STRINGS_MAX = 40,
     VM_RUN_PATH_BYTES = 100
 }; // what a socket's address has room for

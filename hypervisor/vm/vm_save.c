@@ -81,7 +81,8 @@ struct json_object *vm_describe(const struct vm *vm)
     struct json_object *json = json_object_new_object(), *disks = json_object_new_array();
     for (unsigned i = 0; i < vm->disk_count; i++)
         json_object_array_add(disks, name_of(vm, vm->disks[i]));
-    add_number(json, "version", VM_VERSION);
+    add_number(json, "version",
+               machine->hardware.engine == HARDWARE_ENGINE_COMPACT ? 2 : VM_VERSION);
     add_number(json, "memory_bytes", machine->memory_bytes);
     add_number(json, "memory_max_bytes", machine->memory_max_bytes);
     add_number(json, "memory_reserved_bytes", vm->memory.reserved_bytes);

@@ -22,6 +22,7 @@ static void format_cpu_features(const struct hardware *hardware, struct text *va
 
 const struct vm_setting vm_settings[] = {
     {"hardware", "hardware", VM_SETTING_NUMBER, AT(level), .max = HARDWARE_LEVEL_LATEST},
+    {"engine", "engine", VM_SETTING_CHOICE, AT(engine), CHOICES("compact", "qemu"), .level = 2},
 
     // Processors
     {"sockets", "sockets", VM_SETTING_NUMBER, AT(sockets), .max = 64, .level = 2},

@@ -2,6 +2,8 @@
 // Which engine runs a VM. This is the only place that names one.
 #include "hypervisor/engine/engine.h"
 #include "hypervisor/engine/native/native_engine.h"
+#include "hypervisor/engine/qemu/qemu_engine.h"
+#include "hypervisor/vm/hardware/machine_options.h"
 
 const struct engine *engine_default(void)
 {
@@ -10,6 +12,5 @@ const struct engine *engine_default(void)
 
 const struct engine *engine_of(const struct machine_options *machine)
 {
-    (void)machine; // no description names an engine
-    return engine_default();
+    return machine->hardware.engine == HARDWARE_ENGINE_QEMU ? &qemu_engine : engine_default();
 }

@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/engine/native/native_engine.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "hypervisor/engine/channel/nic_orders.h"
 #include "hypervisor/engine/native/cpu/cpu_host.h"
 #include "hypervisor/engine/native/machine/life.h"
@@ -15,12 +19,22 @@
 #include "hypervisor/engine/native/moving/shared_base.h"
 #include "hypervisor/engine/native/moving/streams.h"
 #include "hypervisor/engine/native/parts/parts.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/mover.h"
 
 struct native_life {
     struct arrival_target target; // zeroed if the guest has booted
     int base;                     // of a linked clone; else -1
 };
+
+static bool check_host(const struct machine_options *machine, struct text *why)
+{
+    CLEANUP_CLOSE int kvm = open("/dev/kvm", O_RDWR | O_CLOEXEC);
+    (void)machine;
+    if (kvm < 0)
+        text_fail(why, CODE_KVM, "/dev/kvm: %s", strerror(errno));
+    return kvm >= 0;
+}
 
 static void begin(struct life *life, struct machine_options *machine,
                   const struct life_files *files)
@@ -133,9 +147,9 @@ static bool receive(struct life *life, struct arrival *arrival, const struct vm 
 
 const struct engine native_engine = {
     .name = "compact",
-    .abilities = 1u << ENGINE_LINKED_CLONES | 1u << ENGINE_LAZY_RESTORE |
-                 1u << ENGINE_MERGED_PAGES | 1u << ENGINE_FORCED_DETACH,
+    .abilities = (1u << ENGINE_ABILITIES) - 1,
     .find_cpu = cpu_host_features,
+    .check_host = check_host,
     .begin = begin,
     .order = give_order,
     .end = end,

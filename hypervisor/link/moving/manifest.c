@@ -67,6 +67,8 @@ bool manifest_put(const struct manifest *manifest, const struct vm *vm, struct s
     struct manifest copy = *manifest;
     pass(&p, &copy);
     json_object_object_add(p.object, "description", vm_describe(vm));
+    if (manifest->facts != NULL)
+        json_object_object_add(p.object, "facts", json_object_get(manifest->facts));
     const char *text = json_object_to_json_string_ext(p.object, JSON_C_TO_STRING_NOSLASHESCAPE);
     bool is_put = section_put(to, "machine", text, strlen(text));
     json_object_put(p.object);
@@ -81,6 +83,7 @@ bool manifest_take(struct manifest *manifest, struct section_stream *from)
     const struct passing p = {json_tokener_parse((const char *)from->bytes), true};
     pass(&p, manifest);
     manifest->description = json_object_get(json_object_object_get(p.object, "description"));
+    manifest->facts = json_object_get(json_object_object_get(p.object, "facts"));
     json_object_put(p.object);
     return manifest->description != NULL ||
            section_stream_refuse(from, CODE_STREAM,
@@ -90,7 +93,8 @@ bool manifest_take(struct manifest *manifest, struct section_stream *from)
 void manifest_deinit(struct manifest *manifest)
 {
     json_object_put(manifest->description);
-    manifest->description = NULL;
+    json_object_put(manifest->facts);
+    manifest->description = manifest->facts = NULL;
 }
 
 static bool are_apart(const uint8_t *slots, unsigned count, unsigned first, unsigned end)

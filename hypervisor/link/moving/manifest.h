@@ -18,6 +18,7 @@ struct manifest {
     uint64_t resident_bytes;                 // of its memory
     uint64_t lent_bytes, plugged_bytes;      // virtio-balloon, virtio-mem
     struct json_object *description;         // vm_describe; only of one that was got
+    struct json_object *facts;               // of the engine, for its like; NULL: none
 };
 
 bool manifest_put(const struct manifest *manifest, const struct vm *vm, struct section_stream *to);

@@ -63,14 +63,6 @@ static bool has_cpu(const struct hardware *hardware, struct text *why)
             cpu_features_meet(&offered, &hardware->cpu_features, why));
 }
 
-static bool has_kvm(struct text *why)
-{
-    CLEANUP_CLOSE int kvm = open("/dev/kvm", O_RDWR | O_CLOEXEC);
-    if (kvm < 0)
-        text_fail(why, CODE_KVM, "/dev/kvm: %s", strerror(errno));
-    return kvm >= 0;
-}
-
 bool host_fitness_check_hardware(const struct vm *vm, struct text *why)
 {
     const struct hardware *hardware = &vm->machine.hardware;
@@ -83,5 +75,7 @@ bool host_fitness_check(const struct vm *vm, bool is_thorough, struct text *why)
         if (!has_network(&vm->machine.cards[i], why))
             return false;
     }
-    return has_files(vm, is_thorough, why) && has_kvm(why) && host_fitness_check_hardware(vm, why);
+    return has_files(vm, is_thorough, why) &&
+           engine_of(&vm->machine)->check_host(&vm->machine, why) &&
+           host_fitness_check_hardware(vm, why);
 }

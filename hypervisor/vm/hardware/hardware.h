@@ -13,6 +13,7 @@ enum { HARDWARE_LEVEL_LATEST = 2 };
 
 enum { HARDWARE_UUID_BYTES = 16 };
 
+enum hardware_engine { HARDWARE_ENGINE_COMPACT, HARDWARE_ENGINE_QEMU };
 enum hardware_clock { HARDWARE_CLOCK_UTC, HARDWARE_CLOCK_LOCAL };
 enum hardware_uefi { HARDWARE_UEFI_OFF, HARDWARE_UEFI_ON, HARDWARE_UEFI_SECURE };
 enum hardware_display { HARDWARE_DISPLAY_NONE, HARDWARE_DISPLAY_VGA };
@@ -38,7 +39,10 @@ struct cpu_features {
 };
 
 struct hardware {
-    unsigned level; // 0 is 1
+    unsigned level;  // 0 is 1
+    unsigned engine; // enum hardware_engine
+    // The version of QEMU's machine type, as 702 for pc-q35-7.2; 0: the oldest that lunvm supports.
+    unsigned machine_type;
 
     // Processors
     unsigned sockets, cores, threads; // 0: derived from the vCPU count

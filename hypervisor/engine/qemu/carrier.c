@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/engine/qemu/carrier.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "hypervisor/engine/qemu/transfer.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/link/moving/mover.h"
+#include "hypervisor/link/moving/step.h"
+
+enum { PIECE_BYTES = 1 << 20, PATIENCE_S = 60 };
+
+// --- sending -------------------------------------------------------------------------------------
+
+// QEMU reads every page, and the destination gets them all.
+static bool meet(struct mover *mover)
+{
+    struct manifest *manifest = &mover->departure->manifest;
+    if (!section_expect(&mover->machine, "facts"))
+        return false;
+    manifest->facts = json_tokener_parse((const char *)mover->machine.bytes);
+    manifest->resident_bytes =
+        mover->exports->vm->machine.memory_bytes + manifest->plugged_bytes - manifest->lent_bytes;
+    return true;
+}
+
+static bool put_model(struct mover *mover, uint64_t protocol)
+{
+    (void)protocol;
+    return section_say(&mover->to, "model") &&
+           (!mover_is_live(mover) || section_expect(&mover->to, "fits"));
+}
+
+static bool put_wish(struct mover *mover)
+{
+    return section_put(&mover->machine, "wish", &mover->departure->wish,
+                       sizeof(mover->departure->wish));
+}
+
+static bool take_progress(struct mover *mover)
+{
+    struct departure *departure = mover->departure;
+    struct transfer_progress progress;
+    if (!section_require(&mover->machine, "progress") || mover->machine.length != sizeof(progress))
+        return false;
+    memcpy(&progress, mover->machine.bytes, sizeof(progress));
+    departure->copied_bytes = progress.copied_bytes;
+    departure->left_bytes = progress.left_bytes;
+    departure->bytes_per_s = progress.bytes_per_s;
+    departure->dirty_bytes_per_s = progress.dirty_bytes_per_s;
+    departure->round_count = progress.round_count;
+    departure->throttle_percent = progress.throttle_percent;
+    return true;
+}
+
+// These two put -1 into *file when nothing more will come from it.
+static bool hear_driver(struct mover *mover, int *file)
+{
+    if (!section_get(&mover->machine))
+        return false;
+    if (!section_is(&mover->machine, "frozen"))
+        return take_progress(mover);
+    mover->frozen_ns = section_number(&mover->machine);
+    *file = -1;
+    move_step_reach(MOVE_frozen);
+    return true;
+}
+
+static bool pass_piece(struct mover *mover, uint8_t *piece, int *file)
+{
+    ssize_t count = TEMP_FAILURE_RETRY(read(*file, piece, PIECE_BYTES));
+    if (count == 0)
+        *file = -1;
+    if (count < 0)
+        text_fail(&mover->why, CODE_MOVE, "cannot read QEMU's stream: %s", strerror(errno));
+    return count == 0 || (count > 0 && section_put(&mover->to, "qemu", piece, (size_t)count));
+}
+
+// QEMU decides when the guest is frozen, so the NVRAM is left only afterwards.
+static bool put_guest(struct mover *mover)
+{
+    struct pollfd files[] = {{mover->machine.file, POLLIN, 0}, {*(int *)mover->own, POLLIN, 0}};
+    CLEANUP_FREE uint8_t *piece = memory_resize(NULL, PIECE_BYTES, 1);
+    bool goes_on = put_wish(mover);
+    move_step_reach(MOVE_copied);
+    while (goes_on && (files[0].fd >= 0 || files[1].fd >= 0)) {
+        if (poll(files, 2, -1) > 0)
+            goes_on = (files[0].revents == 0 || hear_driver(mover, &files[0].fd)) &&
+                      (files[1].revents == 0 || pass_piece(mover, piece, &files[1].fd));
+    }
+    if (!goes_on || !mover_leave_nvram(mover) || !mover_await_nvram(mover))
+        return false;
+    if (mover_is_live(mover))
+        return section_say(&mover->to, "end");
+    le64_t end = state_file_tell(&mover->to);
+    return section_say(&mover->to, "end") &&
+           state_index_put(&(struct state_index){0}, end, &mover->to);
+}
+
+static bool measure(struct mover *mover)
+{
+    return put_wish(mover) && section_get(&mover->machine) && take_progress(mover);
+}
+
+void carrier_send(struct departure *departure, const struct disk_exports *exports, int sections,
+                  int stream)
+{
+    static const struct mover_work work = {meet, put_model, put_guest, measure};
+    struct mover mover = {
+        .departure = departure, .exports = exports, .work = &work, .own = &stream};
+    mover_run(&mover, sections);
+}
+
+// --- receiving -----------------------------------------------------------------------------------
+
+static bool feed(int stream, const struct section_stream *from, struct text *here)
+{
+    for (size_t done = 0; done < from->length;) {
+        ssize_t count =
+            TEMP_FAILURE_RETRY(send(stream, from->bytes + done, from->length - done, MSG_NOSIGNAL));
+        if (count < 0) {
+            text_fail(here, CODE_STREAM, "QEMU does not take the guest's state: %s",
+                      strerror(errno));
+            return false;
+        }
+        done += (size_t)count;
+    }
+    return true;
+}
+
+static bool take_stream(struct section_stream *from, int stream, struct text *here)
+{
+    move_step_reach(MOVE_fits);
+    while (section_get(from)) {
+        if (!section_is(from, "qemu"))
+            return section_require(from, "end") && shutdown(stream, SHUT_WR) == 0;
+        if (!feed(stream, from, here))
+            return false;
+    }
+    return false;
+}
+
+bool carrier_receive(struct arrival *arrival, int sections, int stream, struct text *here)
+{
+    const struct timeval patience = {.tv_sec = PATIENCE_S};
+    struct section_stream driver;
+    setsockopt(sections, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
+    setsockopt(stream, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+    section_stream_open(&driver, sections, "", here);
+    bool is_offered = arrival_greet(arrival) && section_expect(&arrival->from, "model") &&
+                      section_expect(&driver, "fits") && arrival_say(arrival, "fits") &&
+                      take_stream(&arrival->from, stream, here) &&
+                      section_expect(&driver, "loaded") && arrival_await_offer(arrival);
+    section_stream_close(&driver);
+    close(stream);
+    return is_offered;
+}

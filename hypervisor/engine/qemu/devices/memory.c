@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/engine/qemu/devices/memory.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/text.h"
+
+enum { STATISTICS_INTERVAL_S = 2 };
+
+struct memory {
+    bool has_statistics; // the guest is asked for them, from the first ORDER_ASK on
+};
+
+// The exports map it, so it is shared.
+static void add_backend(struct assembly *assembly, const char *id, uint64_t bytes,
+                        enum guest_pages pages)
+{
+    assembly_add(assembly, ASSEMBLY_OBJECT,
+                 MEMBERS(STRING("qom-type", "memory-backend-memfd"), STRING("id", id),
+                         NUMBER("size", bytes), FLAG("share", true), FLAG("merge", false),
+                         FLAG("hugetlb", pages == GUEST_PAGES_HUGETLB)));
+}
+
+static void assemble(void *own, struct driver *driver, struct assembly *assembly)
+{
+    const struct machine_options *machine = driver->machine;
+    uint64_t spare = machine_spare_memory(machine);
+    (void)own;
+    add_backend(assembly, "ram", machine->memory_bytes, machine->pages);
+    assembly_add_option(assembly, "-machine", "memory-backend=ram");
+    assembly_add_option(assembly, "-m", "size=%" PRIu64 "B,maxmem=%" PRIu64 "B",
+                        machine->memory_bytes, machine->memory_bytes + spare);
+    assembly_add_to_root(assembly, ROOT_SLOT_BALLOON,
+                         MEMBERS(STRING("driver", "virtio-balloon-pci"), STRING("id", "balloon"),
+                                 FLAG("deflate-on-oom", true), FLAG("free-page-reporting", true)));
+    if (spare == 0)
+        return;
+    add_backend(assembly, "spare-ram", spare, machine->pages);
+    assembly_add_to_root(assembly, ROOT_SLOT_MEMORY,
+                         MEMBERS(STRING("driver", "virtio-mem-pci"), STRING("id", "spare"),
+                                 STRING("memdev", "spare-ram"),
+                                 NUMBER("block-size", MACHINE_MEMORY_BYTES_STEP)));
+}
+
+static bool set_property(struct driver *driver, const char *id, const char *name, uint64_t value)
+{
+    return driver_command(
+        driver, "qom-set",
+        MEMBERS(STRING("path", id), STRING("property", name), NUMBER("value", value)));
+}
+
+// QEMU gives 2^64 - 1 for what the guest has not told.
+static void report_statistics(struct memory *memory, struct driver *driver)
+{
+    static const char *const names[VIRTIO_BALLOON_S_NR] = {
+        [VIRTIO_BALLOON_S_SWAP_IN] = "stat-swap-in",
+        [VIRTIO_BALLOON_S_SWAP_OUT] = "stat-swap-out",
+        [VIRTIO_BALLOON_S_MAJFLT] = "stat-major-faults",
+        [VIRTIO_BALLOON_S_MINFLT] = "stat-minor-faults",
+        [VIRTIO_BALLOON_S_MEMFREE] = "stat-free-memory",
+        [VIRTIO_BALLOON_S_MEMTOT] = "stat-total-memory",
+        [VIRTIO_BALLOON_S_AVAIL] = "stat-available-memory",
+        [VIRTIO_BALLOON_S_CACHES] = "stat-disk-caches",
+        [VIRTIO_BALLOON_S_HTLB_PGALLOC] = "stat-htlb-pgalloc",
+        [VIRTIO_BALLOON_S_HTLB_PGFAIL] = "stat-htlb-pgfail"};
+    TEXT(ignored, 1);
+    if (!memory->has_statistics)
+        memory->has_statistics =
+            set_property(driver, "/machine/peripheral/balloon", "guest-stats-polling-interval",
+                         STATISTICS_INTERVAL_S);
+    CLEANUP_JSON struct json_object *answer = monitor_ask(
+        &driver->monitor, "qom-get",
+        MEMBERS(STRING("path", "/machine/peripheral/balloon"), STRING("property", "guest-stats")),
+        &ignored);
+    struct json_object *all = json_object_object_get(answer, "stats");
+    for (unsigned i = 0; i < VIRTIO_BALLOON_S_NR && all != NULL; i++) {
+        if (names[i] != NULL && json_number(all, names[i]) < INT64_MAX)
+            driver_report(driver, REPORT_MEMORY, i, json_number(all, names[i]));
+    }
+}
+
+static bool obey(void *own, struct driver *driver, const struct message *order,
+                 const int files[MESSAGE_FILES_MAX])
+{
+    const struct machine_options *machine = driver->machine;
+    uint64_t steps = (order->number + MACHINE_MEMORY_BYTES_STEP - 1) / MACHINE_MEMORY_BYTES_STEP;
+    (void)files;
+    if (order->what == ORDER_LEND)
+        driver_command(driver, "balloon",
+                       MEMBERS(NUMBER("value", machine->memory_bytes - order->number)));
+    if (order->what == ORDER_GROW && machine_spare_memory(machine) > 0)
+        set_property(driver, "/machine/peripheral/spare", "requested-size",
+                     steps * MACHINE_MEMORY_BYTES_STEP);
+    if (order->what == ORDER_ASK)
+        report_statistics(own, driver);
+    return order->what == ORDER_LEND || order->what == ORDER_GROW || order->what == ORDER_ASK;
+}
+
+static void hear(void *own, struct driver *driver, const char *event, struct json_object *data)
+{
+    uint64_t all = driver->machine->memory_bytes, actual = json_number(data, "actual");
+    (void)own;
+    if (strcmp(event, "BALLOON_CHANGE") == 0 && actual <= all)
+        driver_report(driver, REPORT_MEMORY, VIRTIO_BALLOON_LENT, all - actual);
+    if (strcmp(event, "MEMORY_DEVICE_SIZE_CHANGE") == 0)
+        driver_report(driver, REPORT_MEMORY, VIRTIO_MEM_PLUGGED, json_number(data, "size"));
+}
+
+const struct part memory_part = {
+    .own_bytes = sizeof(struct memory), .assemble = assemble, .obey = obey, .hear = hear};

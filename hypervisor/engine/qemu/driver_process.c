@@ -1,0 +1,302 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/engine/qemu/driver_process.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/capability.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/pidfd.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/host/capabilities.h"
+#include "base/host/clock.h"
+#include "base/host/descriptors.h"
+#include "base/text.h"
+#include "hypervisor/engine/channel/inheritance.h"
+#include "hypervisor/engine/qemu/program.h"
+#include "hypervisor/engine/qemu/transfer.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/link/moving/arrival.h"
+#include "hypervisor/vm/log/vm_log.h"
+
+enum { DESCRIPTORS = 2048, LOGGED_LINES_MAX = 1000 };
+
+struct process {
+    struct driver driver;
+    struct parts parts;
+    struct transfer transfer;
+    struct driver_outcome *outcome;
+    int qemu;   // a pidfd
+    int output; // what QEMU prints
+    pthread_t mover;
+    bool has_mover;
+    atomic_bool is_paused; // as the supervisor wants it
+    atomic_bool is_moving; // until ORDER_STAY; the guest's state is not reported meanwhile
+    atomic_bool has_shut_down;
+};
+
+static void kill_qemu(const struct process *process)
+{
+    pidfd_send_signal(process->qemu, SIGKILL, NULL, 0);
+}
+
+// --- what QEMU says ------------------------------------------------------------------------------
+
+// A QEMU that floods the log must not fill /run.
+static void *read_output(void *context)
+{
+    struct process *process = context;
+    struct driver_outcome *outcome = process->outcome;
+    FILE *output = fdopen(process->output, "r");
+    char line[sizeof(outcome->why)];
+    for (size_t count = 0; output != NULL && fgets(line, sizeof(line), output) != NULL; count++) {
+        line[strcspn(line, "\n")] = '\0';
+        if (count < LOGGED_LINES_MAX)
+            vm_log("%s", line);
+        if (outcome->code == CODE_NONE)
+            text_copy(outcome->why, sizeof(outcome->why), line);
+    }
+    return NULL;
+}
+
+// A pause is reported here too, because QEMU answers `stop` only when its disks have.
+static void hear_stop(struct process *process)
+{
+    process->transfer.frozen_ns = clock_now_ns(CLOCK_MONOTONIC);
+    if (process->is_moving || process->has_shut_down)
+        return;
+    if (process->is_paused) {
+        driver_report(&process->driver, REPORT_PAUSED, 0, 0);
+        return;
+    }
+    vm_log("QEMU has stopped the guest after an internal error");
+    kill_qemu(process);
+}
+
+// A signal also makes QEMU exit with 0, so only its reason counts.
+static void hear(void *context, const char *event, struct json_object *data)
+{
+    struct process *process = context;
+    if (strcmp(event, "SHUTDOWN") == 0) {
+        const char *reason = json_text(data, "reason");
+        process->has_shut_down = true;
+        process->outcome->status = strcmp(reason, "guest-shutdown") == 0 ? EXIT_SUCCESS
+                                   : strcmp(reason, "guest-reset") == 0  ? LIFE_RESET
+                                                                         : EXIT_FAILURE;
+    }
+    if (strcmp(event, "STOP") == 0)
+        hear_stop(process);
+    if (strcmp(event, "MIGRATION") == 0)
+        eventfd_write(process->transfer.news, 1);
+    parts_hear(&process->parts, event, data);
+}
+
+static void *read_monitor(void *context)
+{
+    struct process *process = context;
+    monitor_read(&process->driver.monitor, hear, process);
+    if (!process->has_shut_down)
+        kill_qemu(process);
+    return NULL;
+}
+
+// --- orders --------------------------------------------------------------------------------------
+
+// A guest that is not in the state that the supervisor believes must not go on.
+static void apply_state(struct process *process)
+{
+    bool is_paused = process->is_paused;
+    if (driver_command(&process->driver, is_paused ? "stop" : "cont", NULL))
+        driver_report(&process->driver, is_paused ? REPORT_PAUSED : REPORT_RUNS, 0, 0);
+    else if (!process->has_shut_down)
+        kill_qemu(process);
+}
+
+static void *run_transfer(void *context)
+{
+    transfer_run(context);
+    return NULL;
+}
+
+// The supervisor orders one move at a time, and ends each with ORDER_STAY.
+static void begin_move(struct process *process, enum transfer_way way,
+                       const int files[MESSAGE_FILES_MAX])
+{
+    struct transfer *transfer = &process->transfer;
+    CHECK(!process->has_mover);
+    process->is_moving = process->has_mover = true;
+    transfer->way = way;
+    transfer->is_paused = process->is_paused;
+    transfer->sections = files[0];
+    transfer->stream = files[1];
+    CHECK(pthread_create(&process->mover, NULL, run_transfer, transfer) == 0);
+}
+
+static void stay(struct process *process)
+{
+    if (!process->has_mover)
+        return;
+    pthread_join(process->mover, NULL);
+    process->has_mover = false;
+    transfer_end(&process->transfer);
+    parts_stay(&process->parts);
+    apply_state(process);
+    process->is_moving = false;
+    parts_have_stayed(&process->parts);
+}
+
+static void obey(struct process *process, const struct message *order, int files[MESSAGE_FILES_MAX])
+{
+    if (order->what == ORDER_PAUSE || order->what == ORDER_RESUME) {
+        process->is_paused = order->what == ORDER_PAUSE;
+        if (!process->is_moving)
+            apply_state(process);
+    } else if (order->what == ORDER_MOVE) {
+        begin_move(process, order->index, files);
+    } else if (order->what == ORDER_STAY) {
+        stay(process);
+    } else if (order->what == ORDER_EXPECT_LOSS) {
+        driver_expect_loss(&process->driver, order->number != 0);
+    } else {
+        parts_obey(&process->parts, order, files);
+    }
+}
+
+static bool start_guest(struct process *process, struct text *why)
+{
+    if (!monitor_do(&process->driver.monitor, "qmp_capabilities", NULL, why))
+        return false;
+    if (process->driver.facts != NULL)
+        return true;
+    if (!parts_start(&process->parts, why))
+        return false;
+    apply_state(process);
+    return true;
+}
+
+static void *take_orders(void *context)
+{
+    struct process *process = context;
+    struct pollfd sources[] = {{process->driver.deferred[0], POLLIN, 0},
+                               {process->driver.channel, POLLIN, 0}};
+    TEXT(why, 500);
+    if (!start_guest(process, &why)) {
+        if (why.code != CODE_VM_OFF) // else QEMU has said why
+            vm_log_failure(&why);
+        kill_qemu(process);
+        return NULL;
+    }
+    while (TEMP_FAILURE_RETRY(poll(sources, 2, -1)) > 0 && (sources[1].revents & POLLHUP) == 0) {
+        struct message order;
+        int files[MESSAGE_FILES_MAX];
+        if (message_receive_files(sources[sources[0].revents == 0].fd, &order, files))
+            obey(process, &order, files);
+    }
+    return NULL;
+}
+
+// --- the process ---------------------------------------------------------------------------------
+
+static void start_qemu(struct process *process, struct assembly *assembly)
+{
+    struct driver *driver = &process->driver;
+    int output[2];
+    CHECK(pipe2(output, O_CLOEXEC) == 0);
+    qemu_program_begin(assembly);
+    monitor_init(&driver->monitor, assembly_add_pair(assembly, "monitor"));
+    assembly_add_option(assembly, "-mon", "chardev=monitor,mode=control");
+    if (driver->facts != NULL)
+        assembly_add_option(assembly, "-incoming", "defer");
+    parts_assemble(&process->parts, driver, assembly);
+    qemu_program_start(assembly, output[1], &process->outcome->qemu);
+    assembly_deinit(assembly);
+    close(output[1]);
+    process->output = output[0];
+}
+
+static void prepare(struct process *process, const struct machine_options *machine,
+                    const struct life_files *files, int channel)
+{
+    const struct arrival *arrival = files->arrival;
+    struct driver *driver = &process->driver;
+    *driver = (struct driver){.machine = machine,
+                              .facts = arrival != NULL ? arrival->manifest.facts : NULL,
+                              .is_rolled_back = arrival != NULL && arrival->is_of_snapshot,
+                              .console = STDOUT_FILENO,
+                              .channel = channel,
+                              .lock = PTHREAD_MUTEX_INITIALIZER};
+    driver->is_emulated = arrival != NULL ? json_flag(driver->facts, "emulated") : !qemu_has_kvm();
+    process->is_paused = json_flag(driver->facts, "paused");
+    process->is_moving = arrival != NULL;
+    CHECK(dup2(files->console, driver->console) >= 0);
+    inheritance_keep_own(machine, files, channel);
+    descriptors_reserve(DESCRIPTORS);
+    process->transfer.parts = &process->parts;
+    process->transfer.news = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    CHECK(process->transfer.news >= 0 &&
+          socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, driver->deferred) == 0);
+}
+
+// QEMU gets a signal when the supervisor ends, but a guest that has broken out could undo that. So
+// the locks stay held until QEMU is seen to be dead.
+static void await_end(const struct process *process, int supervisor)
+{
+    struct pollfd ends[] = {{process->qemu, POLLIN, 0}, {supervisor, POLLIN, 0}};
+    TEMP_FAILURE_RETRY(poll(ends, 2, -1));
+    kill_qemu(process);
+    TEMP_FAILURE_RETRY(poll(ends, 1, -1));
+}
+
+// Of root's rights it needs only that to kill another user's process.
+static void drive(struct process *process, int supervisor)
+{
+    pthread_t output, monitor;
+    CHECK(capabilities_keep(UINT64_C(1) << CAP_KILL) == 0 &&
+          prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0);
+    CHECK(pthread_create(&output, NULL, read_output, process) == 0);
+    parts_serve(&process->parts);
+    CHECK(pthread_create(&monitor, NULL, read_monitor, process) == 0);
+    driver_start_thread(take_orders, process);
+    await_end(process, supervisor);
+    pthread_join(monitor, NULL);
+    pthread_join(output, NULL);
+}
+
+// SIGTERM stays blocked, as in the supervisor, which gets it too and decides.
+_Noreturn void driver_process_run(const struct machine_options *machine,
+                                  const struct life_files *files, int channel,
+                                  struct driver_outcome *outcome)
+{
+    struct process process = {.outcome = outcome};
+    TEXT(why, sizeof(outcome->why));
+    struct assembly assembly = {.why = &why};
+    pid_t parent = getppid();
+    prctl(PR_SET_NAME, "lunvm-qemu");
+    signal(SIGPIPE, SIG_IGN);
+    prepare(&process, machine, files, channel);
+    int supervisor = pidfd_open(parent, 0);
+    CHECK(supervisor >= 0);
+    start_qemu(&process, &assembly);
+    if (assembly.has_failed) {
+        vm_log_failure(&why);
+        text_copy(outcome->why, sizeof(outcome->why), why.bytes);
+        outcome->code = code_or(&why, CODE_START);
+        _exit(EXIT_FAILURE);
+    }
+    process.qemu = pidfd_open(outcome->qemu, 0);
+    CHECK(process.qemu >= 0);
+    message_send(channel, &(struct message){0});
+    if (process.driver.is_emulated && process.driver.facts == NULL)
+        vm_log("this host has no KVM, so QEMU emulates the guest's processors");
+    drive(&process, supervisor);
+    _exit(EXIT_SUCCESS);
+}

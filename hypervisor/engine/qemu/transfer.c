@@ -1,0 +1,243 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/engine/qemu/transfer.h"
+
+#include <poll.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/host/clock.h"
+#include "base/text.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/link/moving/departure.h"
+
+enum { LOOK_MS = 100, DOWNTIME_MS_MAX = 2000000, THROTTLE_MAX = 99, THROTTLED_MS_MAX = 5000 };
+enum { SNAPSHOT_ROUNDS = 2, PAGE_BYTES = 4096 };
+#define NO_BANDWIDTH_LIMIT (UINT64_C(1) << 40)
+
+struct run {
+    struct transfer *transfer;
+    struct monitor *monitor;
+    struct section_stream peer;
+    struct text *why;
+    struct departure_wish wish;
+    uint64_t throttled_ms; // when QEMU began to throttle the guest fully
+};
+
+static bool has_status(struct json_object *answer, const char *status)
+{
+    return strcmp(json_text(answer, "status"), status) == 0;
+}
+
+// False: the other end has hung up.
+static bool await_news(const struct transfer *transfer, int peer)
+{
+    struct pollfd files[] = {{peer, POLLRDHUP, 0}, {transfer->news, POLLIN, 0}};
+    eventfd_t ignored;
+    poll(files, 2, LOOK_MS);
+    eventfd_read(transfer->news, &ignored);
+    return files[0].revents == 0;
+}
+
+static struct json_object *capability(const char *name, bool state)
+{
+    return MEMBERS(STRING("capability", name), FLAG("state", state));
+}
+
+// Only QEMU keeps the socket, so its peer sees the end of the stream.
+static bool begin_migration(struct run *run, const char *command, struct json_object *parameters)
+{
+    struct json_object *capabilities = json_object_new_array();
+    json_object_array_add(capabilities, capability("events", true));
+    json_object_array_add(capabilities,
+                          capability("auto-converge", run->transfer->way == TRANSFER_LEAVES));
+    CLEANUP_JSON struct json_object *all = MEMBERS(OBJECT("capabilities", capabilities));
+    bool is_ready =
+        monitor_do(run->monitor, "migrate-set-parameters", parameters, run->why) &&
+        monitor_do(run->monitor, "migrate-set-capabilities", json_object_get(all), run->why) &&
+        monitor_give_file(run->monitor, "stream", run->transfer->stream, run->why);
+    close(run->transfer->stream);
+    run->transfer->stream = -1;
+    return is_ready &&
+           monitor_do(run->monitor, command, MEMBERS(STRING("uri", "fd:stream")), run->why);
+}
+
+// `look` gets each answer of query-migrate, unless it is NULL.
+static bool await_migration(struct run *run,
+                            bool (*look)(struct run *run, struct json_object *state))
+{
+    while (await_news(run->transfer, run->peer.file)) {
+        CLEANUP_JSON struct json_object *state =
+            monitor_ask(run->monitor, "query-migrate", NULL, run->why);
+        if (state == NULL || (look != NULL && !look(run, state)))
+            return false;
+        if (has_status(state, "completed"))
+            return true;
+        if (has_status(state, "failed") || has_status(state, "cancelled")) {
+            text_fail(run->why, CODE_MOVE, "QEMU's migration has failed: %.300s",
+                      json_text_or(state, "error-desc", "see the VM's log"));
+            return false;
+        }
+    }
+    return false;
+}
+
+// --- leaving -------------------------------------------------------------------------------------
+
+static bool put_facts(struct run *run)
+{
+    const struct transfer *transfer = run->transfer;
+    CLEANUP_JSON struct json_object *facts =
+        MEMBERS(FLAG("paused", transfer->is_paused),
+                FLAG("emulated", transfer->parts->driver->is_emulated));
+    if (!parts_tell(transfer->parts, facts, run->why))
+        return false;
+    const char *text = json_object_to_json_string_ext(facts, JSON_C_TO_STRING_PLAIN);
+    return section_put(&run->peer, "facts", text, strlen(text));
+}
+
+static bool get_wish(struct run *run)
+{
+    if (!section_expect(&run->peer, "wish") || run->peer.length != sizeof(run->wish))
+        return false;
+    memcpy(&run->wish, run->peer.bytes, sizeof(run->wish));
+    return true;
+}
+
+// A snapshot's file must not outgrow the memory by much, so its guest is not given long.
+static bool is_stuck(struct run *run, const struct transfer_progress *progress)
+{
+    uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
+    if (run->wish.kind == DEPARTURE_SNAPSHOTS)
+        return progress->round_count > SNAPSHOT_ROUNDS;
+    if (progress->throttle_percent < THROTTLE_MAX)
+        run->throttled_ms = now_ms;
+    return now_ms - run->throttled_ms > THROTTLED_MS_MAX;
+}
+
+static bool look_at_copy(struct run *run, struct json_object *state)
+{
+    struct json_object *ram = json_object_object_get(state, "ram");
+    double megabits_per_s = json_object_get_double(json_object_object_get(ram, "mbps"));
+    const struct transfer_progress progress = {
+        .copied_bytes = json_number(ram, "transferred"),
+        .left_bytes = json_number(ram, "remaining"),
+        .bytes_per_s =
+            megabits_per_s > 0 && megabits_per_s < 1e9 ? (uint64_t)(megabits_per_s * 1e6 / 8) : 0,
+        .dirty_bytes_per_s = json_number(ram, "dirty-pages-rate") * PAGE_BYTES,
+        .round_count = json_number(ram, "dirty-sync-count"),
+        .throttle_percent = json_number(state, "cpu-throttle-percentage")};
+    if (!section_put(&run->peer, "progress", &progress, sizeof(progress)))
+        return false;
+    if (!is_stuck(run, &progress) || !has_status(state, "active"))
+        return true;
+    if (run->wish.if_busy == DEPARTURE_FORCE)
+        return monitor_do(run->monitor, "stop", NULL, run->why);
+    text_fail(run->why, CODE_TOO_BUSY,
+              "the guest writes to its memory faster than it can be copied; raise --downtime, or "
+              "use --if-busy force");
+    return false;
+}
+
+// QEMU sends a guest only once unless it has run since. So a paused one, whose last move ended
+// here, runs for a moment.
+static bool make_movable(struct run *run)
+{
+    CLEANUP_JSON struct json_object *state =
+        monitor_ask(run->monitor, "query-status", NULL, run->why);
+    return state != NULL && (!has_status(state, "postmigrate") ||
+                             (monitor_do(run->monitor, "cont", NULL, run->why) &&
+                              monitor_do(run->monitor, "stop", NULL, run->why)));
+}
+
+static bool send_guest(struct run *run)
+{
+    const struct departure_wish *wish = &run->wish;
+    struct transfer *transfer = run->transfer;
+    run->throttled_ms = clock_now_ms(CLOCK_MONOTONIC);
+    if (!make_movable(run) ||
+        (wish->kind == DEPARTURE_SAVES && !monitor_do(run->monitor, "stop", NULL, run->why)))
+        return false;
+    struct json_object *parameters = MEMBERS(
+        NUMBER("max-bandwidth", wish->bytes_per_s != 0 ? wish->bytes_per_s : NO_BANDWIDTH_LIMIT),
+        NUMBER("downtime-limit",
+               wish->downtime_ms < DOWNTIME_MS_MAX ? wish->downtime_ms : DOWNTIME_MS_MAX),
+        NUMBER("cpu-throttle-initial", 50), NUMBER("cpu-throttle-increment", 20));
+    return begin_migration(run, "migrate", parameters) && await_migration(run, look_at_copy) &&
+           parts_leave(transfer->parts, run->why) &&
+           section_put_number(&run->peer, "frozen", transfer->is_paused ? 0 : transfer->frozen_ns);
+}
+
+static bool measure(struct run *run)
+{
+    if (!monitor_do(run->monitor, "calc-dirty-rate", MEMBERS(NUMBER("calc-time", 1)), run->why))
+        return false;
+    while (await_news(run->transfer, run->peer.file)) {
+        CLEANUP_JSON struct json_object *state =
+            monitor_ask(run->monitor, "query-dirty-rate", NULL, run->why);
+        const struct transfer_progress progress = {.dirty_bytes_per_s =
+                                                       json_number(state, "dirty-rate") << 20};
+        if (state == NULL || has_status(state, "measured"))
+            return state != NULL &&
+                   section_put(&run->peer, "progress", &progress, sizeof(progress));
+    }
+    return false;
+}
+
+static bool leave(struct run *run)
+{
+    return put_facts(run) && get_wish(run) &&
+           (run->wish.kind == DEPARTURE_MEASURES ? measure(run) : send_guest(run));
+}
+
+// --- arriving ------------------------------------------------------------------------------------
+
+static bool arrive(struct run *run)
+{
+    return begin_migration(run, "migrate-incoming", MEMBERS(NUMBER("announce-rounds", 0))) &&
+           section_say(&run->peer, "fits") && await_migration(run, NULL) &&
+           parts_start(run->transfer->parts, run->why) && section_say(&run->peer, "loaded");
+}
+
+// --- both ----------------------------------------------------------------------------------------
+
+void transfer_run(struct transfer *transfer)
+{
+    TEXT(why, 600);
+    struct run run = {
+        .transfer = transfer, .monitor = &transfer->parts->driver->monitor, .why = &why};
+    section_stream_open(&run.peer, transfer->sections, "the mover", &why);
+    if (!(transfer->way == TRANSFER_LEAVES ? leave(&run) : arrive(&run)))
+        section_put_error(&run.peer);
+    section_stream_close(&run.peer);
+    cleanup_close_descriptor(&transfer->stream);
+}
+
+static bool is_migrating(struct monitor *monitor)
+{
+    TEXT(ignored, 1);
+    CLEANUP_JSON struct json_object *state = monitor_ask(monitor, "query-migrate", NULL, &ignored);
+    return json_string(state, "status") != NULL && !has_status(state, "completed") &&
+           !has_status(state, "failed") && !has_status(state, "cancelled") &&
+           !has_status(state, "none");
+}
+
+// QEMU's thread changes the guest's state for a moment after it has announced the end.
+static bool is_finishing(struct monitor *monitor)
+{
+    TEXT(ignored, 1);
+    CLEANUP_JSON struct json_object *state = monitor_ask(monitor, "query-status", NULL, &ignored);
+    return has_status(state, "finish-migrate");
+}
+
+void transfer_end(struct transfer *transfer)
+{
+    struct driver *driver = transfer->parts->driver;
+    if (transfer->way == TRANSFER_ARRIVES)
+        return;
+    if (is_migrating(&driver->monitor))
+        driver_command(driver, "migrate_cancel", NULL);
+    while (is_migrating(&driver->monitor) || is_finishing(&driver->monitor))
+        await_news(transfer, -1);
+}

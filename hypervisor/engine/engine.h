@@ -42,6 +42,7 @@ enum order {
     ORDER_LEND = 'l',        // `number`: bytes of its memory that the guest shall lend to the host
     ORDER_GROW = 'g',        // `number`: bytes that it shall have besides those it started with
     ORDER_ASK = 'a',         // the guest for REPORT_MEMORY of each kind
+    ORDER_VCPUS = 'v',       // `number`: how many it shall have, up to the hardware's `vcpus_max`
     // `index` is a slot of the PCI bus. A disk is at the socket that was named for that slot when
     // the life began; a card comes by plug_card.
     ORDER_PLUG = 'i',
@@ -64,6 +65,7 @@ enum report {
     REPORT_WATCHDOG = 'W',  // the guest is reset, since it was silent
     REPORT_CLOCK = 'T',     // the guest has set its RTC (struct machine_clock)
     REPORT_MEMORY = 'M',    // `number` of the kind `index`, below VIRTIO_MEM_KINDS
+    REPORT_VCPUS = 'V',     // ORDER_VCPUS is over, and the guest has `number`
     REPORT_DISK_GONE = 'G', // nobody serves one of its disks, or it has no space: requests wait
     REPORT_DISKS_BACK = 'B',
     REPORT_NVRAM = 'N',   // the guest has changed the enum nvram_kind `index`
@@ -134,8 +136,7 @@ enum engine_ability {
 struct engine {
     const char *name;
     unsigned abilities; // a bit for each enum engine_ability
-    // The features that this host can contribute to a CPU baseline.
-    bool (*find_cpu)(struct cpu_features *features, struct text *why);
+    bool emulates;      // the processors on a host without KVM, where no CPU baseline can fail
 
     // Whether this host has what the engine needs for that machine.
     bool (*check_host)(const struct machine_options *machine, struct text *why);
@@ -171,6 +172,10 @@ struct engine {
     // Serves a further connection of a migration to this host, whose first section was "stream".
     void (*serve_stream)(struct section_stream *from);
 };
+
+// The features that this host's KVM can contribute to a CPU baseline, which is the same for all
+// engines. False with CODE_KVM in `why`.
+bool engine_find_cpu(struct cpu_features *features, struct text *why);
 
 // The engine that runs `machine`, and the one of a machine that names none.
 const struct engine *engine_of(const struct machine_options *machine);

@@ -318,6 +318,7 @@ _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started)
     vm_run_path(vm, "console", console);
     vm_run_path(vm, "control", control);
     vm_run_path(vm, "agent", agent);
+    vm->machine.name = vm->name;
     vm->machine.ports[0] = (struct virtio_console_options){KEEPER_AGENT_PORT, agent};
     const struct control_socket_config config = {keeper.base, control, keeper_command, &keeper};
     watch(&keeper, take_signals(), on_signal);

@@ -242,7 +242,7 @@ bool tool_settle_baseline(struct vm *vm, struct text *why)
     TEXT(ignored, 1);
     if (!cpu_baseline_settle(vm, why))
         return false;
-    if (is_new && cpu_volume_of(vm->directory, volume) &&
+    if (is_new && cpu_baseline_applies(&vm->machine) && cpu_volume_of(vm->directory, volume) &&
         cpu_volume_read_nodes(volume, &nodes, &ignored))
         note_unrecorded(&nodes);
     return true;
@@ -270,12 +270,23 @@ static bool suits_all_nodes(const struct survey *survey, const struct cpu_featur
     return true;
 }
 
+// A host without KVM has no say, so any recorded node stands for it.
+static bool find_reference(const struct survey *survey, struct cpu_features *host, struct text *why)
+{
+    TEXT(ignored, 1);
+    if (survey->nodes.count == 0)
+        return engine_find_cpu(host, why);
+    if (!engine_find_cpu(host, &ignored))
+        *host = survey->nodes.each[0].features;
+    return true;
+}
+
 static bool set_default(struct survey *survey, enum hardware_cpu baseline, struct text *why)
 {
     struct cpu_features host = {0};
-    return (baseline <= HARDWARE_CPU_HOST || engine_default()->find_cpu(&host, why)) &&
-           cpu_baseline_resolve(baseline, &host, &survey->nodes, &survey->standard, why) &&
+    return (baseline <= HARDWARE_CPU_HOST || find_reference(survey, &host, why)) &&
            suits_all_nodes(survey, &host, baseline, why) &&
+           cpu_baseline_resolve(baseline, &host, &survey->nodes, &survey->standard, why) &&
            cpu_volume_write_default(survey->volume, &survey->standard, why);
 }
 
@@ -313,8 +324,7 @@ static bool survey_nodes(const struct cli_call *call, struct survey *survey, str
     TEXT(note, PATH_MAX + 200);
     if (!find_volume(call->operands[0], survey->volume, why))
         return false;
-    if (!engine_default()->find_cpu(&host, &note) ||
-        !cpu_volume_record(survey->volume, &host, &note))
+    if (!engine_find_cpu(&host, &note) || !cpu_volume_record(survey->volume, &host, &note))
         escape_fprintf(stderr, "lunvm: this node's record is not updated: %s\n", note.bytes);
     for (int i = 0; i < call->given_count; i++) {
         if (strcmp(call->given[i].option->name, "forget") == 0 &&

@@ -12,7 +12,6 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/engine/channel/nic_orders.h"
-#include "hypervisor/engine/native/cpu/cpu_host.h"
 #include "hypervisor/engine/native/machine/life.h"
 #include "hypervisor/engine/native/moving/receiving.h"
 #include "hypervisor/engine/native/moving/sending.h"
@@ -148,7 +147,6 @@ static bool receive(struct life *life, struct arrival *arrival, const struct vm 
 const struct engine native_engine = {
     .name = "compact",
     .abilities = (1u << ENGINE_ABILITIES) - 1,
-    .find_cpu = cpu_host_features,
     .check_host = check_host,
     .begin = begin,
     .order = give_order,

@@ -186,6 +186,7 @@ static void end_receiving(struct life *life)
 
 const struct engine qemu_engine = {
     .name = "qemu",
+    .emulates = true,
     .check_host = check_host,
     .begin = begin,
     .order = give_order,

@@ -118,7 +118,7 @@ void cpu_volumes_record(void)
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     struct cpu_features host;
     TEXT(ignored, 1);
-    if (engine_default()->find_cpu(&host, &ignored))
+    if (engine_find_cpu(&host, &ignored))
         mount_type_list_volumes(&volumes);
     for (size_t i = 0; i < volumes.count; i++)
         cpu_volume_record(volumes.each[i], &host, &ignored);
@@ -228,7 +228,7 @@ static bool choose_features(const char *volume, const struct hardware *hardware,
     if (features->baseline == hardware->cpu)
         return true;
     CLEANUP_FREE struct cpu_nodes *nodes = memory_new(sizeof(*nodes));
-    return engine_default()->find_cpu(&host, why) &&
+    return engine_find_cpu(&host, why) &&
            (volume[0] == '\0' || cpu_volume_read_nodes(volume, nodes, why)) &&
            cpu_baseline_resolve(hardware->cpu, &host, nodes, features, why);
 }
@@ -244,8 +244,15 @@ static void try_to_record(const char *volume)
 {
     struct cpu_features host;
     TEXT(ignored, 1);
-    if (engine_default()->find_cpu(&host, &ignored))
+    if (engine_find_cpu(&host, &ignored))
         cpu_volume_record(volume, &host, &ignored);
+}
+
+bool cpu_baseline_applies(const struct machine_options *machine)
+{
+    struct cpu_features host;
+    TEXT(ignored, 1);
+    return !engine_of(machine)->emulates || engine_find_cpu(&host, &ignored);
 }
 
 bool cpu_baseline_settle(struct vm *vm, struct text *why)
@@ -253,7 +260,8 @@ bool cpu_baseline_settle(struct vm *vm, struct text *why)
     struct hardware *hardware = &vm->machine.hardware;
     struct cpu_features features;
     char volume[PATH_MAX];
-    if (!hardware_has_level(hardware, 2))
+    if (!hardware_has_level(hardware, 2) ||
+        (hardware->cpu > HARDWARE_CPU_HOST && !cpu_baseline_applies(&vm->machine)))
         return true;
     cpu_volume_of(vm->directory, volume);
     bool is_chosen = choose_features(volume, hardware, &features, why);

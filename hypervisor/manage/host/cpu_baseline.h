@@ -15,6 +15,7 @@
 
 #include "hypervisor/vm/hardware/hardware.h"
 
+struct machine_options;
 struct text;
 struct vm;
 
@@ -50,6 +51,9 @@ bool cpu_volume_write_default(const char *volume, const struct cpu_features *fea
 bool cpu_baseline_resolve(enum hardware_cpu baseline, const struct cpu_features *host,
                           const struct cpu_nodes *nodes, struct cpu_features *features,
                           struct text *why);
+
+// False where the VM would be emulated. Its own baseline then waits for a host with KVM.
+bool cpu_baseline_applies(const struct machine_options *machine);
 
 // Before a VM that is locked starts here: gives it the features of its baseline if it does not
 // have them yet, and saves them in vm.json. If it has a baseline, this node is recorded too.

@@ -55,18 +55,19 @@ static bool has_files(const struct vm *vm, bool is_thorough, struct text *why)
     return has_all;
 }
 
-static bool has_cpu(const struct hardware *hardware, struct text *why)
+static bool has_cpu(const struct machine_options *machine, struct text *why)
 {
+    const struct hardware *hardware = &machine->hardware;
     struct cpu_features offered;
-    return hardware->cpu_features.baseline <= HARDWARE_CPU_HOST ||
-           (engine_default()->find_cpu(&offered, why) &&
+    return hardware->cpu_features.baseline <= HARDWARE_CPU_HOST || !cpu_baseline_applies(machine) ||
+           (engine_find_cpu(&offered, why) &&
             cpu_features_meet(&offered, &hardware->cpu_features, why));
 }
 
 bool host_fitness_check_hardware(const struct vm *vm, struct text *why)
 {
     const struct hardware *hardware = &vm->machine.hardware;
-    return (!hardware->has_tpm || swtpm_is_installed(why)) && has_cpu(hardware, why);
+    return (!hardware->has_tpm || swtpm_is_installed(why)) && has_cpu(&vm->machine, why);
 }
 
 bool host_fitness_check(const struct vm *vm, bool is_thorough, struct text *why)

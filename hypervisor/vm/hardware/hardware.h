@@ -29,6 +29,7 @@ enum hardware_cpu {
 };
 
 enum { CPU_FEATURE_WORDS = 28 };
+enum { HARDWARE_PASSED_MAX = 8, HARDWARE_PASSED_NAME_BYTES = 32 };
 
 // A set of CPU features (hypervisor/vm/hardware/cpu_features.h).
 struct cpu_features {
@@ -46,9 +47,14 @@ struct hardware {
 
     // Processors
     unsigned sockets, cores, threads; // 0: derived from the vCPU count
+    unsigned vcpus_max;               // that it may get while it runs; 0: no more than it has
     unsigned has_nested, has_pmu, has_hyperv;
     unsigned cpu;                     // enum hardware_cpu
     struct cpu_features cpu_features; // of the baseline (hypervisor/manage/host/cpu_baseline.h)
+
+    // Pass-through: names that each host maps to its devices (hypervisor/vm/passthrough)
+    char passed[HARDWARE_PASSED_MAX][HARDWARE_PASSED_NAME_BYTES];
+    unsigned passed_count;
 
     // Board
     unsigned clock;                    // enum hardware_clock

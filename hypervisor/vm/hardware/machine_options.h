@@ -94,6 +94,7 @@ struct machine_cdrom {
 };
 
 struct machine_options {
+    const char *name;          // of the VM, for messages; set by the supervisor
     uint64_t memory_bytes;     // machine_can_have_memory
     uint64_t memory_max_bytes; // that it may get while it runs; 0: no more than it has
     enum guest_pages pages;

@@ -21,6 +21,10 @@ enum tool_exit {
 // "lunfs: ..." on standard error; returns `exit_code`.
 int tool_fail(int exit_code, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
+struct due_jobs;
+// The subcommand run-due, which a timer starts. Returns its exit code.
+int tool_run_due(const struct due_jobs *jobs);
+
 // --- shared by verbs that show something -----------------------------------------------------
 
 struct json_object;

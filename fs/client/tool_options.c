@@ -6,6 +6,7 @@
 
 #include "base/cli/json.h"
 #include "base/escape.h"
+#include "base/host/due_jobs.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -25,6 +26,14 @@ int tool_fail(int exit_code, const char *format, ...)
     fputc('\n', stderr);
     va_end(arguments);
     return exit_code;
+}
+
+int tool_run_due(const struct due_jobs *jobs)
+{
+    TEXT(why, EVENT_MESSAGE_BYTES);
+    if (due_jobs_run(jobs, &why))
+        return TOOL_EXIT_OK;
+    return why.length > 0 ? tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes) : TOOL_EXIT_FAILURE;
 }
 
 bool tool_find(const char *what, struct tool_target *target)

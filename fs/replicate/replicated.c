@@ -241,6 +241,19 @@ bool replicated_lock(struct replicated *replicated, unsigned timeout_s)
     return load(replicated, true);
 }
 
+bool replicated_try_lock(struct replicated *replicated, bool *is_for_others)
+{
+    *is_for_others = false;
+    if (!load(replicated, true))
+        return false;
+    replicated->lock = tool_lock_try(&replicated->control, LOCK, replicated->why);
+    *is_for_others = replicated->lock == -EAGAIN || replicated->lock == -EROFS;
+    if (replicated->lock < 0)
+        return false;
+    unlinkat(replicated->control.fd, YIELD, 0);
+    return load(replicated, true);
+}
+
 bool replicated_holds_lock(const struct replicated *replicated)
 {
     return tool_lock_check(replicated->lock, &replicated->control, LOCK, replicated->why);

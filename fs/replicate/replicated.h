@@ -64,6 +64,9 @@ bool replicated_is_missing(const char *path);
 bool replicated_open_missing(struct replicated *replicated, const char *path);
 // Takes the lock, and reads the record again. If it waits, it asks a receiver to yield.
 bool replicated_lock(struct replicated *replicated, unsigned timeout_s);
+// The same without waiting. `*is_for_others`: it has failed only
+// because another process has the lock, or because this node's mount is read-only.
+bool replicated_try_lock(struct replicated *replicated, bool *is_for_others);
 bool replicated_holds_lock(const struct replicated *replicated);
 bool replicated_should_yield(const struct replicated *replicated);
 // Makes the record durable. Needs the lock.

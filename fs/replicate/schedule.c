@@ -1,28 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/replicate/schedule.h"
 
-#include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/replicate/roles.h"
+#include "fs/replicate/sender.h"
 #include "fs/replicate/states.h"
 
-enum {
-    JOBS_AT_ONCE = 4,
-    RETRY_S = 60,
-    EARLY_S = 5, // else a timer that fires once an interval would miss every second turn
-    RESCAN_S = 30,
-    POLL_US = 50000,
-    CACHE_INTERVAL_S = 10,
-};
+enum { JOBS_AT_ONCE = 4, RETRY_S = 60, CACHE_INTERVAL_S = 10 };
 
 struct json_object *schedule_describe(struct json_object *record)
 {
@@ -54,19 +45,21 @@ struct json_object *schedule_describe(struct json_object *record)
     return status;
 }
 
-bool schedule_is_due(struct json_object *record)
+static bool schedule_is_due(struct json_object *record)
 {
     const char *role = json_text(record, "role");
-    time_t now = time(NULL), last = (time_t)json_number(record, "attempt_time");
-    time_t wait_s = (time_t)json_number(record, "interval_seconds");
+    const struct job_times times = {
+        .interval_s = json_number(record, "interval_seconds"),
+        .retry_s = RETRY_S,
+        .attempt = json_number(record, "attempt_time"),
+        .has_failed = *json_text(record, "error") != '\0' || *json_text(record, "unsent") != '\0',
+    };
     if (strcmp(role, ROLE_DEMOTING) == 0)
         return true;
     if (replicated_is_copied(record) || strcmp(role, ROLE_PRIMARY) != 0 ||
         json_text(record, "target")[0] == '\0')
         return false;
-    if (json_text(record, "error")[0] != '\0' || json_text(record, "unsent")[0] != '\0')
-        wait_s = MIN(wait_s, RETRY_S);
-    return last > now + RETRY_S || now + EARLY_S >= last + wait_s;
+    return job_is_due_after_interval(&times, (uint64_t)time(NULL));
 }
 
 // --- volumes -------------------------------------------------------------------------------------
@@ -112,31 +105,6 @@ const struct volume_cache replication_cache = {".replication", CACHE_INTERVAL_S,
 
 // --- running -------------------------------------------------------------------------------------
 
-struct round {
-    bool (*run)(const char *directory);
-    struct json_object *started; // directory: time, so that one that fails at once does not spin
-    unsigned running;
-    bool has_failed;
-};
-
-static void start_if_due(struct round *round, struct json_object *record)
-{
-    const char *directory = json_text(record, "directory");
-    time_t now = time(NULL);
-    if (round->running == JOBS_AT_ONCE || !schedule_is_due(record) ||
-        now < (time_t)json_number(round->started, directory) + RETRY_S)
-        return;
-    json_add_number(round->started, directory, (uint64_t)now);
-    fflush(NULL);
-    pid_t pid = fork();
-    if (pid == 0)
-        _exit(round->run(directory) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE);
-    if (pid > 0)
-        round->running++;
-    else
-        round->has_failed = tool_fail(TOOL_EXIT_FAILURE, "%s: %s", directory, strerror(errno));
-}
-
 static int compare_attempts(const void *left, const void *right)
 {
     uint64_t first = json_number(*(struct json_object *const *)left, "attempt_time");
@@ -144,43 +112,47 @@ static int compare_attempts(const void *left, const void *right)
     return (first > second) - (first < second);
 }
 
-static void scan(struct round *round, const char *mount)
+static bool add_due(struct paths *directories, const char *mount)
 {
     TEXT(why, TOOL_TREE_WHY_BYTES);
     CLEANUP_JSON struct json_object *records = replicated_list(mount, &why);
     if (records == NULL) {
-        round->has_failed = tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
-        return;
+        tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+        return false;
     }
-    volume_cache_renew(&replication_cache, mount, json_object_array_length(records) > 0);
+    volume_cache_renew(&replication_cache, mount, json_length(records) > 0);
     json_object_array_sort(records, compare_attempts);
-    for (size_t i = 0; i < json_object_array_length(records); i++)
-        start_if_due(round, json_object_array_get_idx(records, i));
+    for (size_t i = 0; i < json_length(records); i++) {
+        if (schedule_is_due(json_at(records, i)))
+            paths_add(directories, json_text(json_at(records, i), "directory"));
+    }
+    return true;
 }
 
-static void wait_for_one(struct round *round)
+static bool list_due(struct paths *directories)
 {
-    int status = 0;
-    for (time_t end = time(NULL) + RESCAN_S; time(NULL) < end; usleep(POLL_US)) {
-        if (waitpid(-1, &status, WNOHANG) != 0) {
-            round->running--;
-            round->has_failed |= status != 0;
-            return;
-        }
-    }
+    CLEANUP_PATHS struct paths mounts = {.count = 0};
+    bool is_whole = true;
+    mount_type_list_volumes(&mounts);
+    for (size_t i = 0; i < mounts.count; i++)
+        is_whole = add_due(directories, mounts.each[i]) && is_whole;
+    return is_whole;
 }
 
-bool schedule_run_due(bool (*run)(const char *directory))
+// Another node may have the job, or may have just done it.
+static bool run_if_due(const char *directory)
 {
-    CLEANUP_JSON struct json_object *started = json_object_new_object();
-    struct round round = {.run = run, .started = started};
-    for (;;) {
-        CLEANUP_PATHS struct paths mounts = {.count = 0};
-        mount_type_list_volumes(&mounts);
-        for (size_t i = 0; i < mounts.count; i++)
-            scan(&round, mounts.each[i]);
-        if (round.running == 0)
-            return !round.has_failed;
-        wait_for_one(&round);
-    }
+    struct transfer transfer = {0};
+    bool is_for_others = false;
+    TEXT(why, TOOL_TREE_WHY_BYTES);
+    REPLICATED(source, &why);
+    bool is_done = replicated_open(&source, directory) &&
+                   replicated_try_lock(&source, &is_for_others) && roles_recover(&source) &&
+                   (!schedule_is_due(source.record) || sender_run(&source, &transfer));
+    if (!is_done && !is_for_others)
+        tool_fail(TOOL_EXIT_FAILURE, "cannot replicate %s: %s", directory, why.bytes);
+    return is_done || is_for_others;
 }
+
+const struct due_jobs replication_jobs = {
+    .list = list_due, .run = run_if_due, .at_once = JOBS_AT_ONCE, .again_s = RETRY_S};

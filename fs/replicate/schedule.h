@@ -2,6 +2,7 @@
 // The jobs of this node's volumes: which are due, and how old their copies are.
 #pragma once
 
+#include "base/host/due_jobs.h"
 #include "fs/client/volume_cache.h"
 #include "fs/replicate/replicated.h"
 
@@ -11,9 +12,7 @@ struct metrics;
 struct json_object *schedule_describe(struct json_object *record);
 // Those of the volume that holds `mount`, or with NULL of all volumes. NULL with a reason in `why`.
 struct json_object *schedule_list(const char *mount, struct text *why);
-bool schedule_is_due(struct json_object *record);
-// Runs the jobs that are due, a few at a time, each in a child process that calls `run`. While one
-// lasts, others that become due are started too. False if one has failed; that was printed.
-bool schedule_run_due(bool (*run)(const char *directory));
+// The transfers that are due, by their directories.
+extern const struct due_jobs replication_jobs;
 // {"directories": [description]}
 extern const struct volume_cache replication_cache;

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/host/child.h"
+#include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/json.h"
@@ -37,29 +38,29 @@ struct run {
     struct text *message; // why it has failed, or what lunvm has said
 };
 
-uint64_t schedule_due_time(struct json_object *record)
+static struct job_times times_of(struct json_object *record)
 {
-    uint64_t interval = json_number(record, "interval_seconds");
-    uint64_t last = json_number(record, "last_success");
-    return last != 0 ? (last / interval + 1) * interval : json_number(record, "added");
+    return (struct job_times){
+        .interval_s = json_number(record, "interval_seconds"),
+        .retry_s = RETRY_S,
+        .added = json_number(record, "added"),
+        .attempt = json_number(record, "last_attempt"),
+        .success = json_number(record, "last_success"),
+        .has_failed = json_flag(record, "failed"),
+    };
 }
 
-// A node with a wrong clock would otherwise suspend the schedule without a sign.
-static bool is_from_the_future(struct json_object *record, uint64_t now)
+uint64_t schedule_due_time(struct json_object *record)
 {
-    return schedule_due_time(record) > now + json_number(record, "interval_seconds") + RETRY_S;
+    const struct job_times times = times_of(record);
+    return job_next_period(&times);
 }
 
 static bool is_due(struct json_object *record, uint64_t now)
 {
-    if (record == NULL)
-        return false;
-    uint64_t attempt = json_number(record, "last_attempt"), due = schedule_due_time(record);
-    uint64_t interval = json_number(record, "interval_seconds");
-    bool has_just_failed = json_flag(record, "failed") && now - attempt < RETRY_S &&
-                           now / interval == attempt / interval;
-    return *json_text(record, "pending") != '\0' ||
-           ((now >= due || is_from_the_future(record, now)) && !has_just_failed);
+    const struct job_times times = times_of(record);
+    return record != NULL &&
+           (*json_text(record, "pending") != '\0' || job_is_due_in_period(&times, now));
 }
 
 // --- other programs ------------------------------------------------------------------------------
@@ -233,12 +234,13 @@ static bool take_snapshot(struct run *run)
     run->is_vm = faccessat(folder, "vm.json", F_OK, AT_SYMLINK_NOFOLLOW) == 0;
     if (!take_over(run))
         return false;
-    if (is_from_the_future(run->record, run->now)) {
+    const struct job_times times = times_of(run->record);
+    if (job_is_ahead(&times, run->now)) {
         text_add(run->message, "the last snapshot is dated in the future; correct the clocks of "
                                "all nodes, and add the schedule again");
         return false;
     }
-    bool is_wanted = run->now >= schedule_due_time(run->record);
+    bool is_wanted = run->now >= job_next_period(&times);
     return (!is_wanted || (check_not_emptied(run) && create(run))) && prune(run);
 }
 
@@ -308,7 +310,7 @@ static bool run_if_due(struct schedule *schedule, struct text *why)
            (!is_due(schedule->record, now) || run_locked(schedule, now));
 }
 
-bool schedule_run_volume(const char *mount)
+static bool run_volume(const char *mount)
 {
     struct schedule_store store;
     CLEANUP_PATHS struct paths ids = {.count = 0};
@@ -332,3 +334,11 @@ bool schedule_run_volume(const char *mount)
     schedule_store_close(&store);
     return is_good;
 }
+
+static bool list_volumes(struct paths *mounts)
+{
+    mount_type_list_volumes(mounts);
+    return true;
+}
+
+const struct due_jobs schedule_jobs = {.list = list_volumes, .run = run_volume};

@@ -5,12 +5,14 @@
 // gets one snapshot. Nodes whose clocks differ a little therefore agree on whether it was taken.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
+
+#include "base/host/due_jobs.h"
 
 struct json_object;
 
 // When the next snapshot is due, in seconds since 1970. A past time: it has not been taken.
 uint64_t schedule_due_time(struct json_object *record);
-// False if a schedule of the volume has failed, which was printed and posted as an event.
-bool schedule_run_volume(const char *mount);
+// A job is a whole volume, because listing the schedules of one that is stalled or frozen would
+// hold up the others. A schedule that fails is also posted as an event.
+extern const struct due_jobs schedule_jobs;

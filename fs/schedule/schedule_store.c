@@ -131,13 +131,9 @@ bool schedule_lock(struct schedule *schedule, struct text *why)
 
 bool schedule_try_lock(struct schedule *schedule, bool *is_busy, struct text *why)
 {
-    const struct tool_directory *folder = &schedule->store->folder;
-    struct file_name name = name_of(schedule, "lock");
-    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    schedule->lock = path_beneath_open(folder->fd, name.bytes, O_RDWR | O_CREAT, 0600);
-    bool is_locked = schedule->lock >= 0 && fcntl(schedule->lock, F_OFD_SETLK, &whole) == 0;
-    *is_busy = !is_locked && errno == EAGAIN;
-    return is_locked || tool_tree_fail(why, folder, name.bytes, "cannot lock it");
+    schedule->lock = tool_lock_try(&schedule->store->folder, name_of(schedule, "lock").bytes, why);
+    *is_busy = schedule->lock == -EAGAIN;
+    return schedule->lock >= 0;
 }
 
 bool schedule_save(const struct schedule *schedule, struct text *why)

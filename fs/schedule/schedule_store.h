@@ -32,7 +32,7 @@ struct schedule_store {
 struct schedule {
     struct schedule_store *store;
     char id[SCHEDULE_ID_BYTES];
-    int lock;                   // or -1
+    int lock;                   // negative without it
     struct json_object *record; // NULL: there is no such schedule
 };
 

@@ -182,28 +182,11 @@ static int run_transfer(const struct cli_call *call)
                        hands_over ? ", which is now primary" : "");
 }
 
-// Another node may have the job, or may have just done it.
-static bool run_if_due(const char *directory)
-{
-    struct transfer transfer = {0};
-    TEXT(why, TOOL_TREE_WHY_BYTES);
-    REPLICATED(source, &why);
-    if (replicated_open(&source, directory)) {
-        if (!replicated_lock(&source, 0))
-            return true;
-        if (roles_recover(&source) &&
-            (!schedule_is_due(source.record) || sender_run(&source, &transfer)))
-            return true;
-    }
-    tool_fail(TOOL_EXIT_FAILURE, "cannot replicate %s: %s", directory, why.bytes);
-    return false;
-}
-
 static int run_due(const struct cli_call *call)
 {
     (void)call;
     prepare_process();
-    return schedule_run_due(run_if_due) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+    return tool_run_due(&replication_jobs);
 }
 
 static int run_promote(const struct cli_call *call)

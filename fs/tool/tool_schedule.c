@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <time.h>
 
 #include "base/cleanup.h"
@@ -283,25 +282,10 @@ static int run_list(const struct cli_call *call)
 
 // --- run-due -------------------------------------------------------------------------------------
 
-// Each volume has a process, so that one that is stalled or frozen does not hold up the others.
 static int run_due(const struct cli_call *call)
 {
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
-    int result = TOOL_EXIT_OK, status;
     (void)call;
-    if (geteuid() != 0)
-        return refuse_user();
-    mount_type_list_volumes(&volumes);
-    for (size_t i = 0; i < volumes.count; i++) {
-        pid_t child = fork();
-        if (child == 0)
-            _exit(schedule_run_volume(volumes.each[i]) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE);
-        if (child < 0)
-            result = tool_fail(TOOL_EXIT_FAILURE, "cannot start a process: %s", strerror(errno));
-    }
-    while (TEMP_FAILURE_RETRY(wait(&status)) > 0)
-        result = status == 0 ? result : TOOL_EXIT_FAILURE;
-    return result;
+    return geteuid() == 0 ? tool_run_due(&schedule_jobs) : refuse_user();
 }
 
 // --- command line --------------------------------------------------------------------------------

@@ -123,19 +123,39 @@ static int create_lock_file(const struct tool_directory *directory, const char *
     return result == 0 || errno == EEXIST ? 0 : -errno;
 }
 
-int tool_lock_take(const struct tool_locks *locks, const struct tool_directory *directory,
-                   const char *name, struct text *why)
+// A descriptor, or -errno.
+static int lock_exclusively(const struct tool_directory *directory, const char *name,
+                            unsigned timeout_s)
 {
     int lock;
-    while ((lock = lock_named(directory->fd, name, F_WRLCK, locks->timeout_s)) == -ENOENT) {
+    while ((lock = lock_named(directory->fd, name, F_WRLCK, timeout_s)) == -ENOENT) {
         lock = create_lock_file(directory, name);
         if (lock != 0)
             break;
     }
+    return lock;
+}
+
+int tool_lock_take(const struct tool_locks *locks, const struct tool_directory *directory,
+                   const char *name, struct text *why)
+{
+    int lock = lock_exclusively(directory, name, locks->timeout_s);
     if (lock >= 0)
         return lock;
     fail(locks, directory, name, lock, why);
     return -1;
+}
+
+int tool_lock_try(const struct tool_directory *directory, const char *name, struct text *why)
+{
+    int lock = lock_exclusively(directory, name, 0);
+    if (lock == -ETIMEDOUT)
+        return -EAGAIN;
+    if (lock < 0) {
+        errno = -lock;
+        tool_tree_fail(why, directory, name, "cannot lock it");
+    }
+    return lock;
 }
 
 bool tool_lock_check(int lock, const struct tool_directory *directory, const char *name,

@@ -45,6 +45,9 @@ bool tool_locks_share_ancestors(struct tool_locks *locks, const struct tool_dire
 // Locks a file exclusively, and creates it if needed. A descriptor to close, or -1.
 int tool_lock_take(const struct tool_locks *locks, const struct tool_directory *directory,
                    const char *name, struct text *why);
+// The same without waiting, for a job that any node may do. A descriptor, or -errno. -EAGAIN, which
+// adds nothing to `why`: another process has it.
+int tool_lock_try(const struct tool_directory *directory, const char *name, struct text *why);
 // Whether that lock is still held: a node that was fenced loses it if another takes it meanwhile.
 bool tool_lock_check(int lock, const struct tool_directory *directory, const char *name,
                      struct text *why);

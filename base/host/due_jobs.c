@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "base/host/due_jobs.h"
+
+#include <poll.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "base/cleanup.h"
+#include "base/host/child.h"
+#include "base/host/clock.h"
+#include "base/host/paths.h"
+#include "base/memory.h"
+#include "base/text.h"
+
+enum {
+    EARLY_S = 5, // else a timer that fires once an interval would miss every second turn
+    LIST_AGAIN_MS = 30000,
+};
+
+// --- when a job is due ---------------------------------------------------------------------------
+
+bool job_is_due_after_interval(const struct job_times *times, uint64_t now)
+{
+    uint64_t wait_s =
+        times->has_failed ? MIN(times->interval_s, times->retry_s) : times->interval_s;
+    return times->attempt > now + times->retry_s || now + EARLY_S >= times->attempt + wait_s;
+}
+
+uint64_t job_next_period(const struct job_times *times)
+{
+    return times->success != 0 ? (times->success / times->interval_s + 1) * times->interval_s
+                               : times->added;
+}
+
+bool job_is_ahead(const struct job_times *times, uint64_t now)
+{
+    return job_next_period(times) > now + times->interval_s + times->retry_s;
+}
+
+bool job_is_due_in_period(const struct job_times *times, uint64_t now)
+{
+    bool has_just_failed = times->has_failed && now - times->attempt < times->retry_s &&
+                           now / times->interval_s == times->attempt / times->interval_s;
+    return (now >= job_next_period(times) || job_is_ahead(times, now)) && !has_just_failed;
+}
+
+// --- running -------------------------------------------------------------------------------------
+
+struct start {
+    struct child child;
+    uint64_t time_s;
+};
+
+struct round {
+    const struct due_jobs *jobs;
+    struct paths names;   // of the jobs that were started
+    struct start *starts; // the last of each
+    unsigned running;
+    bool has_failed;
+};
+
+// NULL if the job must not be started now. One that fails at once would otherwise spin.
+static struct start *find_start(struct round *round, const char *name, uint64_t now_s)
+{
+    unsigned again_s = round->jobs->again_s;
+    for (size_t i = 0; i < round->names.count; i++) {
+        struct start *last = &round->starts[i];
+        if (strcmp(round->names.each[i], name) == 0)
+            return last->child.pid == 0 && again_s != 0 && now_s >= last->time_s + again_s ? last
+                                                                                           : NULL;
+    }
+    paths_add(&round->names, name);
+    round->starts = memory_resize(round->starts, round->names.count, sizeof(*round->starts));
+    return &round->starts[round->names.count - 1];
+}
+
+static void start_job(struct round *round, const char *name, struct text *why)
+{
+    uint64_t now_s = clock_now_s(CLOCK_MONOTONIC);
+    struct start *start = find_start(round, name, now_s);
+    if (start == NULL)
+        return;
+    start->time_s = now_s;
+    int result = child_fork(&start->child, &(struct child_options){0});
+    if (result != 0) {
+        text_add(why, "%s%s: cannot start a process: %s", why->length > 0 ? "; " : "", name,
+                 strerror(-result));
+        round->has_failed = true;
+        return;
+    }
+    if (start->child.pid == 0)
+        _exit(round->jobs->run(name) ? EXIT_SUCCESS : EXIT_FAILURE);
+    round->running++;
+}
+
+static void start_listed(struct round *round, struct text *why)
+{
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    unsigned at_once = round->jobs->at_once;
+    round->has_failed |= !round->jobs->list(&names);
+    for (size_t i = 0; i < names.count && (at_once == 0 || round->running < at_once); i++)
+        start_job(round, names.each[i], why);
+}
+
+static void wait_for_any(struct round *round)
+{
+    CLEANUP_FREE struct pollfd *polled = memory_new(round->running * sizeof(*polled));
+    nfds_t count = 0;
+    for (size_t i = 0; i < round->names.count; i++) {
+        if (round->starts[i].child.pid != 0)
+            polled[count++] = (struct pollfd){.fd = round->starts[i].child.ended, .events = POLLIN};
+    }
+    poll(polled, count, LIST_AGAIN_MS);
+    for (size_t i = 0; i < round->names.count; i++) {
+        struct child *child = &round->starts[i].child;
+        if (child->pid == 0 || !child_wait(child, 0))
+            continue;
+        round->has_failed |= child->status != 0;
+        round->running--;
+        child_release(child);
+    }
+}
+
+bool due_jobs_run(const struct due_jobs *jobs, struct text *why)
+{
+    struct round round = {.jobs = jobs};
+    start_listed(&round, why);
+    while (round.running > 0) {
+        wait_for_any(&round);
+        start_listed(&round, why);
+    }
+    paths_deinit(&round.names);
+    free(round.starts);
+    return !round.has_failed;
+}

@@ -11,19 +11,6 @@
 
 enum { WARNINGS_BYTES = 2047 };
 
-bool replicate_program_start(struct child *child, const char *const *arguments, int in, int out,
-                             struct text *why)
-{
-    const struct child_options options = {
-        .input = in, .output = out, .errors = CHILD_CAPTURED, .death_signal = SIGKILL};
-    int result = child_start(child, arguments, &options);
-    if (result == 0)
-        return true;
-    text_add(why, "cannot run %s: %s", arguments[0], strerror(-result));
-    child_release(child);
-    return false;
-}
-
 static void pass_on_warnings(const struct child *child)
 {
     CLEANUP_FREE char *printed = child_read(child->errors, WARNINGS_BYTES, NULL);
@@ -45,4 +32,17 @@ bool replicate_program_finish(struct child *child, struct text *why)
                  child->signal != 0 ? child->signal : child->status);
     child_release(child);
     return is_done;
+}
+
+bool replicate_program_run(const char *const *arguments, struct text *why)
+{
+    const struct child_options options = {.input = CHILD_NOTHING,
+                                          .output = CHILD_NOTHING,
+                                          .errors = CHILD_CAPTURED,
+                                          .death_signal = SIGKILL};
+    CLEANUP_CHILD struct child child;
+    int result = child_start(&child, arguments, &options);
+    if (result != 0)
+        text_add(why, "cannot run %s: %s", arguments[0], strerror(-result));
+    return result == 0 && replicate_program_finish(&child, why);
 }

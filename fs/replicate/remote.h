@@ -3,6 +3,7 @@
 // never reach a shell.
 #pragma once
 
+#include "base/host/ssh.h"
 #include "fs/replicate/programs.h"
 #include "fs/replicate/replicated.h"
 #include "fs/replicate/wire.h"
@@ -21,8 +22,8 @@ bool remote_address_parse(const char *text, struct remote_address *address, stru
 
 struct remote {
     struct wire wire;
-    struct child ssh;
-    char host[REMOTE_NAME_BYTES];
+    struct remote_address address;
+    struct ssh_session session;
     struct json_object *answer; // the latest
 };
 

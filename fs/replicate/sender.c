@@ -138,7 +138,7 @@ static bool send_all(struct replicated *source, struct transfer *transfer)
     json_add_flag(hello, "ignore_vms", transfer->ignores_vms);
     if (!remote_open(&remote, source, "send", hello))
         return false;
-    replicated_set(source, "host", remote.host);
+    replicated_set(source, "host", remote.session.host);
     const char *stray = transfer->precedes_handover ? json_text(remote.answer, "stray") : "";
     bool is_sent =
         (*stray == '\0' ||

@@ -135,10 +135,7 @@ static bool run_snapshot(const char *action, const char *path, const char *name,
     const char *const plain[] = {CHILD_SELF, "snapshot", action, "--", path, name, NULL};
     const char *const unasked[] = {CHILD_SELF, "snapshot", action, "--ignore-vms",
                                    "--",       path,       name,   NULL};
-    struct child child;
-    return replicate_program_start(&child, strcmp(action, "create") == 0 ? plain : unasked,
-                                   CHILD_NOTHING, CHILD_NOTHING, why) &&
-           replicate_program_finish(&child, why);
+    return replicate_program_run(strcmp(action, "create") == 0 ? plain : unasked, why);
 }
 
 bool states_run(const struct replicated *replicated, const char *action, const char *name)

@@ -26,6 +26,11 @@ tests/unit/test_due_jobs_SOURCES   := tests/unit/base/test_due_jobs.c
 tests/unit/test_due_jobs_LIBRARIES := base
 tests/unit/test_due_jobs_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_ssh
+tests/unit/test_ssh_SOURCES   := tests/unit/base/test_ssh.c
+tests/unit/test_ssh_LIBRARIES := base
+tests/unit/test_ssh_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_path_owners
 tests/unit/test_path_owners_SOURCES   := tests/unit/base/test_path_owners.c
 tests/unit/test_path_owners_LIBRARIES := base

@@ -8,10 +8,10 @@
 #include "base/text.h"
 #include "hypervisor/errors/relay.h"
 
-void plan_child_begin(struct plan_child *child, const char *const *arguments, int input, int output)
+void plan_child_begin(struct plan_child *child, const char *const *arguments, int output)
 {
     const struct child_options options = {
-        .input = input,
+        .input = CHILD_NOTHING,
         .output = output,
         .errors = CHILD_CAPTURED,
         .variable = ESCAPE_RAW_JSON_VARIABLE "=1",
@@ -43,7 +43,7 @@ int plan_child_end(struct plan_child *child, struct text *why)
 bool plan_child_run(const char *const *arguments, struct text *why)
 {
     struct plan_child child;
-    plan_child_begin(&child, arguments, CHILD_NOTHING, CHILD_NOTHING);
+    plan_child_begin(&child, arguments, CHILD_NOTHING);
     return plan_child_end(&child, why) == 0;
 }
 
@@ -51,7 +51,7 @@ struct json_object *plan_child_ask(const char *const *arguments, struct text *wh
 {
     struct plan_child child;
     struct json_object *answer = NULL;
-    plan_child_begin(&child, arguments, CHILD_NOTHING, CHILD_CAPTURED);
+    plan_child_begin(&child, arguments, CHILD_CAPTURED);
     if (wait_for(&child, why) == 0 && (answer = child_read_json(child.process.output)) == NULL)
         text_fail(why, CODE_PROGRAM_FAILED, "%s did not answer with JSON", arguments[0]);
     child_release(&child.process);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The programs that do a plan's steps: lunfs, lunvm and ssh. Unlike those of
+// The programs that do a plan's steps: lunfs and lunvm. Unlike those of
 // hypervisor/vm/program.h, they are terminated when this process dies, so that a killed step does
 // not go on behind the command that repeats it.
 #pragma once
@@ -12,9 +12,8 @@ struct plan_child {
     struct child process;
 };
 
-// `input` and `output` are as in struct child_options.
-void plan_child_begin(struct plan_child *child, const char *const *arguments, int input,
-                      int output);
+// `output` is as in struct child_options.
+void plan_child_begin(struct plan_child *child, const char *const *arguments, int output);
 // The exit status, or -1 without one. Unless it is 0, the child's messages are added to `why`.
 int plan_child_end(struct plan_child *child, struct text *why);
 

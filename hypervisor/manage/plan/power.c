@@ -116,8 +116,7 @@ static void begin_stop(const struct site *site, const char *path, bool is_forced
 {
     const char *timeout = is_forced ? NULL : site->plan->shutdown_timeout;
     const char *option = is_forced ? "--force" : timeout != NULL ? "--timeout" : NULL;
-    plan_child_begin(child, CHILD_ARGUMENTS("lunvm", "stop", path, option, timeout), CHILD_NOTHING,
-                     CHILD_NOTHING);
+    plan_child_begin(child, CHILD_ARGUMENTS("lunvm", "stop", path, option, timeout), CHILD_NOTHING);
 }
 
 static bool stop_together(const struct site *site, size_t first, size_t end, bool is_forced,

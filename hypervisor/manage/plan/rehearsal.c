@@ -239,7 +239,7 @@ static bool run_check(const struct site *site, const char *check, struct text *w
     rehearsal_find(site, directory);
     // Standard output may be JSON.
     plan_child_begin(&child, CHILD_ARGUMENTS("env", "--chdir", directory, "sh", "-c", check),
-                     CHILD_NOTHING, STDERR_FILENO);
+                     STDERR_FILENO);
     child.name = "the command";
     int status = plan_child_end(&child, &messages);
     if (status != 0)

@@ -5,8 +5,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/prctl.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
@@ -15,7 +13,7 @@
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/manage/plan/child.h"
+#include "hypervisor/errors/relay.h"
 #include "hypervisor/manage/plan/copies.h"
 #include "hypervisor/manage/plan/divergence.h"
 #include "hypervisor/manage/plan/power.h"
@@ -25,28 +23,16 @@ enum { VERSION = 1, STALL_S = 120, LOOK_EVERY_S = 5 };
 
 static const struct step {
     const char *name;
-    const char *limit_s; // for timeout(1): a site whose volume hangs still answers ssh.
+    unsigned limit_s; // A site whose volume hangs still answers ssh.
     // 0: the transfers and shutdowns have their own limits, and watch_volume covers the rest.
 } steps[REMOTE_STEPS] = {
-    [REMOTE_DEFINE] = {"define", "300"}, [REMOTE_DELETE] = {"delete", "300"},
-    [REMOTE_REPORT] = {"report", "120"}, [REMOTE_SEND] = {"send", "0"},
-    [REMOTE_RELEASE] = {"release", "0"}, [REMOTE_POWER_OFF] = {"power-off", "30"},
-    [REMOTE_CHECK] = {"check", "300"},
+    [REMOTE_DEFINE] = {"define", 300}, [REMOTE_DELETE] = {"delete", 300},
+    [REMOTE_REPORT] = {"report", 120}, [REMOTE_SEND] = {"send", 0},
+    [REMOTE_RELEASE] = {"release", 0}, [REMOTE_POWER_OFF] = {"power-off", 30},
+    [REMOTE_CHECK] = {"check", 300},
 };
 
 // --- the calling site ----------------------------------------------------------------------------
-
-static void begin_ssh(struct plan_child *child, const struct plan_address *address,
-                      const char *host, enum remote_step step, int input, int output)
-{
-    enum { BEFORE_SSH = 3 };
-    const struct ssh_target target = {host, address->user, address->ssh_config};
-    const char *arguments[BEFORE_SSH + SSH_ARGUMENTS_MAX] = {"timeout", "--foreground",
-                                                             steps[step].limit_s};
-    ssh_arguments(arguments + BEFORE_SSH, &target, "lunvm plan serve");
-    plan_child_begin(child, arguments, input, output);
-    child->name = "ssh";
-}
 
 // Passes the notes on, and returns the final line, or NULL. Ignores what a login script prints.
 static struct json_object *read_answer(const struct site *site, const char *host, FILE *stream)
@@ -64,33 +50,31 @@ static struct json_object *read_answer(const struct site *site, const char *host
     return answer;
 }
 
-// NULL if the next host should be asked.
-static struct json_object *ask_host(const struct site *site, const char *host,
-                                    enum remote_step step, int request, struct text *why)
+struct question {
+    const struct site *site;
+    struct json_object *answer; // of the host that has done or refused the step
+};
+
+static bool ask_host(struct ssh_session *session, void *context, struct text *why)
 {
-    struct plan_child child;
-    int ends[2];
-    TEXT(problem, PLAN_WHY_BYTES);
-    CHECK(lseek(request, 0, SEEK_SET) == 0 && pipe2(ends, O_CLOEXEC) == 0);
-    begin_ssh(&child, &site->plan->sites[plan_other_side(site->side)], host, step, request,
-              ends[1]);
-    close(ends[1]);
-    FILE *stream = fdopen(ends[0], "r");
+    struct question *question = context;
+    struct code_set codes = {.count = 0};
+    FILE *stream = fdopen(fcntl(session->from, F_DUPFD_CLOEXEC, 0), "r");
     CHECK(stream != NULL);
-    CLEANUP_JSON struct json_object *answer = read_answer(site, host, stream);
-    // The process that hangs on the volume keeps the session open.
-    bool is_given_up =
-        json_object_object_get(answer, "unavailable") != NULL && child.process.pid > 0;
-    if (is_given_up)
-        child_signal(&child.process, SIGTERM);
-    plan_child_end(&child, &problem);
+    CLEANUP_JSON struct json_object *answer = read_answer(question->site, session->host, stream);
     (void)fclose(stream);
+    // The process that hangs on the volume keeps the session open.
+    bool is_given_up = json_object_object_get(answer, "unavailable") != NULL;
+    ssh_end(session, is_given_up);
     if (json_object_object_get(answer, "result") != NULL ||
         json_object_object_get(answer, "error") != NULL)
-        return json_object_get(answer);
-    text_fail(why, problem.code, "%s%s: %s%s", why->length > 0 ? "; " : "", host,
-              json_text(answer, "unavailable"), is_given_up ? "" : problem.bytes);
-    return NULL;
+        question->answer = json_object_get(answer);
+    else if (is_given_up)
+        text_add(why, "%s", json_text(answer, "unavailable"));
+    else if (session->ssh.status != 0 && !relay_child_errors(&session->ssh, &codes, why))
+        text_add(why, "ssh failed or was killed");
+    child_release(&session->ssh);
+    return question->answer != NULL;
 }
 
 static struct json_object *call(const struct site *site, enum remote_step step,
@@ -99,8 +83,8 @@ static struct json_object *call(const struct site *site, enum remote_step step,
     enum plan_side side = plan_other_side(site->side);
     const struct plan_address *address = &site->plan->sites[side];
     CLEANUP_JSON struct json_object *request = json_object_new_object();
-    CLEANUP_JSON struct json_object *answer = NULL;
-    CLEANUP_CLOSE int file = memfd_create("request", MFD_CLOEXEC);
+    struct question question = {.site = site};
+    struct ssh_session session;
     TEXT(problems, PLAN_WHY_BYTES);
     json_add_number(request, "version", VERSION);
     json_add_text(request, "name", site->name);
@@ -108,9 +92,17 @@ static struct json_object *call(const struct site *site, enum remote_step step,
     json_add_text(request, "step", steps[step].name);
     json_object_object_add(request, "plan", json_object_get(site->plan->json));
     json_object_object_add(request, "report", json_object_get(report));
-    CHECK(json_object_to_fd(file, request, JSON_C_TO_STRING_PLAIN) == 0);
-    for (size_t i = 0; i < address->host_count && answer == NULL; i++)
-        answer = ask_host(site, address->hosts[i], step, file, &problems);
+    const struct ssh_call ssh = {
+        .hosts = address->hosts,
+        .host_count = address->host_count,
+        .user = address->user,
+        .config = address->ssh_config,
+        .command = "lunvm plan serve",
+        .input_text = json_object_to_json_string_ext(request, JSON_C_TO_STRING_PLAIN),
+        .limit_s = steps[step].limit_s,
+    };
+    ssh_call(&ssh, &session, ask_host, &question, &problems);
+    CLEANUP_JSON struct json_object *answer = question.answer;
     struct json_object *result = json_object_object_get(answer, "result");
     if (answer == NULL)
         text_fail(why, CODE_SITE_SILENT, "the %s site does not answer (%s)", plan_side_names[side],
@@ -254,10 +246,13 @@ static struct json_object *serve_step(struct json_object *request, enum remote_s
 static void watch_volume(const char *volume)
 {
     pid_t parent = getpid();
-    if (fork() != 0)
+    struct child watcher;
+    if (child_fork(&watcher, &(struct child_options){.death_signal = SIGKILL}) != 0 ||
+        watcher.pid != 0) {
+        child_detach(&watcher);
+        child_release(&watcher);
         return;
-    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent)
-        _exit(EXIT_FAILURE);
+    }
     for (unsigned stalled_s = 0;; sleep(LOOK_EVERY_S)) {
         TEXT(why, PLAN_WHY_BYTES);
         stalled_s = mount_health_check_path(volume, &why) ? 0 : stalled_s + LOOK_EVERY_S;

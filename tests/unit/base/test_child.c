@@ -15,7 +15,6 @@
 #include "base/cleanup.h"
 #include "base/host/child.h"
 #include "base/host/clock.h"
-#include "base/host/ssh.h"
 #include "base/json.h"
 #include "base/text.h"
 
@@ -208,25 +207,6 @@ static void a_child_can_end_with_its_parent(void **state)
     close(ends[0]);
 }
 
-static void expect_ssh_to_end_with(const struct ssh_target *target, const char *expected)
-{
-    const char *arguments[SSH_ARGUMENTS_MAX];
-    TEXT(line, 256);
-    ssh_arguments(arguments, target, "a command");
-    for (const char **word = arguments; *word != NULL; word++) {
-        if (strncmp(*word, "-o", 2) != 0)
-            text_add(&line, "%s|", *word);
-    }
-    assert_string_equal(line.bytes, expected);
-}
-
-static void ssh_never_takes_a_host_for_an_option(void **state)
-{
-    (void)state;
-    expect_ssh_to_end_with(&(struct ssh_target){"-h", "", NULL}, "ssh|-T|--|-h|a command|");
-    expect_ssh_to_end_with(&(struct ssh_target){"h", "u", "c"}, "ssh|-T|-F|c|-l|u|--|h|a command|");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -239,7 +219,6 @@ int main(void)
         cmocka_unit_test(a_late_child_is_killed_with_its_group),
         cmocka_unit_test(a_released_child_is_ended_and_reaped),
         cmocka_unit_test(a_child_can_end_with_its_parent),
-        cmocka_unit_test(ssh_never_takes_a_host_for_an_option),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -20,6 +20,7 @@
 #include "fs/probe/volume_probe.h"
 #include "fs/protocol/command_event.h"
 #include "fs/protocol/control_client.h"
+#include "fs/protocol/detailed_status.h"
 #include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/run_lock.h"
 
@@ -241,12 +242,31 @@ bool tool_target_only(struct tool_target *target, struct text *why)
     return count == 1;
 }
 
+static int failure_status = TOOL_EXIT_FAILURE; // by the last answer
+
+int tool_target_try(const struct tool_target *target, const char *verb,
+                    struct json_object *arguments, struct json_object **result, bool *is_unfinished,
+                    struct text *why)
+{
+    int error = control_client_try(target->socket, verb, arguments, result, is_unfinished, why);
+    failure_status = *is_unfinished    ? DETAILED_STATUS_UNFINISHED
+                     : error == -EBUSY ? DETAILED_STATUS_BUSY
+                                       : TOOL_EXIT_FAILURE;
+    return error;
+}
+
+int tool_target_failure_status(void)
+{
+    return getenv(DETAILED_STATUS_VARIABLE) != NULL ? failure_status : TOOL_EXIT_FAILURE;
+}
+
 struct json_object *tool_target_ask(const struct tool_target *target, const char *verb,
                                     struct json_object *arguments)
 {
     struct json_object *result = NULL;
     TEXT(why, 512);
-    int error = control_client_call(target->socket, verb, arguments, &result, &why);
+    bool is_unfinished;
+    int error = tool_target_try(target, verb, arguments, &result, &is_unfinished, &why);
     if (error == 0)
         return result;
     if (error_is_check(error))

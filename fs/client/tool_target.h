@@ -31,6 +31,13 @@ bool tool_target_only(struct tool_target *target, struct text *why);
 // Asks the daemon; prints the error. NULL then.
 struct json_object *tool_target_ask(const struct tool_target *target, const char *verb,
                                     struct json_object *arguments);
+// The same as control_client_try, without printing.
+int tool_target_try(const struct tool_target *target, const char *verb,
+                    struct json_object *arguments, struct json_object **result, bool *is_unfinished,
+                    struct text *why);
+// The exit status of a command that has failed, by the last answer to either of those
+// (fs/protocol/detailed_status.h).
+int tool_target_failure_status(void);
 // Opens the volume that begins on the device, with all of its LUNs, for reading; prints the error.
 // NULL then.
 struct block_device *tool_open_volume(const char *path);

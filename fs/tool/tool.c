@@ -133,5 +133,7 @@ int main(int argc, char **argv)
         command_event_end(exit_code == TOOL_EXIT_OK || exit_code >= TOOL_EXIT_DAMAGED);
         cli_call_release(&call);
     }
+    if (exit_code == TOOL_EXIT_FAILURE)
+        return tool_target_failure_status();
     return exit_code == TOOL_EXIT_OK && !cli_flush_output("lunfs") ? TOOL_EXIT_FAILURE : exit_code;
 }

@@ -9,12 +9,5 @@ int uncoded_find_code(const char *sentence, int fallback)
 {
     if (strstr(sentence, "a migration, save or snapshot of the VM is in progress") != NULL)
         return CODE_MOVE_IN_PROGRESS;
-    if (strstr(sentence, "did not answer in time") != NULL)
-        return CODE_DAEMON_SLOW;
     return fallback;
-}
-
-bool uncoded_says_disk_is_owned(const char *sentence)
-{
-    return strstr(sentence, " --force") != NULL;
 }

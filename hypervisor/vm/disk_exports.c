@@ -12,8 +12,8 @@
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "fs/protocol/detailed_status.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/errors/uncoded.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/log/vm_log.h"
@@ -71,14 +71,15 @@ static const char *volume_of(const struct disk_exports *exports, unsigned index)
     return exports->is_foreign[index] ? exports->vm->directory : exports->vm->disks[index];
 }
 
-static bool ask_lunfs(const char *disk, const char *const *arguments, struct text *why)
+// Returns its exit status.
+static int ask_lunfs(const char *disk, const char *const *arguments, struct text *why)
 {
     TEXT(problem, 500);
-    bool is_done = program_run_quietly(arguments, &problem);
-    if (!is_done)
+    int status = program_run_for_status(arguments, &problem);
+    if (status != 0)
         text_fail(why, code_or(&problem, CODE_EXPORT), "%s%s: %s", why->length > 0 ? "; " : "",
                   disk, problem.bytes);
-    return is_done;
+    return status;
 }
 
 bool disk_exports_suspend(const struct disk_exports *exports, unsigned index, struct text *why)
@@ -86,7 +87,7 @@ bool disk_exports_suspend(const struct disk_exports *exports, unsigned index, st
     const char *const arguments[] = {
         "lunfs", "export", "delete", volume_of(exports, index), "--socket", exports->used[index],
         NULL};
-    return ask_lunfs(exports->vm->disks[index], arguments, why);
+    return ask_lunfs(exports->vm->disks[index], arguments, why) == 0;
 }
 
 static void explain_owner(const char *disk, int64_t node_id, struct text *why)
@@ -107,9 +108,10 @@ static int64_t find_owner(const char *file);
 static bool serve(const char *disk, const char *const *arguments, struct text *why)
 {
     TEXT(problem, PATH_MAX + 500);
-    if (ask_lunfs(disk, arguments, &problem))
+    int status = ask_lunfs(disk, arguments, &problem);
+    if (status == 0)
         return true;
-    int64_t owner = uncoded_says_disk_is_owned(problem.bytes) ? find_owner(disk) : 0;
+    int64_t owner = status == DETAILED_STATUS_BUSY ? find_owner(disk) : 0;
     text_add(why, "%s", why->length > 0 ? "; " : "");
     if (owner != 0)
         explain_owner(disk, owner, why);
@@ -131,7 +133,7 @@ static bool serve_foreign(const struct disk_exports *exports, const char *disk, 
     bool is_new = created >= 0;
     if (is_new)
         close(created);
-    if (ask_lunfs(disk, arguments, why))
+    if (ask_lunfs(disk, arguments, why) == 0)
         return true;
     if (is_new)
         path_named_unlink(foreign.stand_in);

@@ -5,8 +5,8 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "fs/protocol/detailed_status.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/errors/uncoded.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 bool program_start(struct child *child, const char *const *arguments,
@@ -25,9 +25,14 @@ bool program_run(const char *const *arguments)
            child_wait(&child, CHILD_NO_LIMIT) && child.status == 0;
 }
 
-bool program_run_quietly(const char *const *arguments, struct text *why)
+int program_run_for_status(const char *const *arguments, struct text *why)
 {
-    const struct child_options options = {.output = CHILD_NOTHING, .errors = CHILD_CAPTURED};
+    bool is_lunfs = strcmp(arguments[0], "lunfs") == 0;
+    const struct child_options options = {
+        .output = CHILD_NOTHING,
+        .errors = CHILD_CAPTURED,
+        .variable = is_lunfs ? DETAILED_STATUS_VARIABLE "=1" : NULL,
+    };
     CLEANUP_CHILD struct child child;
     size_t length;
     program_start(&child, arguments, &options);
@@ -37,6 +42,12 @@ bool program_run_quietly(const char *const *arguments, struct text *why)
         said[--length] = '\0';
     for (char *end = said; (end = strchr(end, '\n')) != NULL;)
         *end = ' ';
-    text_fail(why, child.status != 0 ? uncoded_find_code(said, CODE_NONE) : CODE_NONE, "%s", said);
-    return child.status == 0;
+    bool is_slow = is_lunfs && child.status == DETAILED_STATUS_UNFINISHED;
+    text_fail(why, is_slow ? CODE_DAEMON_SLOW : CODE_NONE, "%s", said);
+    return child.status;
+}
+
+bool program_run_quietly(const char *const *arguments, struct text *why)
+{
+    return program_run_for_status(arguments, why) == 0;
 }

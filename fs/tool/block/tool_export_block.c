@@ -17,7 +17,6 @@
 #include "fs/export/direct/direct_driver.h"
 #include "fs/export/ublk/ublk_abi.h"
 #include "fs/export/ublk/ublk_control.h"
-#include "fs/protocol/control_client.h"
 
 enum { PATIENCE_S = 120, REPEAT_US = 100000 };
 
@@ -82,8 +81,7 @@ struct json_object *tool_export_block_ask(const struct tool_target *target, cons
         struct json_object *result = NULL;
         TEXT(why, 512);
         bool is_unfinished;
-        int error =
-            control_client_try(target->socket, verb, arguments, &result, &is_unfinished, &why);
+        int error = tool_target_try(target, verb, arguments, &result, &is_unfinished, &why);
         if (error == 0)
             return result;
         if (error == -ENOENT && is_repeated && strcmp(verb, "export-delete") == 0)

@@ -5,9 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/cleanup.h"
+#include "base/host/paths.h"
 #include "base/json.h"
-#include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/host/host_fitness.h"
@@ -232,7 +231,7 @@ static bool discard_saved_state(const struct site *site, const struct plan_membe
 // A member that fails does not keep the others down.
 static bool settle_and_start(const struct site *site, struct text *why)
 {
-    CLEANUP_FREE int *reported = memory_new((site->plan->member_count + 1) * sizeof(*reported));
+    CLEANUP_PATHS struct paths reported = {.count = 0};
     TEXT(problems, PLAN_WHY_BYTES);
     for (size_t i = 0; i < site->plan->member_count; i++) {
         const struct plan_member *member = &site->plan->members[i];
@@ -241,12 +240,14 @@ static bool settle_and_start(const struct site *site, struct text *why)
             (member->is_vm && (!discard_saved_state(site, member, &problem) ||
                                !power_prepare(site, member, &problem))) ||
             !copy_add_job(site, member, &problem)) {
-            reported[i] = code_or(&problem, CODE_PLAN);
-            text_fail(&problems, reported[i], "%s%s: %s", problems.length > 0 ? ". " : "",
-                      member->name, problem.bytes);
+            TEXT(cause, PLAN_WHY_BYTES);
+            text_add(&cause, "%s: %s", member->name, problem.bytes);
+            paths_add(&reported, cause.bytes);
+            text_fail(&problems, code_or(&problem, CODE_PLAN), "%s%s",
+                      problems.length > 0 ? ". " : "", cause.bytes);
         }
     }
-    if (power_start_in_order(site, power_start, reported, &problems) && problems.length == 0)
+    if (power_start_in_order(site, power_start, &reported, &problems) && problems.length == 0)
         return true;
     text_fail(why, problems.code, "%s. Correct that, and repeat the command", problems.bytes);
     return false;

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/host/paths.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/ha/protection.h"
@@ -66,15 +67,17 @@ static void wait_after(const struct site *site, const struct plan_group *group)
 }
 
 static void report_failure(const struct plan_member *member, const struct text *problem,
-                           bool is_known, struct text *why)
+                           const struct paths *reported, struct text *why)
 {
+    TEXT(cause, PLAN_WHY_BYTES);
+    text_add(&cause, "%s: %s", member->name, problem->bytes);
     text_fail(why, problem->code, "%s%s did not start", why->length > 0 ? ". " : "", member->name);
-    if (!is_known)
+    if (reported == NULL || !paths_have(reported, cause.bytes))
         text_add(why, ": %s", problem->bytes);
 }
 
-bool power_start_in_order(const struct site *site, power_starter *start, const int *reported,
-                          struct text *why)
+bool power_start_in_order(const struct site *site, power_starter *start,
+                          const struct paths *reported, struct text *why)
 {
     const struct plan *plan = site->plan;
     bool is_done = true;
@@ -83,8 +86,7 @@ bool power_start_in_order(const struct site *site, power_starter *start, const i
         for (size_t i = group->first; group->starts && i < group->end; i++) {
             TEXT(problem, PLAN_WHY_BYTES);
             if (plan->members[i].is_vm && !start(site, &plan->members[i], &problem)) {
-                bool is_known = reported != NULL && reported[i] == code_or(&problem, CODE_PLAN);
-                report_failure(&plan->members[i], &problem, is_known, why);
+                report_failure(&plan->members[i], &problem, reported, why);
                 is_done = false;
             }
         }

@@ -4,15 +4,17 @@
 
 #include "hypervisor/manage/plan/site.h"
 
+struct paths;
+
 // Starts one VM. Returning false does not keep the others from starting.
 typedef bool power_starter(const struct site *site, const struct plan_member *member,
                            struct text *why);
 
 // Calls `start` for the VMs, group by group, and waits for the delays between the groups. Reports
-// each failure, and returns false if there was one. `reported` is NULL, or has for each member the
-// code of a cause that `why` has already, which is then not repeated.
-bool power_start_in_order(const struct site *site, power_starter *start, const int *reported,
-                          struct text *why);
+// each failure, and returns false if there was one. `reported` is NULL, or lists as "MEMBER: CAUSE"
+// what `why` has already, which is then not repeated.
+bool power_start_in_order(const struct site *site, power_starter *start,
+                          const struct paths *reported, struct text *why);
 // Maps the networks of the site's own VM, and starts it on the least busy host unless it runs.
 power_starter power_start;
 // Only maps the networks.

@@ -116,7 +116,9 @@ static int refuse_small(const struct geometry *g, uint64_t device_bytes, struct 
     struct geometry least = *g;
     least.block_count = FORMAT_SUPERBLOCK_COPY_BLOCK + 2;
     lay_out(&least, FORMAT_AG_BLOCK_SHIFT_MIN);
-    uint64_t groups = (uint64_t)MKFS_GROUPS_MIN << FORMAT_AG_BLOCK_SHIFT_MIN;
+    // The last group may be short.
+    uint64_t groups =
+        ((uint64_t)(MKFS_GROUPS_MIN - 1) << FORMAT_AG_BLOCK_SHIFT_MIN) + FORMAT_AG_BLOCKS_MIN;
     text_add(why, "the device is too small: it has ");
     text_add_size(why, device_bytes);
     text_add(why, "; with %u node slot%s and journals of ", g->slot_count, plural_s(g->slot_count));

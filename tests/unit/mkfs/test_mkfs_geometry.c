@@ -103,9 +103,8 @@ static void test_least_size_is_the_least(void **state)
         needs = strchr(needs, '(');
         assert_non_null(needs);
         uint64_t least = strtoull(needs + 1, NULL, 10);
-        // A short last group counts too, so a little less may do as well.
         assert_int_equal(plan(least, slots, 8 * MIB, &g, NULL), 0);
-        assert_int_equal(plan(least - 4 * MIB, slots, 8 * MIB, &g, NULL), -ERROR_VOLUME_TOO_SMALL);
+        assert_int_equal(plan(least - 1, slots, 8 * MIB, &g, NULL), -ERROR_VOLUME_TOO_SMALL);
     }
 }
 

@@ -69,8 +69,8 @@ const struct cli_option tool_export_create_options[] = {
     {.name = "format",
      .value = "auto|raw|vhd|vhdx",
      .help = "Format of the file (default: auto, by its name)",
-     .details = "With auto, a name that ends in .vhd or .vhdx means an image, and any other a raw "
-                "disk. The content of the file never decides.",
+     .details = "With auto, a name that ends in .vhd, .avhd, .vhdx or .avhdx means an image, and "
+                "any other a raw disk. The content of the file never decides.",
      .id = ID_FORMAT},
     {.name = "read-only", .help = "Refuse writes from the guest", .id = ID_READ_ONLY},
     {.name = "migratable",

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Free space: from the daemon, or counted from the group headers of a device that is not mounted. A
-// group that no map bit calls initialised is free as a whole (rule 16).
+// group that no map bit calls initialised holds no data (rule 16).
 #include <stdio.h>
 
 #include "base/block/block_device.h"
@@ -37,8 +37,9 @@ static void count_group(struct counting *counting, uint32_t group, bool is_initi
     struct format_ag header;
     uint64_t count = geometry_ag_block_count(geometry, group);
     counting->blocks += count;
-    if (!is_initialised) {
-        counting->free_blocks += count - 1; // its header will take one
+    if (!is_initialised) { // its header and its reserve will not be free
+        counting->free_blocks += geometry_ag_first_block(geometry, group) + count -
+                                 format_ag_first_data_block(geometry, group);
         return;
     }
     int result = read_verified(counting, geometry_ag_first_block(geometry, group), group,

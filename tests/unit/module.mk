@@ -580,10 +580,22 @@ tests/unit/test_export_jobs_LIBRARIES := base
 tests/unit/test_export_jobs_LDLIBS    := -lcmocka
 
 # Exported disks: the daemon's side over a fake volume, the front end of tests/vhost.
+EXPORT_WORLD := tests/unit/fs/export/export_world.c tests/unit/fs/fake_volume.c tests/vhost/front.c
+
 UNIT_TESTS += tests/unit/test_export
-tests/unit/test_export_SOURCES   := tests/unit/fs/export/test_export.c tests/unit/fs/fake_volume.c tests/vhost/front.c
+tests/unit/test_export_SOURCES   := tests/unit/fs/export/test_export.c $(EXPORT_WORLD)
 tests/unit/test_export_LIBRARIES := fs vhd base
 tests/unit/test_export_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_export_hostile
+tests/unit/test_export_hostile_SOURCES   := tests/unit/fs/export/test_export_hostile.c $(EXPORT_WORLD)
+tests/unit/test_export_hostile_LIBRARIES := fs vhd base
+tests/unit/test_export_hostile_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_export_space
+tests/unit/test_export_space_SOURCES   := tests/unit/fs/export/test_export_space.c $(EXPORT_WORLD)
+tests/unit/test_export_space_LIBRARIES := fs vhd base
+tests/unit/test_export_space_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_shares
 tests/unit/test_shares_SOURCES   := tests/unit/fs/export/test_shares.c tests/unit/fs/export/lun_model.c

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A ring over many processes' lives (tests/sim/export/ring_lives.h), and the small parts that rings
-// stand on; what a hostile guest can do to a ring is in test_export.c and in the fuzzer.
+// stand on; what a hostile guest can do to a ring is in test_export_hostile.c and the fuzzer.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -78,12 +78,6 @@ void mount_type_find_volume(const char *path, struct paths *volumes)
     }
 }
 
-static bool is_below(const char *place, const char *path)
-{
-    size_t length = strlen(path);
-    return strncmp(place, path, length) == 0 && place[length] == '/';
-}
-
 bool mount_type_is_volume_throughout(const char *path)
 {
     struct statx found;
@@ -99,7 +93,7 @@ bool mount_type_is_volume_throughout(const char *path)
         char place[PATH_MAX] = "";
         sscanf(line, "%*s %*s %*s %*s %4095s", place);
         unescape(place);
-        has_mount |= is_below(place, path);
+        has_mount |= path_is_below(place, path);
         is_volume |= strtoull(line, NULL, 10) == found.stx_mnt_id &&
                      strstr(line, " - " FUSE_MOUNT_TYPE " ") != NULL;
     }
@@ -112,8 +106,7 @@ bool mount_type_is_below_volume(const char *path)
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     mount_type_list_volumes(&volumes);
     for (size_t i = 0; i < volumes.count; i++) {
-        size_t length = strlen(volumes.each[i]);
-        if (strncmp(path, volumes.each[i], length) == 0 && path[length] == '/')
+        if (path_is_below(path, volumes.each[i]))
             return true;
     }
     return false;

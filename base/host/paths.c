@@ -29,3 +29,26 @@ bool paths_have(const struct paths *paths, const char *path)
     }
     return false;
 }
+
+bool path_is_within(const char *path, const char *directory)
+{
+    return strcmp(path, directory) == 0 || path_is_below(path, directory);
+}
+
+bool path_is_below(const char *path, const char *directory)
+{
+    size_t length = strlen(directory);
+    return strncmp(path, directory, length) == 0 && path[length] == '/';
+}
+
+const char *paths_find_holder(const struct paths *directories, const char *path)
+{
+    const char *holder = NULL;
+    for (size_t i = 0; i < directories->count; i++) {
+        const char *directory = directories->each[i];
+        if (path_is_within(path, directory) &&
+            (holder == NULL || strlen(directory) > strlen(holder)))
+            holder = directory;
+    }
+    return holder;
+}

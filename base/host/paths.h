@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A list of paths that grows. Zeroed it is empty.
+// A list of paths that grows, and whether one path lies in another. Zeroed the list is empty.
 #pragma once
 
 #include <stdbool.h>
@@ -16,3 +16,10 @@ bool paths_have(const struct paths *paths, const char *path);
 void paths_deinit(struct paths *paths);
 
 #define CLEANUP_PATHS __attribute__((cleanup(paths_deinit)))
+
+// Both go by the spelling, and `directory` has no slash at its end. Only the first is true of the
+// directory itself.
+bool path_is_within(const char *path, const char *directory);
+bool path_is_below(const char *path, const char *directory);
+// The longest of the directories that `path` is within, or NULL.
+const char *paths_find_holder(const struct paths *directories, const char *path);

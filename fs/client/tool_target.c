@@ -13,6 +13,7 @@
 
 #include "base/block/block_device_file.h"
 #include "base/error.h"
+#include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -136,12 +137,6 @@ static bool find_device(const char *what, struct tool_target *target, struct tex
     return true;
 }
 
-static bool is_below(const char *path, const char *directory)
-{
-    size_t length = strlen(directory);
-    return strncmp(path, directory, length) == 0 && (path[length] == '/' || path[length] == '\0');
-}
-
 // As the kernel knows it: no daemon is asked. 0: it does not say.
 static uint64_t device_of(const char *directory)
 {
@@ -176,7 +171,7 @@ static bool find_enclosing(const char *path, struct tool_target *target)
     if (mounts == NULL)
         return false;
     while (getmntent_r(mounts, &entry, line, sizeof(line)) != NULL) {
-        if (strcmp(entry.mnt_type, FUSE_MOUNT_TYPE) == 0 && is_below(path, entry.mnt_dir) &&
+        if (strcmp(entry.mnt_type, FUSE_MOUNT_TYPE) == 0 && path_is_within(path, entry.mnt_dir) &&
             strlen(entry.mnt_dir) > strlen(found))
             text_copy(found, sizeof(found), entry.mnt_dir);
     }

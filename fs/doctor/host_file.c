@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
+#include "base/host/paths.h"
 #include "base/memory.h"
 #include "base/text.h"
 
@@ -80,6 +81,5 @@ bool host_file_unit_is_enabled(const char *unit)
 
 bool host_file_is_below(const char *path, const char *directory)
 {
-    size_t length = strcmp(directory, "/") == 0 ? 0 : strlen(directory);
-    return strncmp(path, directory, length) == 0 && (path[length] == '/' || path[length] == '\0');
+    return path_is_within(path, strcmp(directory, "/") == 0 ? "" : directory);
 }

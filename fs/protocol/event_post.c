@@ -118,25 +118,11 @@ static void deliver(const char *control_socket, const char *request, int64_t dea
         leave_for_worker(control_socket, line);
 }
 
-// The longest mount point that `path` lies below, or NULL.
-static const char *find_holder(const struct paths *volumes, const char *path)
-{
-    const char *holder = NULL;
-    for (size_t i = 0; i < volumes->count; i++) {
-        size_t length = strlen(volumes->each[i]);
-        if (strncmp(path, volumes->each[i], length) == 0 &&
-            (path[length] == '/' || path[length] == '\0') &&
-            (holder == NULL || length > strlen(holder)))
-            holder = volumes->each[i];
-    }
-    return holder;
-}
-
 bool event_post_has_volume(const char *path)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     mount_type_list_volumes(&volumes);
-    return find_holder(&volumes, path) != NULL;
+    return paths_find_holder(&volumes, path) != NULL;
 }
 
 void event_post(const char *path, const struct event_post *event)
@@ -148,7 +134,7 @@ void event_post(const char *path, const struct event_post *event)
     mount_type_list_volumes(&volumes);
     struct json_object *request = request_of(event);
     const char *line = json_object_to_json_string_ext(request, JSON_C_TO_STRING_PLAIN);
-    const char *holder = path != NULL ? find_holder(&volumes, path) : NULL;
+    const char *holder = path != NULL ? paths_find_holder(&volumes, path) : NULL;
     int64_t deadline_ms = (int64_t)clock_now_ms(CLOCK_MONOTONIC) + PATIENCE_MS;
     for (size_t i = 0; i < volumes.count; i++) {
         uint8_t volume_id[16];

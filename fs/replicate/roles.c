@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/file_users.h"
+#include "base/host/paths.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -96,12 +97,6 @@ static bool set_aside(struct replicated *replicated, const char *name, const cha
     return false;
 }
 
-static bool is_within(const char *path, const char *directory)
-{
-    size_t length = strlen(directory);
-    return strncmp(path, directory, length) == 0 && (path[length] == '\0' || path[length] == '/');
-}
-
 // Whether two targets, [USER@]HOST[,HOST...]:/DIRECTORY, name the same hosts. A replica has none.
 static bool is_same_site(const char *one, const char *other)
 {
@@ -121,11 +116,11 @@ static bool stays_behind(const void *context, struct json_object *rows, struct j
     const struct leaving *leaving = context;
     const char *vm = json_text(row, "directory");
     (void)rows;
-    if (is_within(vm, directory))
+    if (path_is_within(vm, directory))
         return false;
     for (size_t i = 0; i < json_object_array_length(leaving->records); i++) {
         struct json_object *record = json_object_array_get_idx(leaving->records, i);
-        if (is_within(vm, json_text(record, "directory")) &&
+        if (path_is_within(vm, json_text(record, "directory")) &&
             is_same_site(leaving->target, json_text(record, "target"))) {
             tool_fail(TOOL_EXIT_OK,
                       "warning: the VM %s uses %s, and must follow it to the other site", vm,

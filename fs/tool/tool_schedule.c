@@ -33,19 +33,6 @@ struct change {
     struct text *why;
 };
 
-// The mount point of the volume that holds the absolute path, or NULL.
-static const char *find_volume(const struct paths *volumes, const char *path)
-{
-    const char *found = NULL;
-    for (size_t i = 0; i < volumes->count; i++) {
-        size_t length = strlen(volumes->each[i]);
-        if (strncmp(path, volumes->each[i], length) == 0 && strchr("/", path[length]) != NULL &&
-            (found == NULL || length > strlen(found)))
-            found = volumes->each[i];
-    }
-    return found;
-}
-
 static bool check_directory(const char *path, struct text *why)
 {
     struct stat found;
@@ -111,7 +98,7 @@ static bool apply(struct change *change, bool adds)
         return false;
     }
     mount_type_list_volumes(&volumes);
-    const char *mount = find_volume(&volumes, path);
+    const char *mount = paths_find_holder(&volumes, path);
     if (mount == NULL || mount_type_is_foreign(path)) {
         text_add(change->why, "%s is not on a lunfs volume", given);
         return false;

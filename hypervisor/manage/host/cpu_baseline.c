@@ -96,14 +96,9 @@ bool cpu_volume_of(const char *path, char volume[PATH_MAX])
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     mount_type_list_volumes(&volumes);
-    volume[0] = '\0';
-    for (size_t i = 0; i < volumes.count; i++) {
-        size_t length = strlen(volumes.each[i]);
-        if (length > strlen(volume) && strncmp(path, volumes.each[i], length) == 0 &&
-            (path[length] == '/' || path[length] == '\0'))
-            text_copy(volume, PATH_MAX, volumes.each[i]);
-    }
-    return volume[0] != '\0';
+    const char *holder = paths_find_holder(&volumes, path);
+    text_copy(volume, PATH_MAX, holder != NULL ? holder : "");
+    return holder != NULL;
 }
 
 bool cpu_volume_record(const char *volume, const struct cpu_features *host, struct text *why)

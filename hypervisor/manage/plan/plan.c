@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/cli/value.h"
+#include "base/host/paths.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -137,12 +138,6 @@ static bool is_plain_path(const char *path)
            strstr(path, "//") == NULL;
 }
 
-static bool contains(const char *outer, const char *inner)
-{
-    size_t length = strlen(outer);
-    return strncmp(outer, inner, length) == 0 && (inner[length] == '\0' || inner[length] == '/');
-}
-
 static bool add_member(struct plan *plan, const char *name, bool is_vm, struct text *why)
 {
     if (plan->member_count == PLAN_MEMBERS_MAX)
@@ -163,7 +158,7 @@ static bool add_member(struct plan *plan, const char *name, bool is_vm, struct t
     if (path.bytes[path.length - 1] == '/')
         path.bytes[path.length - 1] = '\0';
     for (const struct plan_member *other = plan->members; other < member; other++) {
-        if (contains(other->path, member->path) || contains(member->path, other->path))
+        if (path_is_within(member->path, other->path) || path_is_within(other->path, member->path))
             return refuse(why, "'%s' and '%s' are the same directory, or one contains the other",
                           other->name, name);
     }
@@ -360,7 +355,7 @@ bool plan_check_name(const char *name, struct text *why)
 bool plan_has_member(const struct plan *plan, const char *path)
 {
     for (size_t i = 0; i < plan->member_count; i++) {
-        if (contains(plan->members[i].path, path))
+        if (path_is_within(path, plan->members[i].path))
             return true;
     }
     return false;

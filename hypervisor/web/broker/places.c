@@ -66,16 +66,10 @@ bool places_find_volume(struct request *request, const char *name, char volume[P
 
 // --- paths ---------------------------------------------------------------------------------------
 
-static bool is_beneath(const char *path, const char *folder)
-{
-    size_t length = strlen(folder);
-    return strncmp(path, folder, length) == 0 && (path[length] == '\0' || path[length] == '/');
-}
-
 static bool has_part(const char *path, const char *part)
 {
     for (const char *at = strchr(path, '/'); at != NULL; at = strchr(at + 1, '/')) {
-        if (is_beneath(at + 1, part))
+        if (path_is_within(at + 1, part))
             return true;
     }
     return false;
@@ -89,7 +83,7 @@ static bool check_text(struct request *request, const char *path)
     TEXT(why, PATH_MAX + MOUNT_REASON_BYTES);
     mount_type_list_volumes(&all);
     for (size_t i = 0; i < all.count; i++) {
-        if (is_beneath(path, all.each[i]) && strlen(all.each[i]) > strlen(volume))
+        if (path_is_within(path, all.each[i]) && strlen(all.each[i]) > strlen(volume))
             volume = all.each[i];
     }
     if (path[0] != '/' || has_part(path, "..") || strlen(path) >= PATH_MAX)

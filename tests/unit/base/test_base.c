@@ -11,6 +11,7 @@
 
 #include "base/crc32c.h"
 #include "base/error.h"
+#include "base/host/paths.h"
 #include "base/random.h"
 #include "base/runtime/coroutine.h"
 #include "base/text.h"
@@ -184,6 +185,21 @@ static void test_coroutines_keep_their_stacks(void **state)
     scheduler_free(stage.scheduler);
 }
 
+static void a_path_is_within_a_directory_only_at_a_slash(void **state)
+{
+    CLEANUP_PATHS struct paths directories = {.count = 0};
+    (void)state;
+    assert_true(path_is_within("/vm", "/vm") && !path_is_below("/vm", "/vm"));
+    assert_true(path_is_within("/vm/a", "/vm") && path_is_below("/vm/a", "/vm"));
+    assert_false(path_is_within("/vms", "/vm") || path_is_within("/v", "/vm"));
+    paths_add(&directories, "/vm");
+    paths_add(&directories, "/vm/a/b");
+    paths_add(&directories, "/vm/a");
+    assert_string_equal(paths_find_holder(&directories, "/vm/a/b/c"), "/vm/a/b");
+    assert_string_equal(paths_find_holder(&directories, "/vm/ab"), "/vm");
+    assert_null(paths_find_holder(&directories, "/vms"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -195,6 +211,7 @@ int main(void)
         cmocka_unit_test(test_error_table),
         cmocka_unit_test(test_coroutines_run_in_order),
         cmocka_unit_test(test_coroutines_keep_their_stacks),
+        cmocka_unit_test(a_path_is_within_a_directory_only_at_a_slash),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -54,6 +54,9 @@ int vhd_file_find_data(struct vhd_file *file, uint64_t offset, uint64_t *begin, 
     *begin = *end = file->size_bytes;
     if (offset >= file->size_bytes)
         return 0;
+    *begin = offset;
+    if (file->operations->find_data == NULL)
+        return 0;
     int result = file->operations->find_data(file, offset, begin, end);
     CHECK(result < 0 || (*begin >= offset && *begin <= *end && *end <= file->size_bytes));
     return result;
@@ -63,7 +66,7 @@ int vhd_file_share(struct vhd_file *file, uint64_t offset, struct vhd_file *to, 
                    uint64_t length)
 {
     CHECK(!to->is_read_only && lies_inside(file, offset, length));
-    if (file->operations != to->operations)
+    if (file->operations != to->operations || file->operations->share == NULL)
         return -EOPNOTSUPP;
     int result = file->operations->share(file, offset, to, to_offset, length);
     if (result == 0 && to_offset + length > to->size_bytes)

@@ -25,9 +25,9 @@ struct vhd_file_operations {
     int (*resize)(struct vhd_file *file, uint64_t bytes);
     int (*flush)(struct vhd_file *file);
     // The first range at or behind `offset` that is no hole; begin = end = the file's size if there
-    // is none. A file that cannot tell says that all is data.
+    // is none. NULL for a file that cannot tell: all is data.
     int (*find_data)(struct vhd_file *file, uint64_t offset, uint64_t *begin, uint64_t *end);
-    // Has `to` share the range's extents; -EOPNOTSUPP: they cannot, copy the bytes.
+    // Has `to` share the range's extents; NULL or -EOPNOTSUPP: they cannot, copy the bytes.
     int (*share)(struct vhd_file *file, uint64_t offset, struct vhd_file *to, uint64_t to_offset,
                  uint64_t length);
     void (*close)(struct vhd_file *file);

@@ -45,20 +45,6 @@ static int read_replayed(struct vhd_file *file, uint64_t offset, void *buffer, s
     return result;
 }
 
-static int find_data(struct vhd_file *file, uint64_t offset, uint64_t *begin, uint64_t *end)
-{
-    *begin = offset;
-    *end = file->size_bytes;
-    return 0;
-}
-
-static int share(struct vhd_file *file, uint64_t offset, struct vhd_file *to, uint64_t to_offset,
-                 uint64_t length)
-{
-    (void)file, (void)offset, (void)to, (void)to_offset, (void)length;
-    return -EOPNOTSUPP;
-}
-
 static void close_both(struct vhd_file *file)
 {
     struct replayed_file *replayed = (struct replayed_file *)file;
@@ -71,8 +57,6 @@ struct vhd_file *replayed_file_new(struct vhd_file *below, const struct vhdx_log
 {
     static const struct vhd_file_operations operations = {
         .read = read_replayed,
-        .find_data = find_data,
-        .share = share,
         .close = close_both,
     };
     struct replayed_file *replayed = memory_new(sizeof(*replayed));

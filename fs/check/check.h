@@ -167,6 +167,8 @@ static inline struct problems *check_contradictions(struct check *check)
 }
 // Whether what was found so far may be put right.
 bool check_may_repair(const struct check *check);
+// In all groups, by the free blocks that were found in them.
+uint64_t check_used_block_count(const struct check *check);
 // The journal of a slot, for the journal's own functions.
 void check_configure_journal(struct check *check, uint32_t slot, struct journal_config *config);
 

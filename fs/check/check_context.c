@@ -69,3 +69,13 @@ bool check_may_repair(const struct check *check)
     return !check->options->no_changes && check->claim.is_held && check->claim_error == 0 &&
            (check->options->is_yes || problem_unsafe_count(&check->problems) == 0);
 }
+
+uint64_t check_used_block_count(const struct check *check)
+{
+    uint64_t used = 0;
+    for (uint32_t ag = 0; ag < check->geometry.ag_count; ag++) {
+        if (check->space.groups[ag].is_initialised)
+            used += geometry_ag_block_count(&check->geometry, ag) - check->groups[ag].free_found;
+    }
+    return used;
+}

@@ -23,11 +23,6 @@ struct clone_step {
     uint64_t done; // the block of `from` behind the last one that was given
 };
 
-static uint64_t end_of(const struct extent *extent)
-{
-    return extent->file_block + extent->block_count;
-}
-
 // --- the plan ------------------------------------------------------------------------------------
 
 static bool plan_run(void *context, const struct extent *extent)
@@ -36,14 +31,14 @@ static bool plan_run(void *context, const struct extent *extent)
     struct extent run = *extent;
     if (run.file_block >= step->end || step->count == step->count_max)
         return false;
-    if (run.state != EXTENT_WRITTEN_RUN || end_of(&run) <= step->done)
+    if (run.state != EXTENT_WRITTEN_RUN || extent_end(&run) <= step->done)
         return true;
     if (run.file_block < step->done) {
         run.volume_block += step->done - run.file_block;
         run.block_count -= step->done - run.file_block;
         run.file_block = step->done;
     }
-    if (end_of(&run) > step->end)
+    if (extent_end(&run) > step->end)
         run.block_count = step->end - run.file_block;
     if (!allocator_want_free(&step->transaction->space, run.volume_block))
         return false; // so many groups are not locked together

@@ -101,20 +101,6 @@ static int flush(struct vhd_file *file)
     return operation_sync_file(image->opener->volume, image->open, true);
 }
 
-static int find_data(struct vhd_file *file, uint64_t offset, uint64_t *begin, uint64_t *end)
-{
-    *begin = offset;
-    *end = file->size_bytes;
-    return 0;
-}
-
-static int share(struct vhd_file *file, uint64_t offset, struct vhd_file *to, uint64_t to_offset,
-                 uint64_t length)
-{
-    (void)file, (void)offset, (void)to, (void)to_offset, (void)length;
-    return -EOPNOTSUPP;
-}
-
 // --- locks ---------------------------------------------------------------------------------------
 
 struct question {
@@ -198,8 +184,6 @@ static const struct vhd_file_operations operations = {
     .zero = zero,
     .resize = resize,
     .flush = flush,
-    .find_data = find_data,
-    .share = share,
     .close = close_file,
 };
 

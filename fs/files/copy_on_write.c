@@ -30,11 +30,6 @@ enum {
     RETURN_STEPS_MAX = 8,  // transactions for which lanes are kept out once
 };
 
-static uint64_t end_of(const struct extent *extent)
-{
-    return extent->file_block + extent->block_count;
-}
-
 // --- what nobody else has any more ---------------------------------------------------------------
 
 struct claim {
@@ -95,7 +90,7 @@ static void choose_part(struct copy *copy, const struct extent *extent)
     uint64_t last = (copy->patch->offset + copy->patch->length - 1) / BLOCK_BYTES;
     uint64_t end = (last / COPY_UNIT_BLOCKS + 1) * COPY_UNIT_BLOCKS;
     first = first > extent->file_block ? first : extent->file_block;
-    end = end < end_of(extent) ? end : end_of(extent);
+    end = end < extent_end(extent) ? end : extent_end(extent);
     end = end < first + COPY_BLOCKS_MAX ? end : first + COPY_BLOCKS_MAX;
     copy->old = *extent;
     copy->old.volume_block += first - extent->file_block;
@@ -143,14 +138,14 @@ static int read_old(struct copy *copy)
     uint64_t last = (patch->offset + patch->length) / BLOCK_BYTES;
     struct data_piece pieces[2];
     size_t count = 0;
-    if (last <= first || last <= old->file_block || first >= end_of(old))
-        first = last = end_of(old); // not one block is covered: all are read
+    if (last <= first || last <= old->file_block || first >= extent_end(old))
+        first = last = extent_end(old); // not one block is covered: all are read
     if (first > old->file_block)
         pieces[count++] =
             (struct data_piece){old->volume_block, first - old->file_block, copy->buffer};
-    if (last < end_of(old)) {
+    if (last < extent_end(old)) {
         uint64_t skipped = last - old->file_block;
-        pieces[count++] = (struct data_piece){old->volume_block + skipped, end_of(old) - last,
+        pieces[count++] = (struct data_piece){old->volume_block + skipped, extent_end(old) - last,
                                               copy->buffer + skipped * BLOCK_BYTES};
     }
     return count > 0 ? data_io_read(copy->volume, pieces, count) : 0;
@@ -159,7 +154,7 @@ static int read_old(struct copy *copy)
 // Behind the file's end may stand what a write put there that a crash cut off (rule 33).
 static void zero_behind(struct copy *copy, uint64_t size)
 {
-    uint64_t begin = copy->old.file_block * BLOCK_BYTES, end = end_of(&copy->old) * BLOCK_BYTES;
+    uint64_t begin = copy->old.file_block * BLOCK_BYTES, end = extent_end(&copy->old) * BLOCK_BYTES;
     if (size < begin)
         size = begin;
     if (size < end && !SABOTAGE(grow_skip_tail_zero))
@@ -169,7 +164,8 @@ static void zero_behind(struct copy *copy, uint64_t size)
 static void apply_patch(struct copy *copy, uint64_t *end)
 {
     const struct copy_patch *patch = copy->patch;
-    uint64_t begin = copy->old.file_block * BLOCK_BYTES, stop = end_of(&copy->old) * BLOCK_BYTES;
+    uint64_t begin = copy->old.file_block * BLOCK_BYTES,
+             stop = extent_end(&copy->old) * BLOCK_BYTES;
     *end = patch->offset + patch->length < stop ? patch->offset + patch->length : stop;
     uint8_t *place = copy->buffer + (patch->offset - begin);
     if (patch->data != NULL)
@@ -254,8 +250,8 @@ static int find_shared(struct inode *inode, struct open_inode *open, uint64_t bl
 {
     uint64_t at = block / COPY_UNIT_BLOCKS * COPY_UNIT_BLOCKS;
     int result;
-    while ((result = file_map_lookup(inode, open, at, run)) == 0 && end_of(run) <= block)
-        at = end_of(run);
+    while ((result = file_map_lookup(inode, open, at, run)) == 0 && extent_end(run) <= block)
+        at = extent_end(run);
     return result;
 }
 
@@ -317,7 +313,7 @@ int copy_on_write_transfer(struct open_inode *open, struct copy *copy, uint64_t 
                                (void *)(uintptr_t)copy->patch->data};
     int result;
     if (is_replaced_by_patch(copy)) {
-        *end = end_of(&copy->old) * BLOCK_BYTES;
+        *end = extent_end(&copy->old) * BLOCK_BYTES;
         result = data_io_write(copy->volume, &piece, 1);
     } else {
         piece.buffer = copy->buffer = block_buffer_new(copy->old.block_count * BLOCK_BYTES);

@@ -22,11 +22,6 @@ enum {
     PARTS_MAX = 64,                      // exchanged in one transaction
 };
 
-static uint64_t end_of(const struct extent *extent)
-{
-    return extent->file_block + extent->block_count;
-}
-
 static void begin_at(struct extent *extent, uint64_t file_block)
 {
     uint64_t skipped = file_block > extent->file_block ? file_block - extent->file_block : 0;
@@ -54,7 +49,7 @@ static void add_extent(struct stretch *stretch, const struct extent *extent)
 {
     if (stretch->run_count == 0 || extent->volume_block != stretch->volume_end)
         stretch->run_count++;
-    stretch->end = end_of(extent);
+    stretch->end = extent_end(extent);
     stretch->volume_end = extent->volume_block + extent->block_count;
     if (stretch->run_count <= 2)
         stretch->second_run_end = stretch->end;
@@ -77,7 +72,7 @@ static bool plan_extent(void *context, const struct extent *extent)
     if (stays || is_full(stretch, &next)) {
         if (stretch->run_count > 1)
             return false;
-        begin_stretch(stretch, stays ? end_of(&next) : next.file_block);
+        begin_stretch(stretch, stays ? extent_end(&next) : next.file_block);
     }
     if (!stays)
         add_extent(stretch, &next);
@@ -140,15 +135,15 @@ static bool add_part(void *context, const struct extent *extent)
     begin_at(&part, move->at);
     if (part.file_block >= move->end || move->count == PARTS_MAX)
         return false;
-    if (end_of(&part) > move->end)
+    if (extent_end(&part) > move->end)
         part.block_count = move->end - part.file_block;
     if (part.state == EXTENT_HOLE || part.is_shared) { // since the plan
         if (move->count == 0)
-            move->skipped_to = end_of(&part);
+            move->skipped_to = extent_end(&part);
         return false;
     }
     move->parts[move->count++] = part;
-    move->at = end_of(&part);
+    move->at = extent_end(&part);
     return true;
 }
 
@@ -194,7 +189,7 @@ static int exchange(struct inode *inode, struct move *move, const struct extent 
     while ((result = block_exchange_run(&exchange)) == -ERROR_JOURNAL_FULL && exchange.count > 1)
         exchange.count /= 2;
     move->count = exchange.count;
-    move->at = end_of(&move->parts[move->count - 1]);
+    move->at = extent_end(&move->parts[move->count - 1]);
     return result;
 }
 

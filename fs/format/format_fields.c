@@ -403,7 +403,7 @@ void format_field_set(const struct format_field *field, void *bytes, unsigned in
         p[i] = (uint8_t)(value >> (8 * i));
 }
 
-static bool field_is_zero(const struct format_field *field, const uint8_t *bytes)
+bool format_field_is_zero(const struct format_field *field, const uint8_t *bytes)
 {
     for (unsigned i = 0; i < field->count; i++) {
         const uint8_t *p = bytes + field->offset + (size_t)i * field->stride;
@@ -419,7 +419,7 @@ bool format_reserved_is_zero(const struct format_structure *structure, const voi
 {
     for (size_t i = 0; i < structure->field_count; i++) {
         const struct format_field *field = &structure->fields[i];
-        if (field->kind == FIELD_RESERVED && !field_is_zero(field, bytes))
+        if (field->kind == FIELD_RESERVED && !format_field_is_zero(field, bytes))
             return false;
     }
     return true;

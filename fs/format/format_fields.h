@@ -57,6 +57,7 @@ uint64_t format_field_get(const struct format_field *field, const void *bytes, u
 void format_field_set(const struct format_field *field, void *bytes, unsigned index,
                       uint64_t value);
 bool format_field_is_number(const struct format_field *field);
+bool format_field_is_zero(const struct format_field *field, const uint8_t *bytes);
 
 // Whether all reserved fields of the structure are 0.
 bool format_reserved_is_zero(const struct format_structure *structure, const void *bytes);

@@ -8,6 +8,7 @@
 #include "base/block/block_device_open.h"
 #include "base/block/io_meter.h"
 #include "base/block/lun_map.h"
+#include "base/histogram.h"
 #include "base/host/clock.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/lanes/pass.h"
@@ -41,13 +42,6 @@ void lane_deinit(struct lane *lane)
     lane->bounce = NULL;
 }
 
-// One writer a counter: no need for an atomic addition.
-static void count(_Atomic uint64_t *counter, uint64_t more)
-{
-    uint64_t value = atomic_load_explicit(counter, memory_order_relaxed);
-    atomic_store_explicit(counter, value + more, memory_order_relaxed);
-}
-
 bool lane_enter(const struct lane_volume *volume, struct pass *pass, unsigned kind)
 {
     if (!pass_enter(pass, kind))
@@ -69,7 +63,7 @@ bool lane_must_repeat(const struct lane_volume *volume, bool is_write, int error
 
 static int device_failed(struct lane *lane, int error)
 {
-    count(&lane->counters.errors, 1);
+    counter_add(&lane->counters.errors, 1);
     lane->volume->failed(lane->volume->context, error);
     return error;
 }
@@ -180,16 +174,16 @@ bool lane_read(struct lane *lane, struct pass *pass, unsigned kind, bool is_acce
                size_t length, const uint8_t **data, ssize_t *result)
 {
     if (length > LANE_TRANSFER_BYTES_MAX || !lane_enter(lane->volume, pass, kind)) {
-        count(&lane->counters.forwarded, 1);
+        counter_add(&lane->counters.forwarded, 1);
         return false;
     }
     bool served = read_entered(lane, pass, offset, length, data, result);
     if (served && is_access)
         lane_note_read(pass);
     pass_leave(pass);
-    count(served ? &lane->counters.reads : &lane->counters.forwarded, 1);
+    counter_add(served ? &lane->counters.reads : &lane->counters.forwarded, 1);
     if (served && *result > 0)
-        count(&lane->counters.read_bytes, (uint64_t)*result);
+        counter_add(&lane->counters.read_bytes, (uint64_t)*result);
     return served;
 }
 
@@ -223,15 +217,15 @@ bool lane_write(struct lane *lane, struct pass *pass, uint64_t offset, const voi
 {
     if (length > LANE_TRANSFER_BYTES_MAX || !is_whole_sectors(lane, offset, length) ||
         !lane_enter(lane->volume, pass, PASS_WRITE)) {
-        count(&lane->counters.forwarded, 1);
+        counter_add(&lane->counters.forwarded, 1);
         return false;
     }
     bool served = write_entered(lane, pass, offset, data, length, result);
     if (served)
         lane_note_write(pass);
     pass_leave(pass);
-    count(served ? &lane->counters.writes : &lane->counters.forwarded, 1);
+    counter_add(served ? &lane->counters.writes : &lane->counters.forwarded, 1);
     if (served && *result > 0)
-        count(&lane->counters.written_bytes, (uint64_t)*result);
+        counter_add(&lane->counters.written_bytes, (uint64_t)*result);
     return served;
 }

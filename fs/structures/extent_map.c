@@ -13,11 +13,6 @@
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
 
-static uint64_t end_of(const struct extent *extent)
-{
-    return extent->file_block + extent->block_count;
-}
-
 static int corrupt(const struct inode *inode, uint64_t file_block, const char *reason)
 {
     return cache_report_damage(inode->volume->cache, -ERROR_CORRUPT_INODE,
@@ -77,7 +72,7 @@ static int seek(struct inode *inode, struct tree_cursor *cursor, uint64_t file_b
     int result = tree_cursor_seek(cursor, key_of(file_block), TREE_FLOOR);
     if (result == 0) {
         result = decode(inode, cursor, extent);
-        if (result == -ENOENT || (result == 0 && end_of(extent) <= file_block))
+        if (result == -ENOENT || (result == 0 && extent_end(extent) <= file_block))
             result = next(inode, cursor, extent);
         return result;
     }
@@ -117,8 +112,8 @@ int extent_map_end(struct inode *inode, uint64_t file_block, uint64_t end, uint6
     int result = tree_cursor_seek(&cursor, key_of(end - 1), TREE_FLOOR);
     if (result == 0)
         result = decode(inode, &cursor, &last);
-    if (result == 0 && end_of(&last) > file_block)
-        *behind = end_of(&last);
+    if (result == 0 && extent_end(&last) > file_block)
+        *behind = extent_end(&last);
     return result == -ENOENT ? 0 : result;
 }
 
@@ -146,7 +141,7 @@ int extent_map_iterate(struct inode *inode, uint64_t file_block,
             return 0;
         if (!emit(context, &extent))
             return 0;
-        at = end_of(&extent);
+        at = extent_end(&extent);
         pause_after_many(inode, ++seen);
         result = next(inode, &cursor, &extent);
     }
@@ -189,7 +184,7 @@ static bool seek_not_written(void *context, const struct extent *extent)
     struct seeking *seeking = context;
     if (extent->state != EXTENT_WRITTEN_RUN)
         return false;
-    seeking->found = end_of(extent);
+    seeking->found = extent_end(extent);
     return seeking->found < seeking->end_block;
 }
 
@@ -254,7 +249,7 @@ static int trim(struct inode *inode, struct journal_handle *handle, const struct
                 uint64_t from, uint64_t to)
 {
     struct extent before = part_of(extent, extent->file_block, from);
-    struct extent behind = part_of(extent, to, end_of(extent));
+    struct extent behind = part_of(extent, to, extent_end(extent));
     if (before.block_count == 0 && behind.block_count == 0)
         return tree_delete(&inode->tree, handle, key_of(extent->file_block));
     if (before.block_count == 0)
@@ -268,7 +263,7 @@ static int trim(struct inode *inode, struct journal_handle *handle, const struct
 static bool continues(const struct extent *a, const struct extent *b)
 {
     return a->block_count > 0 && b->block_count > 0 && a->state == b->state &&
-           a->is_shared == b->is_shared && end_of(a) == b->file_block &&
+           a->is_shared == b->is_shared && extent_end(a) == b->file_block &&
            a->volume_block + a->block_count == b->volume_block &&
            a->block_count + b->block_count <= EXTENT_BLOCKS_MAX;
 }
@@ -291,8 +286,8 @@ static int find_neighbours(struct inode *inode, const struct extent *run, struct
         result = decode(inode, &cursor, right);
     if (result != 0 && result != -ENOENT)
         return result;
-    bool overlaps = (left->block_count > 0 && end_of(left) > run->file_block) ||
-                    (right->block_count > 0 && right->file_block < end_of(run));
+    bool overlaps = (left->block_count > 0 && extent_end(left) > run->file_block) ||
+                    (right->block_count > 0 && right->file_block < extent_end(run));
     return overlaps ? corrupt(inode, run->file_block, "the range to map is already mapped") : 0;
 }
 
@@ -334,7 +329,7 @@ int extent_map_insert(struct inode *inode, struct journal_handle *handle,
                       const struct extent *extent)
 {
     CHECK(extent->block_count > 0 && extent->block_count <= EXTENT_BLOCKS_MAX);
-    CHECK(extent->state != EXTENT_HOLE && end_of(extent) <= FORMAT_FILE_BLOCKS_END);
+    CHECK(extent->state != EXTENT_HOLE && extent_end(extent) <= FORMAT_FILE_BLOCKS_END);
     int result = put(inode, handle, extent);
     if (result != 0)
         return result;
@@ -363,7 +358,7 @@ int extent_map_set_shared(struct inode *inode, struct journal_handle *handle, ui
     int result = extent_map_find(inode, file_block, &extent);
     if (result != 0 && result != -ENOENT)
         return result;
-    if (result != 0 || extent.file_block > file_block || end_of(&extent) < file_block + count ||
+    if (result != 0 || extent.file_block > file_block || extent_end(&extent) < file_block + count ||
         extent.state != EXTENT_WRITTEN_RUN)
         return corrupt(inode, file_block, "an expected extent is missing");
     if (extent.is_shared == is_shared)
@@ -387,7 +382,7 @@ int extent_map_mark_written(struct inode *inode, struct journal_handle *handle, 
         if (result != 0)
             return result;
         uint64_t from = extent.file_block > at ? extent.file_block : at;
-        uint64_t to = end_of(&extent) < end ? end_of(&extent) : end;
+        uint64_t to = extent_end(&extent) < end ? extent_end(&extent) : end;
         if (extent.state == EXTENT_UNWRITTEN_RUN)
             result = write_part(inode, handle, &extent, from, to, false);
         if (result != 0)
@@ -432,14 +427,14 @@ int extent_map_plan_removal(struct inode *inode, uint64_t file_block, uint64_t c
     TREE_CURSOR(cursor, &inode->tree);
     struct extent extent;
     int result = seek_last(inode, &cursor, end, &extent);
-    while (result == 0 && end_of(&extent) > file_block) {
-        if (end_of(&extent) > end && removal->count > 0)
+    while (result == 0 && extent_end(&extent) > file_block) {
+        if (extent_end(&extent) > end && removal->count > 0)
             return corrupt(inode, extent.file_block, "two extents overlap");
         removal->has_more = removal->count == step_max;
         if (removal->has_more)
             return 0;
         uint64_t from = extent.file_block > file_block ? extent.file_block : file_block;
-        uint64_t to = end_of(&extent) < end ? end_of(&extent) : end;
+        uint64_t to = extent_end(&extent) < end ? extent_end(&extent) : end;
         removal->runs[removal->count++] = part_of(&extent, from, to);
         end = from;
         result = previous(inode, &cursor, &extent);
@@ -453,9 +448,9 @@ static int remove_run(struct inode *inode, struct journal_handle *handle, const 
     int result = extent_map_find(inode, run->file_block, &extent);
     if (result != 0 && result != -ENOENT)
         return result;
-    if (result != 0 || extent.file_block > run->file_block || end_of(&extent) < end_of(run))
+    if (result != 0 || extent.file_block > run->file_block || extent_end(&extent) < extent_end(run))
         return corrupt(inode, run->file_block, "extents overlap");
-    return trim(inode, handle, &extent, run->file_block, end_of(run));
+    return trim(inode, handle, &extent, run->file_block, extent_end(run));
 }
 
 int extent_map_remove(struct inode *inode, struct journal_handle *handle,

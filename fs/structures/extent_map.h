@@ -33,6 +33,11 @@ struct extent {
     bool is_shared; // perhaps: others may own its blocks, too
 };
 
+static inline uint64_t extent_end(const struct extent *extent)
+{
+    return extent->file_block + extent->block_count;
+}
+
 // One changing call looks at and changes at most this many items; then it says where it stopped.
 enum { EXTENT_MAP_STEP_MAX = 16 };
 

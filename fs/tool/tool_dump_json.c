@@ -79,22 +79,10 @@ static struct json_object *element_of(const struct format_field *field, const ui
     return hex_of(element, field->width);
 }
 
-static bool field_is_zero(const struct format_field *field, const uint8_t *bytes)
-{
-    for (unsigned i = 0; i < field->count; i++) {
-        const uint8_t *element = bytes + field->offset + (size_t)i * field->stride;
-        for (unsigned k = 0; k < field->width; k++) {
-            if (element[k] != 0)
-                return false;
-        }
-    }
-    return true;
-}
-
 static void add_field(struct json_object *object, const struct format_field *field,
                       const uint8_t *bytes)
 {
-    if (field->kind == FIELD_RESERVED && field_is_zero(field, bytes))
+    if (field->kind == FIELD_RESERVED && format_field_is_zero(field, bytes))
         return;
     if (field->count == 1) {
         add(object, field->name, element_of(field, bytes, 0));

@@ -128,16 +128,6 @@ void pass3_inode(struct check *check, struct inode_record *record)
     walk_tree(check, disk, &inode);
 }
 
-static uint64_t used_block_estimate(const struct check *check)
-{
-    uint64_t used = 0;
-    for (uint32_t ag = 0; ag < check->geometry.ag_count; ag++) {
-        if (check->space.groups[ag].is_initialised)
-            used += geometry_ag_block_count(&check->geometry, ag) - check->groups[ag].free_found;
-    }
-    return used;
-}
-
 struct turn {
     uint64_t number;
     size_t index; // in the table
@@ -374,7 +364,7 @@ static int search_lost_inodes(struct check *check)
 int pass3_inodes(struct check *check)
 {
     size_t next = 0;
-    uint64_t total = used_block_estimate(check);
+    uint64_t total = check_used_block_count(check);
     inode_table_init(&check->inodes);
     progress_begin(&check->progress, "files and directories", "blocks");
     inode_table_add(&check->inodes, check->geometry.root_inode)->seen |= INODE_SEEN_ROOT;

@@ -251,16 +251,6 @@ static int look_at_groups(struct scrub *scrub)
     return result;
 }
 
-static uint64_t used_block_count(const struct check *check)
-{
-    uint64_t used = 0;
-    for (uint32_t ag = 0; ag < check->geometry.ag_count; ag++) {
-        if (check->space.groups[ag].is_initialised)
-            used += geometry_ag_block_count(&check->geometry, ag) - check->groups[ag].free_found;
-    }
-    return used;
-}
-
 // --- inodes --------------------------------------------------------------------------------------
 
 // Whether who named it still does; both are held. The promise is what it says now.
@@ -333,7 +323,7 @@ enum inode_choice { DIRECTORIES, ALL_OTHERS };
 static int look_at_inodes(struct scrub *scrub, enum inode_choice choice)
 {
     struct check *check = &scrub->check;
-    uint64_t used = used_block_count(check), used_before = check->space.used_block_count;
+    uint64_t used = check_used_block_count(check), used_before = check->space.used_block_count;
     bool takes_all = choice == ALL_OTHERS || SABOTAGE(scrub_files_among_directories);
     int result = 0;
     if (choice == DIRECTORIES)

@@ -8,6 +8,7 @@
 #include "base/block/block_device.h"
 #include "base/block/lun_map.h"
 #include "base/crc32c.h"
+#include "base/histogram.h"
 #include "fs/export/queue/export_queue_private.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/lanes/pass.h"
@@ -32,13 +33,6 @@ struct run {
     uint64_t lun_offset;
     int descriptor; // of the LUN
 };
-
-// One writer a counter: no need for an atomic addition.
-static void count(_Atomic uint64_t *counter, uint64_t more)
-{
-    uint64_t value = atomic_load_explicit(counter, memory_order_relaxed);
-    atomic_store_explicit(counter, value + more, memory_order_relaxed);
-}
 
 static struct export_request *request_of(struct export_transfer *transfer)
 {
@@ -136,8 +130,9 @@ void export_request_answer(struct export_request *request, uint8_t status, uint3
 static void count_done(struct export_queue *queue, const struct virtio_block_request *block)
 {
     bool is_read = block->kind == VIRTIO_BLOCK_READ;
-    count(is_read ? &queue->counters.reads : &queue->counters.writes, 1);
-    count(is_read ? &queue->counters.read_bytes : &queue->counters.written_bytes, block->length);
+    counter_add(is_read ? &queue->counters.reads : &queue->counters.writes, 1);
+    counter_add(is_read ? &queue->counters.read_bytes : &queue->counters.written_bytes,
+                block->length);
 }
 
 // --- through the core ----------------------------------------------------------------------------
@@ -199,7 +194,7 @@ void export_request_again(struct export_request *request)
 
 static void forward(struct export_request *request)
 {
-    count(&request->queue->counters.forwarded, 1);
+    counter_add(&request->queue->counters.forwarded, 1);
     request->done = 0;
     if (request->queue->front != NULL && request->queue->front->load(request) != 0)
         export_request_answer(request, VIRTIO_BLK_S_IOERR, 0);
@@ -283,7 +278,7 @@ static void transferred(struct export_request *request)
         return;
     }
     if (error != 0) {
-        count(&request->queue->counters.errors, 1);
+        counter_add(&request->queue->counters.errors, 1);
         disk->volume->failed(disk->volume->context, error);
     } else {
         count_done(request->queue, &request->block);

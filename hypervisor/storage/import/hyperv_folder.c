@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/storage/import/source.h"
 #include "vhd/edit/source.h"
 
@@ -66,12 +67,6 @@ struct image {
     struct image *parent;
     bool has_child;
 };
-
-static bool is_image(const char *path)
-{
-    enum vhd_content content = vhd_content_of_name(path);
-    return content == VHD_CONTENT_VHD || content == VHD_CONTENT_VHDX;
-}
 
 // An image that cannot be read counts as a disk, whose inspection then says what is wrong.
 static bool read_parent_name(struct image *image, struct text *why)
@@ -179,7 +174,7 @@ bool hyperv_folder_find_disks(struct source *source, const struct paths *files, 
     CLEANUP_FREE struct image *images = memory_new((files->count + 1) * sizeof(*images));
     size_t count = 0;
     for (size_t i = 0; i < files->count; i++) {
-        if (!is_image(files->each[i]))
+        if (!disk_is_image(files->each[i]))
             continue;
         images[count].path = files->each[i];
         if (!read_parent_name(&images[count++], why))

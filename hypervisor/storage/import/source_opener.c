@@ -22,12 +22,6 @@ const char *source_last_name(const char *path)
     return name;
 }
 
-bool source_has_ending(const char *path, const char *ending)
-{
-    size_t length = strlen(path);
-    return length >= strlen(ending) && strcasecmp(path + length - strlen(ending), ending) == 0;
-}
-
 // As this host would write it: in UTF-8, with slashes, without "[datastore] " and a URL's escapes.
 static void respell(const char *path, struct text *spelling)
 {

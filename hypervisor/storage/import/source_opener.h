@@ -38,6 +38,5 @@ int source_opener_open(struct source_opener *opener, const struct vhd_file *from
 
 // What follows the last slash or backslash.
 const char *source_last_name(const char *path);
-bool source_has_ending(const char *path, const char *ending);
 // Whether an OVF's href or another path stands for a file of this name.
 bool source_names_match(const char *path, const char *name);

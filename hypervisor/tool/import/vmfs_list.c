@@ -6,6 +6,7 @@
 #include "base/cli/table.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/storage/import/readers/source_vm.h"
 #include "hypervisor/storage/import/readers/vmx_file.h"
 #include "hypervisor/storage/vmfs/disk.h"
 #include "hypervisor/storage/vmfs/walk.h"
@@ -33,15 +34,9 @@ struct disk_totals {
     char problem[sizeof(((struct vmfs *)NULL)->error)]; // the first
 };
 
-static bool ends_with(const char *text, const char *ending)
-{
-    return strlen(text) >= strlen(ending) &&
-           strcasecmp(text + strlen(text) - strlen(ending), ending) == 0;
-}
-
 static bool is_vm(const char *path)
 {
-    return ends_with(path, ".vmx") || ends_with(path, ".vmtx");
+    return source_has_ending(path, ".vmx") || source_has_ending(path, ".vmtx");
 }
 
 static bool read_vmx(struct vmfs *vmfs, const char *path, struct vmx_file *vmx)
@@ -71,7 +66,7 @@ static void print_table(const struct list_kind *kind, const struct json_object *
         for (const char *const *column = kind->columns; *column != NULL; column++) {
             struct json_object *cell =
                 json_object_object_get(json_object_array_get_idx(rows, i), *column);
-            if (ends_with(*column, "bytes"))
+            if (source_has_ending(*column, "bytes"))
                 cli_table_add_size(&table, json_object_get_uint64(cell));
             else
                 cli_table_add(&table, "%s", json_object_get_string(cell));
@@ -104,7 +99,8 @@ static void add_disks(struct vmfs *vmfs, const char *path, const struct vmx_file
         struct vmfs_disk disk;
         TEXT(device, 32);
         text_add(&device, "%.*s", (int)strcspn(entry->key, "."), entry->key);
-        if (!ends_with(entry->key, ".filename") || !ends_with(entry->value, ".vmdk") ||
+        if (!source_has_ending(entry->key, ".filename") ||
+            !source_has_ending(entry->value, ".vmdk") ||
             strcasecmp(vmx_file_get(vmx, device.bytes, "present"), "true") != 0)
             continue;
         totals->count++;

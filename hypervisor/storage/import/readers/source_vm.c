@@ -154,3 +154,9 @@ void source_vm_normalize(struct source_vm *vm)
         CLEAN(vm->omissions[i]);
     sort_disks(vm);
 }
+
+bool source_has_ending(const char *string, const char *ending)
+{
+    size_t length = strlen(string);
+    return length >= strlen(ending) && strcasecmp(string + length - strlen(ending), ending) == 0;
+}

@@ -90,3 +90,6 @@ bool source_parse_number(const char *name, const char *value, uint64_t unit, uin
 // The same for a number of vCPUs, cores or threads.
 bool source_parse_count(const char *name, const char *value, uint32_t *count, struct text *why);
 bool source_is_true(const char *value);
+
+// In either case, as the extension of a file is compared.
+bool source_has_ending(const char *string, const char *ending);

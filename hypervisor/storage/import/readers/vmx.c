@@ -34,12 +34,6 @@ static bool is_off(const struct reader *reader, const char *prefix, const char *
     return *get(reader, prefix, name) != '\0' && !is_on(reader, prefix, name);
 }
 
-static bool ends_with(const char *string, const char *ending)
-{
-    size_t length = strlen(string);
-    return length >= strlen(ending) && strcasecmp(string + length - strlen(ending), ending) == 0;
-}
-
 // What follows PREFIX and a number in `string`; NULL if it does not begin so.
 static const char *skip_numbered(const char *string, const char *prefix, unsigned *number)
 {
@@ -65,12 +59,13 @@ static bool add_drive(struct reader *reader, const char *device, uint64_t order)
 {
     struct source_vm *vm = reader->vm;
     const char *type = get(reader, device, "devicetype"), *file = get(reader, device, "filename");
-    if (strcasestr(type, "cdrom") != NULL || ends_with(file, ".iso")) {
-        source_omit(vm, "CD-ROM drive %s%s%s", device, ends_with(file, ".iso") ? " with " : "",
-                    ends_with(file, ".iso") ? file : "");
+    if (strcasestr(type, "cdrom") != NULL || source_has_ending(file, ".iso")) {
+        source_omit(vm, "CD-ROM drive %s%s%s", device,
+                    source_has_ending(file, ".iso") ? " with " : "",
+                    source_has_ending(file, ".iso") ? file : "");
         return true;
     }
-    if (strcasestr(type, "passthru") != NULL && !ends_with(file, ".vmdk")) {
+    if (strcasestr(type, "passthru") != NULL && !source_has_ending(file, ".vmdk")) {
         source_omit(vm, "SCSI passthrough device %s", device);
         return true;
     }
@@ -81,7 +76,7 @@ static bool add_drive(struct reader *reader, const char *device, uint64_t order)
     text_copy(disk->format, sizeof(disk->format), "vmdk");
     source_set_file(disk, file);
     disk->order = is_boot_disk(reader, device) ? 0 : order;
-    if (!ends_with(file, ".vmdk"))
+    if (!source_has_ending(file, ".vmdk"))
         text_copy(disk->obstacle, sizeof(disk->obstacle), "it names no .vmdk file");
     if (strcasestr(get(reader, device, "mode"), "nonpersistent") != NULL)
         source_omit(vm, "the nonpersistent mode of %s: the guest's changes will be kept", device);
@@ -184,7 +179,7 @@ static bool read_devices(struct reader *reader)
     for (size_t i = 0; i < reader->file.count; i++) {
         const struct vmx_entry *entry = &reader->file.entries[i];
         TEXT(device, SOURCE_WORD_BYTES);
-        if (!ends_with(entry->key, ending))
+        if (!source_has_ending(entry->key, ending))
             continue;
         text_add(&device, "%.*s", (int)(strlen(entry->key) - strlen(ending)), entry->key);
         // A misspelt value must not make a disk disappear.

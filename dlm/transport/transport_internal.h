@@ -65,7 +65,6 @@ struct transport_peer {
     uint64_t backoff_ns;
     struct transport_dial dial;
     bool is_dirty; // has something to write at the end of this turn
-    bool has_been_up;
     struct transport_link stats;
 };
 

@@ -18,7 +18,6 @@ enum tool_quota_action {
     TOOL_QUOTA_SET,
     TOOL_QUOTA_ON,
     TOOL_QUOTA_OFF,
-    TOOL_QUOTA_ACTION_COUNT,
 };
 
 // What `set` may change, in the order of the table below.

@@ -161,12 +161,6 @@ void tree_node_set_key(struct tree_node node, unsigned index, struct tree_key ke
     tree_node_slots(node)[index].key = key_encode(key);
 }
 
-void tree_node_set_child(struct tree_node node, unsigned index, uint64_t child)
-{
-    le64_t disk = le64_make(child);
-    memcpy(tree_node_value(node, index), &disk, sizeof(disk));
-}
-
 void tree_node_clear(struct tree_node node, unsigned level)
 {
     format_node_init(node.area, node.area_bytes, (uint8_t)level);

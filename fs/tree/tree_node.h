@@ -69,7 +69,6 @@ void tree_node_remove(struct tree_node node, unsigned index);
 // A value of another length must fit in the place of the old one and what is free.
 void tree_node_set_value(struct tree_node node, unsigned index, const void *value, unsigned length);
 void tree_node_set_key(struct tree_node node, unsigned index, struct tree_key key);
-void tree_node_set_child(struct tree_node node, unsigned index, uint64_t child);
 // Empties the node.
 void tree_node_clear(struct tree_node node, unsigned level);
 // Adds copies of items [first, end) of `from` behind those of `to`; they fit.

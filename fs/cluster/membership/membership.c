@@ -286,11 +286,6 @@ const struct membership_view *membership_view_get(const struct membership *self)
     return self->has_state ? &self->state->view : self->shown;
 }
 
-uint32_t membership_slot(const struct membership *self)
-{
-    return self->slot;
-}
-
 bool membership_knows(const struct membership *self, uint32_t node_id, uint64_t incarnation)
 {
     if (self->has_state && membership_state_knows(self->state, node_id, incarnation))

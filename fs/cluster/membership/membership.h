@@ -285,8 +285,6 @@ enum membership_standing {
 enum membership_standing membership_standing_get(const struct membership *membership);
 // The last installed view; epoch 0 before the first. Phases of the dead are current.
 const struct membership_view *membership_view_get(const struct membership *membership);
-// This node's slot; MEMBERSHIP_NO_SLOT before it has one.
-uint32_t membership_slot(const struct membership *membership);
 // Whether this life stands in the state: member, joiner, dead, or recovered since. A slot that is
 // not free and shows another one, in a read that was submitted after membership_changed_ns, belongs
 // to a life that was let in by members who have all died since, while we were apart: a STRANGER. It

@@ -562,11 +562,6 @@ bool corosync_sees(const struct corosync *self, uint32_t node_id)
     return false;
 }
 
-bool corosync_is_connected(const struct corosync *self)
-{
-    return self->is_connected;
-}
-
 struct membership_process corosync_self(const struct corosync *self)
 {
     return self->self;

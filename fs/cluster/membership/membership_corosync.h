@@ -77,7 +77,6 @@ void corosync_multicast(struct corosync *corosync, const uint8_t *bytes, size_t 
 void corosync_leave(struct corosync *corosync);
 // Whether the node is in our ring.
 bool corosync_sees(const struct corosync *corosync, uint32_t node_id);
-bool corosync_is_connected(const struct corosync *corosync);
 // This process as the group knows it. node_id from corosync, valid after corosync_open.
 struct membership_process corosync_self(const struct corosync *corosync);
 

@@ -220,11 +220,6 @@ bool corosync_sees(const struct corosync *corosync, uint32_t node_id)
     return ring != NULL && (ring->nodes & totem_node_bit(node_id)) != 0;
 }
 
-bool corosync_is_connected(const struct corosync *corosync)
-{
-    return !corosync->life->is_killed && node_of(corosync->life->machine)->totem.has_corosync;
-}
-
 struct membership_process corosync_self(const struct corosync *corosync)
 {
     return (struct membership_process){corosync->life->machine->node_id, corosync->life->pid};

@@ -6,7 +6,7 @@
 
 #include "base/cli/json.h"
 #include "base/escape.h"
-#include "base/host/due_jobs.h"
+#include "base/jobs/due_jobs.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"

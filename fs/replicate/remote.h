@@ -3,7 +3,7 @@
 // never reach a shell.
 #pragma once
 
-#include "base/host/ssh.h"
+#include "base/jobs/ssh.h"
 #include "fs/replicate/programs.h"
 #include "fs/replicate/replicated.h"
 #include "fs/replicate/wire.h"

@@ -2,7 +2,7 @@
 // The jobs of this node's volumes: which are due, and how old their copies are.
 #pragma once
 
-#include "base/host/due_jobs.h"
+#include "base/jobs/due_jobs.h"
 #include "fs/client/volume_cache.h"
 #include "fs/replicate/replicated.h"
 

@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-#include "base/host/due_jobs.h"
+#include "base/jobs/due_jobs.h"
 
 struct json_object;
 

@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
-#include "base/host/ssh.h"
+#include "base/jobs/ssh.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"

@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "base/host/due_jobs.h"
 #include "base/host/paths.h"
+#include "base/jobs/due_jobs.h"
 #include "base/text.h"
 
 enum { HOUR_S = 3600, RETRY_S = 60, NOON = 500000 * HOUR_S, PATIENCE_MS = 20000, JOBS = 26 };

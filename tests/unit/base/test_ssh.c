@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "base/host/ssh.h"
+#include "base/jobs/ssh.h"
 #include "base/text.h"
 
 enum { BYTES = 512, TIMED_OUT = 124 };

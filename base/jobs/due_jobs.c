@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "base/host/due_jobs.h"
+#include "base/jobs/due_jobs.h"
 
 #include <poll.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "base/host/ssh.h"
+#include "base/jobs/ssh.h"
 
 #include <errno.h>
 #include <fcntl.h>

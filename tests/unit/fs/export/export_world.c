@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 
 #include "base/runtime/environment_event.h"
+#include "base/text.h"
 #include "base/virtio/vhost_user.h"
 #include "fs/protocol/run_lock.h"
 
@@ -22,7 +23,7 @@ int setup(void **state)
 {
     (void)state;
     memset(&world, 0, sizeof(world));
-    strcpy(world.directory, "/tmp/lunfs-unit-XXXXXX");
+    text_copy(world.directory, sizeof(world.directory), "/tmp/lunfs-unit-XXXXXX");
     assert_non_null(mkdtemp(world.directory));
     world.made_run_directory = mkdir(RUN_DIRECTORY, 0755) == 0;
     snprintf(world.lun, sizeof(world.lun), "%s/lun", world.directory);
@@ -37,7 +38,7 @@ int setup(void **state)
     fake_volume_init(&world.fake, world.environment, world.backing, LUN_BYTES);
     world.fake.has_no_space = &world.signs->is_full;
     world.options = (struct export_options){.inode = FAKE_LUN, .queues = 4, .serial = "a serial"};
-    strcpy(world.options.path, world.socket);
+    text_copy(world.options.path, sizeof(world.options.path), world.socket);
     return 0;
 }
 

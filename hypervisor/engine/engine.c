@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 
-bool engine_can(const struct engine *engine, enum engine_ability ability, struct text *why)
+const char *engine_ability_to_text(enum engine_ability ability)
 {
     static const char *const names[ENGINE_ABILITIES] = {
         [ENGINE_LINKED_CLONES] = "run linked clones",
@@ -19,11 +19,35 @@ bool engine_can(const struct engine *engine, enum engine_ability ability, struct
         [ENGINE_PARALLEL_STREAMS] = "migrate over several connections (--streams)",
         [ENGINE_COMPRESSION] = "compress the guest's memory (--compress)",
         [ENGINE_MEMORY_THROUGH_LUN] = "migrate the guest's memory through the LUN",
+        [ENGINE_MOVES] = "migrate, save or snapshot a running guest's memory",
     };
-    bool can = (engine->abilities >> ability & 1) != 0;
-    if (!can && why != NULL)
-        text_fail(why, CODE_UNSUPPORTED, "the engine %s cannot %s", engine->name, names[ability]);
-    return can;
+    return names[ability];
+}
+
+static const char *find_hindrance(const struct engine *engine,
+                                  const struct machine_options *machine,
+                                  enum engine_ability ability)
+{
+    for (const struct engine_hindrance *row = engine->hindrances; row != NULL && row->what != NULL;
+         row++) {
+        if ((row->abilities >> ability & 1) != 0 && row->is_in(machine))
+            return row->what;
+    }
+    return NULL;
+}
+
+bool engine_can(const struct engine *engine, const struct machine_options *machine,
+                enum engine_ability ability, struct text *why)
+{
+    bool has = (engine->abilities >> ability & 1) != 0;
+    const char *hindrance = has ? find_hindrance(engine, machine, ability) : NULL;
+    if (!has && why != NULL)
+        text_fail(why, CODE_UNSUPPORTED, "the engine %s cannot %s", engine->name,
+                  engine_ability_to_text(ability));
+    if (hindrance != NULL && why != NULL)
+        text_fail(why, CODE_UNSUPPORTED, "the VM has %s, so the engine %s cannot %s", hindrance,
+                  engine->name, engine_ability_to_text(ability));
+    return has && hindrance == NULL;
 }
 
 void engine_begin(const struct engine *engine, struct life *life, struct machine_options *machine,

@@ -128,7 +128,15 @@ enum engine_ability {
     ENGINE_PARALLEL_STREAMS,
     ENGINE_COMPRESSION,
     ENGINE_MEMORY_THROUGH_LUN,
+    ENGINE_MOVES, // live migration, saving, and snapshots with memory
     ENGINE_ABILITIES
+};
+
+// What a VM may have that costs it abilities of its engine.
+struct engine_hindrance {
+    const char *what;   // follows "a VM with": "an NVMe disk"
+    unsigned abilities; // a bit for each that is lost
+    bool (*is_in)(const struct machine_options *machine);
 };
 
 // What returns false has put one sentence into its `why`, or into the arrival's. Nothing that takes
@@ -137,6 +145,7 @@ struct engine {
     const char *name;
     unsigned abilities; // a bit for each enum engine_ability
     bool emulates;      // the processors on a host without KVM, where no CPU baseline can fail
+    const struct engine_hindrance *hindrances; // NULL, or ended by one whose `what` is NULL
 
     // Whether this host has what the engine needs for that machine.
     bool (*check_host)(const struct machine_options *machine, struct text *why);
@@ -181,8 +190,12 @@ bool engine_find_cpu(struct cpu_features *features, struct text *why);
 const struct engine *engine_of(const struct machine_options *machine);
 const struct engine *engine_default(void);
 
-// False with one sentence in `why`, unless that is NULL.
-bool engine_can(const struct engine *engine, enum engine_ability ability, struct text *why);
+// Whether `engine` can do that with `machine`. False with one sentence in `why`, unless that is
+// NULL.
+bool engine_can(const struct engine *engine, const struct machine_options *machine,
+                enum engine_ability ability, struct text *why);
+// What follows "cannot" in such a sentence.
+const char *engine_ability_to_text(enum engine_ability ability);
 
 // `life` is zeroed or has been ended. If no process can begin, `process` is -1, and errno or the
 // log says why; the life is to be ended in any case.

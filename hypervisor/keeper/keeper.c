@@ -270,8 +270,8 @@ static bool prepare(struct keeper *keeper, struct text *why)
     if (arrival == NULL)
         return disk_exports_begin(&keeper->exports, vm, why);
     vm->machine.arrives = &arrival->manifest.slots;
-    vm->machine.is_lazy =
-        arrival->may_be_lazy && engine_can(engine_of(&vm->machine), ENGINE_LAZY_RESTORE, NULL);
+    vm->machine.is_lazy = arrival->may_be_lazy && engine_can(engine_of(&vm->machine), &vm->machine,
+                                                             ENGINE_LAZY_RESTORE, NULL);
     disk_exports_expect(&keeper->exports, vm, vm->machine.arrives);
     return true;
 }

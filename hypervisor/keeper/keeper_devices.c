@@ -363,7 +363,8 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
     struct text text;
     text_init(&text, keeper->why, sizeof(keeper->why));
     *why = keeper->why;
-    if (is_forced && !engine_can(keeper->life.engine, ENGINE_FORCED_DETACH, &text))
+    if (is_forced &&
+        !engine_can(keeper->life.engine, &keeper->vm->machine, ENGINE_FORCED_DETACH, &text))
         return -CODE_UNSUPPORTED;
     *why = "the VM process does not respond";
     if (!engine_order(&keeper->life, is_forced ? ORDER_PULL : ORDER_EJECT, slot, 0))

@@ -297,12 +297,15 @@ static void describe(const struct keeper *keeper, struct manifest *manifest)
 static bool can_do(struct keeper *keeper, const struct departure_wish *wish)
 {
     const struct engine *engine = keeper->life.engine;
+    const struct machine_options *machine = &keeper->vm->machine;
     bool needs_lun = wish->is_through_lun || wish->if_busy == DEPARTURE_THROUGH_LUN;
     struct text why;
     text_init(&why, keeper->why, sizeof(keeper->why));
-    return (wish->stream_count <= 1 || engine_can(engine, ENGINE_PARALLEL_STREAMS, &why)) &&
-           (!wish->compresses || engine_can(engine, ENGINE_COMPRESSION, &why)) &&
-           (!needs_lun || engine_can(engine, ENGINE_MEMORY_THROUGH_LUN, &why));
+    return engine_can(engine, machine, ENGINE_MOVES, &why) &&
+           (wish->stream_count <= 1 ||
+            engine_can(engine, machine, ENGINE_PARALLEL_STREAMS, &why)) &&
+           (!wish->compresses || engine_can(engine, machine, ENGINE_COMPRESSION, &why)) &&
+           (!needs_lun || engine_can(engine, machine, ENGINE_MEMORY_THROUGH_LUN, &why));
 }
 
 static int depart(struct keeper *keeper, const struct departure_wish *wish, const char **why)

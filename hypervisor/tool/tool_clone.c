@@ -165,7 +165,7 @@ static int clone_linked(struct vm *vm, const char *target)
             CODE_VM_NOT_SAVED,
             "%s: a linked clone needs a saved VM; run `lunvm save` while the VM is running",
             vm->name);
-    if (!engine_can(engine_of(&vm->machine), ENGINE_LINKED_CLONES, &why))
+    if (!engine_can(engine_of(&vm->machine), &vm->machine, ENGINE_LINKED_CLONES, &why))
         return tool_fail(code_or(&why, CODE_STORAGE), "%s: %s", vm->name, why.bytes);
     int status = vm_take_in_turn(vm, &why) && linked_original_open(&original, vm, &why)
                      ? tool_make_machine(target, fill, &(struct wish){.vm = vm, .is_linked = true})

@@ -46,7 +46,8 @@ static int run_run(const struct cli_call *call)
     if ((status = tool_check_start(&options)) != 0)
         return status;
     TEXT(problem, VM_PATH_BYTES);
-    if (!engine_can(engine_of(&options.machine), ENGINE_TEMPORARY_VMS, &problem) ||
+    if (!engine_can(engine_of(&options.machine), &options.machine, ENGINE_TEMPORARY_VMS,
+                    &problem) ||
         !tool_firmware_prepare_run(&options.machine, &problem))
         return tool_fail_why(CODE_START, &problem);
     if (options.machine.cdrom.file != NULL)

@@ -117,7 +117,7 @@ static bool check_no_revert(const struct vm *vm, struct text *why)
 static bool settle(struct vm *vm, struct text *why)
 {
     return (vm->machine.pages != GUEST_PAGES_KSM ||
-            engine_can(engine_of(&vm->machine), ENGINE_MERGED_PAGES, why)) &&
+            engine_can(engine_of(&vm->machine), &vm->machine, ENGINE_MERGED_PAGES, why)) &&
            check_no_revert(vm, why) && vm_access_check_all(vm, why) &&
            maintenance_admits(vm, why) && vm_settle_here(vm, why) && memory_pool_admit(vm, why) &&
            card_pool_claim(vm, why) && tool_settle_baseline(vm, why);

@@ -15,6 +15,7 @@
 #include "base/cleanup.h"
 #include "base/host/child.h"
 #include "hypervisor/engine/channel/nic_orders.h"
+#include "hypervisor/engine/qemu/abilities.h"
 #include "hypervisor/engine/qemu/carrier.h"
 #include "hypervisor/engine/qemu/driver_process.h"
 #include "hypervisor/engine/qemu/program.h"
@@ -187,6 +188,8 @@ static void end_receiving(struct life *life)
 const struct engine qemu_engine = {
     .name = "qemu",
     .emulates = true,
+    .abilities = 1u << ENGINE_MOVES,
+    .hindrances = qemu_hindrances,
     .check_host = check_host,
     .begin = begin,
     .order = give_order,

@@ -151,13 +151,24 @@ static bool make_movable(struct run *run)
                               monitor_do(run->monitor, "stop", NULL, run->why)));
 }
 
+// Before version 9, QEMU's emulator misses writes to pages that it has copied already.
+static bool misses_writes(struct run *run)
+{
+    if (!run->transfer->parts->driver->is_emulated)
+        return false;
+    TEXT(ignored, 1);
+    CLEANUP_JSON struct json_object *version =
+        monitor_ask(run->monitor, "query-version", NULL, &ignored);
+    return json_number(json_object_object_get(version, "qemu"), "major") < 9;
+}
+
 static bool send_guest(struct run *run)
 {
     const struct departure_wish *wish = &run->wish;
     struct transfer *transfer = run->transfer;
     run->throttled_ms = clock_now_ms(CLOCK_MONOTONIC);
-    if (!make_movable(run) ||
-        (wish->kind == DEPARTURE_SAVES && !monitor_do(run->monitor, "stop", NULL, run->why)))
+    bool stops_first = wish->kind == DEPARTURE_SAVES || misses_writes(run);
+    if (!make_movable(run) || (stops_first && !monitor_do(run->monitor, "stop", NULL, run->why)))
         return false;
     struct json_object *parameters = MEMBERS(
         NUMBER("max-bandwidth", wish->bytes_per_s != 0 ? wish->bytes_per_s : NO_BANDWIDTH_LIMIT),

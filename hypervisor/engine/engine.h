@@ -44,15 +44,16 @@ enum order {
     ORDER_ASK = 'a',         // the guest for REPORT_MEMORY of each kind
     ORDER_VCPUS = 'v',       // `number`: how many it shall have, up to the hardware's `vcpus_max`
     // `index` is a slot of the PCI bus. A disk is at the socket that was named for that slot when
-    // the life began; a card comes by plug_card.
+    // the life began, and its enum hardware_bus is `number`. A card comes by plug_card.
     ORDER_PLUG = 'i',
     ORDER_NIC_LINK = 'u', // `number` 1: up, 0: down
     ORDER_EJECT = 'e',    // ask the guest to let go of the device
     ORDER_KEEP = 'k',     // it may keep it after all
     ORDER_PULL = 'o',     // take the device away, whatever the guest does with it
-    // The CD-ROM drive gets the medium `number` at its socket `index` (struct machine_cdrom).
+    // A CD-ROM drive gets the medium `number` (struct machine_cdrom). `index` is the number of its
+    // socket, plus MACHINE_CDROM_SOCKETS times that of the drive.
     ORDER_MEDIUM = 'd',
-    ORDER_OPEN_TRAY = 'j', // ask the guest to unlock and open it
+    ORDER_OPEN_TRAY = 'j', // ask the guest to unlock and open that of the drive `index`
     ORDER_STAY = 's',      // the move is over, and the guest goes on here
     ORDER_TPM = 'z',       // the two sockets of a new swtpm come along, or none: there will be none
 };
@@ -70,7 +71,7 @@ enum report {
     REPORT_DISKS_BACK = 'B',
     REPORT_NVRAM = 'N',   // the guest has changed the enum nvram_kind `index`
     REPORT_MEDIUM = 'D',  // ORDER_MEDIUM is done
-    REPORT_TRAY = 'Y',    // `number`: TRAY_OPEN and TRAY_LOCKED
+    REPORT_TRAY = 'Y',    // of the drive `index`; `number`: TRAY_OPEN and TRAY_LOCKED
     REPORT_PLUGGED = 'I', // of the slot `index`
     REPORT_REFUSED = 'F', // the device cannot be made; standard error has said why
     REPORT_LEFT = 'O',    // the slot is empty: the guest has let go, or it was taken away

@@ -15,13 +15,11 @@
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_drives.h"
 
-#define DRIVE_NAME "cdrom"
-
 // --- exports -------------------------------------------------------------------------------------
 
-static void end_export(const struct keeper *keeper, unsigned index)
+static void end_export(const struct keeper *keeper, unsigned number, unsigned index)
 {
-    const char *socket = keeper->cdrom.sockets[index];
+    const char *socket = keeper->cdrom.sockets[number][index];
     const char *const arguments[] = {"lunfs",    "export", "delete", keeper->vm->directory,
                                      "--socket", socket,   NULL};
     TEXT(ignored, 1); // it also ends by itself when the VM's run directory is unlocked
@@ -40,51 +38,60 @@ static bool check_volume(const struct vm *vm, const char *file, struct text *why
     return false;
 }
 
-static bool export_medium(const struct keeper *keeper, const char *file, unsigned index,
-                          struct text *why)
+static bool export_medium(const struct keeper *keeper, unsigned number, const char *file,
+                          unsigned index, struct text *why)
 {
     char folder[VM_RUN_PATH_BYTES];
-    const char *const arguments[] = {
-        "lunfs",    "export", "create",      file,       "--socket", keeper->cdrom.sockets[index],
-        "--format", "raw",    "--read-only", "--queues", "1",        "--while-locked",
-        folder,     NULL};
+    const char *const arguments[] = {"lunfs",    "export",   "create",
+                                     file,       "--socket", keeper->cdrom.sockets[number][index],
+                                     "--format", "raw",      "--read-only",
+                                     "--queues", "1",        "--while-locked",
+                                     folder,     NULL};
     vm_run_path(keeper->vm, "", folder);
-    end_export(keeper, index);
+    end_export(keeper, number, index);
     return vm_access_check(keeper->vm, file, why) != VM_ACCESS_DENIED &&
            check_volume(keeper->vm, file, why) && program_run_quietly(arguments, why);
 }
 
+static bool begin(struct keeper *keeper, unsigned number, struct text *why)
+{
+    struct machine_cdrom *drive = &keeper->vm->machine.cdroms[number];
+    for (unsigned i = 0; i < MACHINE_CDROM_SOCKETS; i++) {
+        TEXT(name, 20);
+        text_add(&name, "cdrom%u", number * MACHINE_CDROM_SOCKETS + i);
+        vm_run_path(keeper->vm, name.bytes, keeper->cdrom.sockets[number][i]);
+        drive->sockets[i] = keeper->cdrom.sockets[number][i];
+    }
+    drive->medium = vm_medium_identify(keeper->vm, number);
+    return drive->file == NULL || export_medium(keeper, number, drive->file, drive->socket, why);
+}
+
 bool keeper_cdrom_begin(struct keeper *keeper, struct text *why)
 {
-    static const char *const names[MACHINE_CDROM_SOCKETS] = {"cdrom0", "cdrom1"};
-    struct machine_cdrom *drive = &keeper->vm->machine.cdrom;
-    for (unsigned i = 0; i < MACHINE_CDROM_SOCKETS; i++) {
-        vm_run_path(keeper->vm, names[i], keeper->cdrom.sockets[i]);
-        drive->sockets[i] = keeper->cdrom.sockets[i];
-    }
-    drive->medium = vm_medium_identify(keeper->vm);
-    return drive->file == NULL || (vm_medium_check_own(keeper->vm, why) &&
-                                   export_medium(keeper, drive->file, drive->socket, why));
+    bool is_ready = vm_medium_check_own(keeper->vm, why);
+    for (unsigned number = 0; number < MACHINE_CDROMS_MAX && is_ready; number++)
+        is_ready = begin(keeper, number, why);
+    return is_ready;
 }
 
 void keeper_cdrom_end(struct keeper *keeper)
 {
-    for (unsigned i = 0; i < MACHINE_CDROM_SOCKETS; i++)
-        end_export(keeper, i);
+    for (unsigned i = 0; i < MACHINE_CDROMS_MAX * MACHINE_CDROM_SOCKETS; i++)
+        end_export(keeper, i / MACHINE_CDROM_SOCKETS, i % MACHINE_CDROM_SOCKETS);
 }
 
 // --- changes -------------------------------------------------------------------------------------
 
-static unsigned other_socket(const struct keeper *keeper)
+static unsigned other_socket(const struct keeper *keeper, unsigned number)
 {
-    return (keeper->vm->machine.cdrom.socket + 1) % MACHINE_CDROM_SOCKETS;
+    return (keeper->vm->machine.cdroms[number].socket + 1) % MACHINE_CDROM_SOCKETS;
 }
 
 // `file` is exported at the other socket, or is NULL. After a failure nothing has changed.
-static bool record(struct keeper *keeper, const char *file, struct text *why)
+static bool record(struct keeper *keeper, unsigned number, const char *file, struct text *why)
 {
     struct vm *vm = keeper->vm;
-    struct machine_cdrom *drive = &vm->machine.cdrom;
+    struct machine_cdrom *drive = &vm->machine.cdroms[number];
     const char *before = drive->file;
     drive->file = file != NULL ? vm_keep(vm, file) : NULL;
     if (!vm_save(vm, vm->directory, why)) {
@@ -93,73 +100,93 @@ static bool record(struct keeper *keeper, const char *file, struct text *why)
         return false;
     }
     vm_forget(vm, before);
-    drive->medium = vm_medium_identify(vm);
-    drive->socket = other_socket(keeper);
+    drive->medium = vm_medium_identify(vm, number);
+    drive->socket = other_socket(keeper, number);
     return true;
 }
 
 static void finish_change(struct keeper *keeper)
 {
+    unsigned number = keeper->cdrom.changed;
     keeper->cdrom.is_changing = false;
-    end_export(keeper, other_socket(keeper));
+    end_export(keeper, number, other_socket(keeper, number));
     control_socket_settle(keeper->control, REPORT_MEDIUM);
 }
 
-static void note_tray(struct keeper *keeper, uint64_t tray)
+static void note_tray(struct keeper *keeper, unsigned number, uint64_t tray)
 {
-    bool has_moved = ((keeper->cdrom.tray ^ tray) & TRAY_OPEN) != 0;
-    keeper->cdrom.tray = tray;
+    bool has_moved = ((keeper->cdrom.trays[number] ^ tray) & TRAY_OPEN) != 0;
+    keeper->cdrom.trays[number] = tray;
     if (!has_moved)
         return;
     struct json_object *data = json_object_new_object();
-    json_add_text(data, "device", DRIVE_NAME);
+    json_add_text(data, "device", vm_cdrom_names[number]);
     json_add_flag(data, "tray-open", (tray & TRAY_OPEN) != 0);
     control_socket_announce(keeper->control, "DEVICE_TRAY_MOVED", data);
 }
 
 bool keeper_cdrom_hear(struct keeper *keeper, const struct message *report)
 {
-    if (report->what == REPORT_TRAY)
-        note_tray(keeper, report->number);
+    if (report->what == REPORT_TRAY && report->index < MACHINE_CDROMS_MAX)
+        note_tray(keeper, report->index, report->number);
     if (report->what == REPORT_MEDIUM && keeper->cdrom.is_changing)
         finish_change(keeper);
     return report->what == REPORT_TRAY || report->what == REPORT_MEDIUM;
 }
 
 // Until now the guest could have closed the tray again. A VM that was migrated or saved still can.
-void keeper_cdrom_end_boot(struct keeper *keeper)
+static void end_boot(struct keeper *keeper, unsigned number)
 {
-    bool is_ejected = (keeper->cdrom.tray & TRAY_OPEN) != 0 && !keeper->cdrom.is_changing;
+    bool is_changing = keeper->cdrom.is_changing && keeper->cdrom.changed == number;
+    bool is_ejected = (keeper->cdrom.trays[number] & TRAY_OPEN) != 0 && !is_changing;
     TEXT(why, PATH_MAX + 200);
-    keeper->cdrom.tray = 0;
-    if (keeper->cdrom.is_changing)
+    keeper->cdrom.trays[number] = 0;
+    if (is_changing)
         finish_change(keeper);
-    if (!is_ejected || keeper->vm->machine.cdrom.file == NULL || keeper->move.has_left ||
+    if (!is_ejected || keeper->vm->machine.cdroms[number].file == NULL || keeper->move.has_left ||
         keeper_move_is_under_way(&keeper->move))
         return;
-    if (!record(keeper, NULL, &why)) {
+    if (!record(keeper, number, NULL, &why)) {
         vm_log("the CD that the guest has ejected stays in the drive: %s", why.bytes);
         return;
     }
-    end_export(keeper, other_socket(keeper));
+    end_export(keeper, number, other_socket(keeper, number));
     vm_log("the guest has ejected its CD; the drive is empty from now on");
+}
+
+void keeper_cdrom_end_boot(struct keeper *keeper)
+{
+    for (unsigned number = 0; number < MACHINE_CDROMS_MAX; number++)
+        end_boot(keeper, number);
 }
 
 // --- commands ------------------------------------------------------------------------------------
 
-// 0 if the medium can be changed now; else a negative code.
-static int find_hindrance(const struct keeper *keeper, struct json_object *arguments,
-                          const char **why)
+// The first drive, unless another is named. MACHINE_CDROMS_MAX: the name is unknown.
+static unsigned find_drive(struct json_object *arguments)
 {
     struct json_object *id = json_object_object_get(arguments, "id");
     const char *name =
         json_object_get_string(id != NULL ? id : json_object_object_get(arguments, "device"));
+    unsigned number = 0;
+    while (name != NULL && number < MACHINE_CDROMS_MAX && strcmp(name, vm_cdrom_names[number]) != 0)
+        number++;
+    return number;
+}
+
+// 0 if the medium can be changed now; else a negative code.
+static int find_hindrance(const struct keeper *keeper, unsigned number,
+                          struct json_object *arguments, const char **why)
+{
+    const struct machine_cdrom *drives = keeper->vm->machine.cdroms;
     struct json_object *force = json_object_object_get(arguments, "force");
     *why = "the VM has no CD-ROM drive; stop it, and add one with `lunvm set --cdrom`";
-    if (!keeper->vm->machine.cdrom.is_present)
+    if (!drives[0].is_present)
         return -CODE_NO_DEVICE;
-    *why = "no such device: the CD-ROM drive is named " DRIVE_NAME;
-    if (name != NULL && strcmp(name, DRIVE_NAME) != 0)
+    *why = drives[1].is_present
+               ? "no such device: the CD-ROM drives are named cdrom and second-cdrom"
+               : "no such device: the CD-ROM drive is named cdrom";
+    if (number == MACHINE_CDROMS_MAX || !drives[number].is_present)
         return -CODE_NO_DEVICE;
     *why = "force must be true or false";
     if (force != NULL && !json_object_is_type(force, json_type_boolean))
@@ -167,39 +194,42 @@ static int find_hindrance(const struct keeper *keeper, struct json_object *argum
     *why = "the VM is still starting or changing its CD; try again shortly";
     if (keeper->state == KEEPER_STARTS || keeper->cdrom.is_changing)
         return -CODE_BUSY;
-    if (keeper->cdrom.tray != TRAY_LOCKED || json_object_get_boolean(force))
+    if (keeper->cdrom.trays[number] != TRAY_LOCKED || json_object_get_boolean(force))
         return 0;
-    keeper_order(keeper, ORDER_OPEN_TRAY, 0);
+    keeper_order(keeper, ORDER_OPEN_TRAY, number);
     *why = "the guest has locked the tray, and was asked to open it; unmount the CD in the guest, "
            "or use --force";
     return -CODE_REFUSED;
 }
 
-static int change(struct keeper *keeper, const char *file, const char **why)
+static int change(struct keeper *keeper, unsigned number, const char *file, const char **why)
 {
-    const struct machine_cdrom *drive = &keeper->vm->machine.cdrom;
+    const struct machine_cdrom *drive = &keeper->vm->machine.cdroms[number];
     struct text text;
     text_init(&text, keeper->why, sizeof(keeper->why));
     *why = keeper->why;
     if (file != NULL &&
         (!vm_medium_check(file, &text) || !vm_access_grant(keeper->vm, file, &text) ||
-         !export_medium(keeper, file, other_socket(keeper), &text)))
+         !export_medium(keeper, number, file, other_socket(keeper, number), &text)))
         return -code_or(&text, CODE_EXPORT);
-    if (!record(keeper, file, &text)) {
-        end_export(keeper, other_socket(keeper));
+    if (!record(keeper, number, file, &text)) {
+        end_export(keeper, number, other_socket(keeper, number));
         return -code_or(&text, CODE_CHANGE);
     }
     *why = "the VM process does not respond; the change takes effect when the VM is reset";
     keeper->cdrom.is_changing = true;
-    return engine_order(&keeper->life, ORDER_MEDIUM, drive->socket, drive->medium)
+    keeper->cdrom.changed = number;
+    return engine_order(&keeper->life, ORDER_MEDIUM, number * MACHINE_CDROM_SOCKETS + drive->socket,
+                        drive->medium)
                ? REPORT_MEDIUM
                : -CODE_VM_SILENT;
 }
 
 int keeper_cdrom_eject(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
-    int error = find_hindrance(keeper, arguments, why);
-    return error != 0 ? error : change(keeper, NULL, why);
+    unsigned number = find_drive(arguments);
+    int error = find_hindrance(keeper, number, arguments, why);
+    return error != 0 ? error : change(keeper, number, NULL, why);
 }
 
 int keeper_cdrom_change(struct keeper *keeper, struct json_object *arguments, const char **why)
@@ -208,21 +238,17 @@ int keeper_cdrom_change(struct keeper *keeper, struct json_object *arguments, co
     *why = "expected the argument filename (the absolute path of a CD image)";
     if (file == NULL || *file != '/' || strlen(file) >= PATH_MAX)
         return -EINVAL;
-    int error = find_hindrance(keeper, arguments, why);
-    return error != 0 ? error : change(keeper, file, why);
+    unsigned number = find_drive(arguments);
+    int error = find_hindrance(keeper, number, arguments, why);
+    return error != 0 ? error : change(keeper, number, file, why);
 }
 
-int keeper_cdrom_query(struct keeper *keeper, struct json_object **result, const char **why)
+static struct json_object *describe(const struct keeper *keeper, unsigned number)
 {
-    const struct machine_cdrom *drive = &keeper->vm->machine.cdrom;
-    uint64_t tray = keeper->cdrom.tray;
-    (void)why;
-    *result = json_object_new_array();
-    if (!drive->is_present)
-        return 0;
+    const struct machine_cdrom *drive = &keeper->vm->machine.cdroms[number];
+    uint64_t tray = keeper->cdrom.trays[number];
     struct json_object *row = json_object_new_object();
-    json_object_array_add(*result, row);
-    json_add_text(row, "device", DRIVE_NAME);
+    json_add_text(row, "device", vm_cdrom_names[number]);
     json_add_flag(row, "removable", true);
     json_add_flag(row, "locked", (tray & TRAY_LOCKED) != 0);
     json_add_flag(row, "tray_open", (tray & TRAY_OPEN) != 0);
@@ -230,6 +256,17 @@ int keeper_cdrom_query(struct keeper *keeper, struct json_object **result, const
         struct json_object *inserted = json_add_object(row, "inserted");
         json_add_text(inserted, "file", drive->file);
         json_add_flag(inserted, "ro", true);
+    }
+    return row;
+}
+
+int keeper_cdrom_query(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    (void)why;
+    *result = json_object_new_array();
+    for (unsigned number = 0; number < MACHINE_CDROMS_MAX; number++) {
+        if (keeper->vm->machine.cdroms[number].is_present)
+            json_object_array_add(*result, describe(keeper, number));
     }
     return 0;
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The medium in a VM's CD-ROM drive: a read-only export of lunfsd, which any number of VMs and
-// nodes can have of one file. A change uses the other of two sockets, so a failure keeps the old
-// medium:
+// The medium in each CD-ROM drive of a VM: a read-only export of lunfsd, which any number of VMs
+// and nodes can have of one file. A change uses the other of two sockets, so a failure keeps the
+// old medium:
 //
 //   export the new file ─► vm.json ─► the VM process changes over ─► the old export ends
 #pragma once
@@ -12,14 +12,15 @@ struct keeper;
 struct message;
 
 struct keeper_cdrom {
-    char sockets[MACHINE_CDROM_SOCKETS][VM_RUN_PATH_BYTES];
-    bool is_changing; // the VM process has not changed over yet
-    uint64_t tray;    // as in REPORT_TRAY
+    char sockets[MACHINE_CDROMS_MAX][MACHINE_CDROM_SOCKETS][VM_RUN_PATH_BYTES];
+    bool is_changing;                   // the VM process has not changed over yet
+    unsigned changed;                   // the drive of that change
+    uint64_t trays[MACHINE_CDROMS_MAX]; // as in REPORT_TRAY
 };
 
 // Before the first VM process. False with one sentence in `why`.
 bool keeper_cdrom_begin(struct keeper *keeper, struct text *why);
-// True if the report was about the drive.
+// True if the report was about a drive.
 bool keeper_cdrom_hear(struct keeper *keeper, const struct message *report);
 // A VM process has ended. A medium that its guest has ejected is removed from the description.
 void keeper_cdrom_end_boot(struct keeper *keeper);

@@ -145,13 +145,16 @@ static bool forget(struct keeper *keeper, unsigned slot, struct text *why)
 
 // --- coming --------------------------------------------------------------------------------------
 
-// `card` and `files` are NULL for a disk.
+// `card` and `files` are NULL for a disk, which is the last of the VM.
 static bool send_plug(struct keeper *keeper, unsigned slot, const struct card_options *card,
                       const struct card_files *files, struct text *why)
 {
     const struct life *life = &keeper->life;
-    bool is_sent = card != NULL ? life->engine->plug_card(life, slot, card, files)
-                                : engine_order(life, ORDER_PLUG, slot, 0);
+    const struct vm *vm = keeper->vm;
+    bool is_sent = card != NULL
+                       ? life->engine->plug_card(life, slot, card, files)
+                       : engine_order(life, ORDER_PLUG, slot,
+                                      hardware_disk_bus(&vm->machine.hardware, vm->disk_count - 1));
     if (!is_sent)
         text_fail(why, CODE_VM_SILENT, "the VM process does not respond");
     return is_sent;
@@ -168,7 +171,15 @@ static void take_back_disk(struct keeper *keeper, unsigned index)
         path_named_unlink(file);
 }
 
-static bool add_disk(struct keeper *keeper, struct json_object *arguments, struct text *why)
+// The compact engine has one AHCI controller, whose ports are fixed.
+static bool is_fixed(const struct keeper *keeper, enum hardware_bus bus)
+{
+    return bus == HARDWARE_BUS_AHCI &&
+           keeper->vm->machine.hardware.engine == HARDWARE_ENGINE_COMPACT;
+}
+
+static bool add_disk(struct keeper *keeper, enum hardware_bus bus, struct json_object *arguments,
+                     struct text *why)
 {
     struct vm *vm = keeper->vm;
     const char *drive = json_string(arguments, "drive");
@@ -179,17 +190,22 @@ static bool add_disk(struct keeper *keeper, struct json_object *arguments, struc
                   "a new disk)");
         return false;
     }
-    if (!vm_add_disk(vm, drive, is_new, why))
+    if (is_fixed(keeper, bus)) {
+        text_fail(why, CODE_VM_RUNNING, "an AHCI disk cannot be attached while the VM runs");
         return false;
-    unsigned index = vm->disk_count - 1, ahci_disks = vm->machine.hardware.ahci_disks;
+    }
+    if (!vm_check_disk_bus(&vm->machine.hardware, bus, why) || !vm_add_disk(vm, drive, is_new, why))
+        return false;
+    const struct hardware before = vm->machine.hardware;
+    unsigned index = vm->disk_count - 1;
     if (!disk_exports_add(&keeper->exports, why)) {
         if (*is_new)
             path_named_unlink(vm->disks[index]);
         vm_remove_disk(vm, index);
-        vm->machine.hardware.ahci_disks = ahci_disks;
+        vm->machine.hardware = before;
         return false;
     }
-    vm_set_disk_bus(&vm->machine.hardware, index, false);
+    vm_set_disk_bus(&vm->machine.hardware, index, bus);
     keeper->change.slot = slot_of_disk(keeper, index);
     if (save(keeper, why) && send_plug(keeper, keeper->change.slot, NULL, NULL, why))
         return true;
@@ -249,23 +265,31 @@ const char *keeper_devices_find_hindrance(const struct keeper *keeper)
                : NULL;
 }
 
+static bool add_device(struct keeper *keeper, struct json_object *arguments, struct text *why)
+{
+    const char *driver = json_text(arguments, "driver");
+    for (enum hardware_bus bus = 0; bus < HARDWARE_BUSES; bus++) {
+        if (strcmp(driver, vm_bus_driver(bus)) == 0)
+            return add_disk(keeper, bus, arguments, why);
+    }
+    for (enum card_model model = 0; model < CARD_MODELS; model++) {
+        if (strcmp(driver, card_model_driver(model)) == 0)
+            return add_card(keeper, arguments, why);
+    }
+    text_add(why, "driver must be virtio-blk-pci, virtio-net-pci or e1000, or on QEMU another disk "
+                  "bus or NIC model");
+    return false;
+}
+
 int keeper_device_add(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
-    const char *driver = json_string(arguments, "driver");
     struct text text;
     text_init(&text, keeper->why, sizeof(keeper->why));
     *why = keeper_devices_find_hindrance(keeper);
     if (*why != NULL)
         return -CODE_BUSY;
     *why = keeper->why;
-    bool is_begun = false;
-    if (driver != NULL && strcmp(driver, "virtio-blk-pci") == 0)
-        is_begun = add_disk(keeper, arguments, &text);
-    else if (driver != NULL &&
-             (strcmp(driver, "virtio-net-pci") == 0 || strcmp(driver, "e1000") == 0))
-        is_begun = add_card(keeper, arguments, &text);
-    else
-        text_add(&text, "driver must be virtio-blk-pci, virtio-net-pci or e1000");
+    bool is_begun = add_device(keeper, arguments, &text);
     if (!is_begun)
         keeper->change = (struct keeper_change){.slot = 0};
     return is_begun ? answer_of(keeper->change.slot) : -code_or(&text, CODE_REQUEST);
@@ -353,8 +377,8 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
     if (slot == 0)
         return -CODE_NO_DEVICE;
     *why = "an AHCI disk cannot be detached while the VM runs; stop the VM first";
-    if (is_disk(slot) &&
-        hardware_is_ahci_disk(&keeper->vm->machine.hardware, (unsigned)find_in_slot(keeper, slot)))
+    if (is_disk(slot) && is_fixed(keeper, hardware_disk_bus(&keeper->vm->machine.hardware,
+                                                            (unsigned)find_in_slot(keeper, slot))))
         return -CODE_VM_RUNNING;
     *why = "the VM is paused and cannot release the device; run `lunvm resume` first, or use "
            "`lunvm detach --force`";

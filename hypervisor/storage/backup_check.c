@@ -146,7 +146,7 @@ static const char *find_missing(const struct vm *vm)
 {
     const struct boot_options *boot = &vm->machine.boot;
     const char *const boot_files[] = {boot->kernel, boot->initrd, boot->firmware,
-                                      vm->machine.cdrom.file};
+                                      vm->machine.cdroms[0].file, vm->machine.cdroms[1].file};
     for (unsigned i = 0; i < vm->disk_count; i++) {
         if (!is_unpacked(vm, vm->disks[i]))
             return vm->disks[i];

@@ -23,11 +23,11 @@
 #include "hypervisor/vm/vm_settings.h"
 
 // The bus of the disks that are attached.
-static bool wants_ahci(const struct vm *vm, const struct tool_options *options)
+static enum hardware_bus wanted_bus(const struct vm *vm, const struct tool_options *options)
 {
     return tool_is_given(options, "disk-bus")
-               ? hardware_is_ahci_disk(&options->machine.hardware, 0)
-               : hardware_is_ahci_disk(&vm->machine.hardware, vm->disk_count);
+               ? hardware_disk_bus(&options->machine.hardware, 0)
+               : hardware_disk_bus(&vm->machine.hardware, vm->disk_count);
 }
 
 static bool is_running(const struct vm *vm)
@@ -52,8 +52,9 @@ static bool attach_all(struct vm *vm, const struct tool_options *options,
 {
     const struct machine_options *wanted = &options->machine;
     if (tool_is_given(options, "disk-bus"))
-        vm_set_disk_bus(&vm->machine.hardware, vm->disk_count, wants_ahci(vm, options));
-    bool is_done = vm_settings_check_level(&vm->machine.hardware, why), is_new;
+        vm_set_disk_bus(&vm->machine.hardware, vm->disk_count, wanted_bus(vm, options));
+    bool is_new, is_done = vm_settings_check_level(&vm->machine.hardware, why) &&
+                           vm_check_drives(&vm->machine, why);
     for (unsigned i = 0; i < options->disk_count && is_done; i++) {
         is_done = vm_add_disk(vm, options->disks[i], &is_new, why);
         if (is_done && is_new)
@@ -129,7 +130,8 @@ static bool ask(const struct vm *vm, const char *command, struct json_object *ar
     return is_done;
 }
 
-static bool plug_disk(const struct vm *vm, const char *wish, struct text *why)
+static bool plug_disk(const struct vm *vm, enum hardware_bus bus, const char *wish,
+                      struct text *why)
 {
     char path[PATH_MAX];
     uint64_t bytes;
@@ -139,7 +141,7 @@ static bool plug_disk(const struct vm *vm, const char *wish, struct text *why)
     if (*path == '\0') // in bytes, which the supervisor of an earlier release understands too
         snprintf(path, sizeof(path), "%" PRIu64, bytes);
     struct json_object *arguments = json_object_new_object();
-    json_add_text(arguments, "driver", "virtio-blk-pci");
+    json_add_text(arguments, "driver", vm_bus_driver(bus));
     json_add_text(arguments, "drive", path);
     return ask(vm, "device_add", arguments, why);
 }
@@ -148,7 +150,7 @@ static bool plug_card(const struct vm *vm, const struct card_options *card, stru
 {
     struct json_object *arguments = vm_nic_describe(card);
     json_object_object_del(arguments, "model");
-    json_add_text(arguments, "driver", card->model == CARD_E1000 ? "e1000" : "virtio-net-pci");
+    json_add_text(arguments, "driver", card_model_driver(card->model));
     return ask(vm, "device_add", arguments, why);
 }
 
@@ -158,7 +160,8 @@ static bool attach_running(const struct vm *vm, const struct tool_options *optio
 {
     const struct machine_options *wanted = &options->machine;
     unsigned count = 0;
-    while (count < options->disk_count && plug_disk(vm, options->disks[count], why))
+    while (count < options->disk_count &&
+           plug_disk(vm, wanted_bus(vm, options), options->disks[count], why))
         count++;
     while (why->length == 0 && count < options->disk_count + wanted->card_count &&
            plug_card(vm, &wanted->cards[count - options->disk_count], why))
@@ -210,8 +213,9 @@ static int attach(struct vm *vm, const struct tool_options *options)
     TEXT(why, 2 * PATH_MAX + 300);
     if (tool_is_given(options, "disk-bus") &&
         (options->disk_count == 0 || strchr(cli_value(options->call, "disk-bus"), ',') != NULL))
-        return tool_refuse("--disk-bus is virtio or ahci here, and applies to the disks of --disk");
-    if (options->disk_count > 0 && wants_ahci(vm, options) && is_running(vm))
+        return tool_refuse("--disk-bus is one bus here, and applies to the disks of --disk");
+    if (options->disk_count > 0 && wanted_bus(vm, options) == HARDWARE_BUS_AHCI &&
+        vm->machine.hardware.engine == HARDWARE_ENGINE_COMPACT && is_running(vm))
         return tool_fail(CODE_VM_RUNNING,
                          "%s: an AHCI disk cannot be attached while the VM runs; stop the VM, or "
                          "add --disk-bus virtio",
@@ -243,9 +247,9 @@ static int run_detach(const struct cli_call *call)
 
 static const struct cli_option attach_options[] = {
     {.name = "disk-bus",
-     .value = "virtio|ahci",
-     .help =
-         "Bus of the disks; ahci needs a stopped VM (default: the last of the VM's --disk-bus)"},
+     .value = "BUS",
+     .help = "Bus of the disks; on the compact engine, ahci needs a stopped VM (default: the last "
+             "of the VM's --disk-bus)"},
     {0},
 };
 

@@ -19,19 +19,20 @@ void tool_take_cdrom(struct machine_cdrom *cdrom, const char *value)
     cdrom->file = cdrom->is_present && strcasecmp(value, "empty") != 0 ? value : NULL;
 }
 
-bool tool_insert_medium(struct vm *vm, const char *wish, struct text *why)
+bool tool_insert_medium(struct vm *vm, unsigned drive, const char *wish, struct text *why)
 {
     char name[PATH_MAX];
     return (wish == NULL || vm_medium_take_in(vm->directory, wish, name, why)) &&
-           vm_medium_set(vm, wish != NULL ? name : NULL, why);
+           vm_medium_set(vm, drive, wish != NULL ? name : NULL, why);
 }
 
 // --- a running VM --------------------------------------------------------------------------------
 
-static bool ask_for_change(const struct vm *vm, bool is_forced, struct text *why)
+static bool ask_for_change(const struct vm *vm, unsigned drive, bool is_forced, struct text *why)
 {
-    const char *file = vm->machine.cdrom.file;
+    const char *file = vm->machine.cdroms[drive].file;
     struct json_object *arguments = json_object_new_object();
+    json_add_text(arguments, "id", vm_cdrom_names[drive]);
     json_add_flag(arguments, "force", is_forced);
     if (file != NULL)
         json_add_text(arguments, "filename", file);
@@ -44,36 +45,39 @@ static bool ask_for_change(const struct vm *vm, bool is_forced, struct text *why
 }
 
 // `flag` is a member of query-block's answer.
-static bool drive_has(const struct vm *vm, const char *flag)
+static bool drive_has(const struct vm *vm, unsigned drive, const char *flag)
 {
     struct json_object *drives = tool_ask(vm, "query-block");
-    struct json_object *drive =
-        json_object_is_type(drives, json_type_array) ? json_object_array_get_idx(drives, 0) : NULL;
-    bool has = json_flag(drive, flag);
+    struct json_object *row = json_object_is_type(drives, json_type_array)
+                                  ? json_object_array_get_idx(drives, drive)
+                                  : NULL;
+    bool has = json_flag(row, flag);
     json_object_put(drives);
     return has;
 }
 
 // A refused change asks the guest to open the tray. udev, which locks it for any medium, does so.
 // It is not enough that the guest has unlocked it: its eject would then hit the new medium.
-static bool change_running(const struct vm *vm, bool is_forced, struct text *why)
+static bool change_running(const struct vm *vm, unsigned drive, bool is_forced, struct text *why)
 {
-    bool was_locked = !is_forced && drive_has(vm, "locked");
-    bool is_done = ask_for_change(vm, is_forced, why);
+    bool was_locked = !is_forced && drive_has(vm, drive, "locked");
+    bool is_done = ask_for_change(vm, drive, is_forced, why);
     if (is_done || !was_locked)
         return is_done;
-    for (int ms = 0; ms < UNLOCK_PATIENCE_MS && !drive_has(vm, "tray_open"); ms += UNLOCK_POLL_MS)
+    for (int ms = 0; ms < UNLOCK_PATIENCE_MS && !drive_has(vm, drive, "tray_open");
+         ms += UNLOCK_POLL_MS)
         poll(NULL, 0, UNLOCK_POLL_MS);
-    if (drive_has(vm, "locked") && !drive_has(vm, "tray_open"))
+    if (drive_has(vm, drive, "locked") && !drive_has(vm, drive, "tray_open"))
         return false;
     text_init(why, why->bytes, why->capacity);
-    return ask_for_change(vm, false, why);
+    return ask_for_change(vm, drive, false, why);
 }
 
 // --- the subcommand ------------------------------------------------------------------------------
 
 static int change(struct vm *vm, const struct tool_options *options)
 {
+    unsigned drive = tool_is_given(options, "second");
     struct vm_runner runner;
     TEXT(why, 2 * PATH_MAX + 300);
     if ((options->second != NULL) == tool_is_given(options, "eject"))
@@ -81,13 +85,14 @@ static int change(struct vm *vm, const struct tool_options *options)
     vm_find_runner(vm, &runner);
     if (!runner.is_running && !vm_take(vm, &why))
         return tool_fail_why(CODE_CHANGE, &why);
-    if (!vm->machine.cdrom.is_present)
-        return tool_fail(CODE_NO_DEVICE,
-                         "%s: the VM has no CD-ROM drive; while it is off, add one with `lunvm set "
-                         "%s --cdrom FILE`",
-                         vm->name, vm->name);
-    bool is_done = tool_insert_medium(vm, options->second, &why) &&
-                   (runner.is_running ? change_running(vm, options->is_forced, &why)
+    if (!vm->machine.cdroms[drive].is_present)
+        return tool_fail(
+            CODE_NO_DEVICE,
+            "%s: the VM has no %sCD-ROM drive; while it is off, add one with `lunvm set "
+            "%s --%s FILE`",
+            vm->name, drive > 0 ? "second " : "", vm->name, vm_cdrom_names[drive]);
+    bool is_done = tool_insert_medium(vm, drive, options->second, &why) &&
+                   (runner.is_running ? change_running(vm, drive, options->is_forced, &why)
                                       : vm_save(vm, vm->directory, &why));
     return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_CHANGE, &why);
 }
@@ -99,6 +104,7 @@ static int run_cdrom(const struct cli_call *call)
 
 static const struct cli_option cdrom_options[] = {
     {.name = "eject", .help = "Leave the drive empty"},
+    {.name = "second", .help = "Use the drive of --second-cdrom"},
     {.name = "force", .help = "Change the medium even if the guest has locked the tray"},
     {0},
 };

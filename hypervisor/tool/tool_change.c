@@ -11,6 +11,7 @@
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_check.h"
+#include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_uuid.h"
 
 // --- set -----------------------------------------------------------------------------------------
@@ -37,8 +38,10 @@ static bool alter_hardware(struct vm *vm, const struct tool_options *options, st
 {
     struct machine_options *machine = &vm->machine;
     struct topology before = topology_of(&machine->hardware, machine->vcpu_count);
-    if (tool_is_given(options, "cdrom"))
-        machine->cdrom.is_present = options->machine.cdrom.is_present;
+    for (unsigned i = 0; i < MACHINE_CDROMS_MAX; i++) {
+        if (tool_is_given(options, vm_cdrom_names[i]))
+            machine->cdroms[i].is_present = options->machine.cdroms[i].is_present;
+    }
     if (tool_is_given(options, "vcpus"))
         machine->vcpu_count = options->machine.vcpu_count;
     if (tool_is_given(options, "kernel")) // for the check; alter_settings copies it
@@ -72,8 +75,11 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
                   vm->name);
         return false;
     }
-    if (tool_is_given(options, "cdrom") && !tool_insert_medium(vm, wanted->cdrom.file, why))
-        return false;
+    for (unsigned i = 0; i < MACHINE_CDROMS_MAX; i++) {
+        if (tool_is_given(options, vm_cdrom_names[i]) &&
+            !tool_insert_medium(vm, i, wanted->cdroms[i].file, why))
+            return false;
+    }
     if (tool_is_given(options, "kernel")) {
         if (!machine_file_take_in(vm->directory, wanted->boot.kernel, "kernel", why))
             return false;

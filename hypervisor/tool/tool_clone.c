@@ -68,7 +68,7 @@ static bool check_boot_files(const struct vm *original, const struct vm *clone, 
 {
     const struct boot_options *boot = &clone->machine.boot;
     const char *const boot_files[] = {boot->kernel, boot->initrd, boot->firmware,
-                                      clone->machine.cdrom.file};
+                                      clone->machine.cdroms[0].file, clone->machine.cdroms[1].file};
     char path[VM_PATH_BYTES];
     for (size_t i = 0; i < sizeof(boot_files) / sizeof(boot_files[0]); i++) {
         if (boot_files[i] != NULL &&

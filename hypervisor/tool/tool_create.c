@@ -27,7 +27,7 @@ struct making {
     struct tool_cloud_init cloud_init;
     struct vm vm;
     char disk_names[MACHINE_DISKS_MAX][PATH_MAX];
-    char medium_name[PATH_MAX];
+    char medium_names[MACHINE_CDROMS_MAX][PATH_MAX];
 };
 
 // So that every node has it; NULL stays so.
@@ -100,12 +100,12 @@ static bool grow_image(const struct making *making, const char *partial, struct 
     return size == NULL || tool_grow_file(path.bytes, size, why);
 }
 
-static bool add_medium(struct making *making, const char *partial, struct text *why)
+static bool add_medium(struct making *making, unsigned drive, const char *partial, struct text *why)
 {
-    struct machine_cdrom *cdrom = &making->vm.machine.cdrom;
+    struct machine_cdrom *cdrom = &making->vm.machine.cdroms[drive];
     const char *wish = cdrom->file;
-    cdrom->file = wish != NULL ? making->medium_name : NULL;
-    return wish == NULL || vm_medium_take_in(partial, wish, making->medium_name, why);
+    cdrom->file = wish != NULL ? making->medium_names[drive] : NULL;
+    return wish == NULL || vm_medium_take_in(partial, wish, making->medium_names[drive], why);
 }
 
 static bool fill(void *context, const char *partial, struct text *why)
@@ -123,7 +123,8 @@ static bool fill(void *context, const char *partial, struct text *why)
         return false;
     }
     if (!take_in(partial, &boot->kernel, "kernel", why) ||
-        !take_in(partial, &boot->initrd, "initrd", why) || !add_medium(making, partial, why))
+        !take_in(partial, &boot->initrd, "initrd", why) || !add_medium(making, 0, partial, why) ||
+        !add_medium(making, 1, partial, why))
         return false;
     if (making->supply != NULL && !making->supply(making->supply_context, partial, vm, why))
         return false;
@@ -182,14 +183,14 @@ static void choose_display(struct tool_options *options, bool imports)
 {
     struct hardware *hardware = &options->machine.hardware;
     if (!tool_is_given(options, "display") && hardware_has_level(hardware, 2) &&
-        (imports || options->machine.cdrom.is_present || hardware->uefi != HARDWARE_UEFI_OFF))
+        (imports || options->machine.cdroms[0].is_present || hardware->uefi != HARDWARE_UEFI_OFF))
         hardware->display = HARDWARE_DISPLAY_VGA;
 }
 
 // With the usual default, Debian's installer begins with a warning and drops its translations.
 static void choose_memory(struct tool_options *options)
 {
-    if (options->machine.cdrom.is_present && !tool_is_given(options, "memory") &&
+    if (options->machine.cdroms[0].is_present && !tool_is_given(options, "memory") &&
         !tool_is_given(options, "memory-max"))
         options->machine.memory_bytes = UINT64_C(2) << 30;
 }

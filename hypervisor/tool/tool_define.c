@@ -41,7 +41,9 @@ static bool has_files(const struct vm *vm, struct text *why)
 {
     const struct boot_options *boot = &vm->machine.boot;
     bool has_all = has_file(vm, boot->kernel, why) && has_file(vm, boot->initrd, why) &&
-                   has_file(vm, boot->firmware, why) && has_file(vm, vm->machine.cdrom.file, why);
+                   has_file(vm, boot->firmware, why) &&
+                   has_file(vm, vm->machine.cdroms[0].file, why) &&
+                   has_file(vm, vm->machine.cdroms[1].file, why);
     for (unsigned i = 0; i < vm->disk_count && has_all; i++)
         has_all = has_file(vm, vm->disks[i], why);
     return has_all;

@@ -35,8 +35,9 @@ const struct cli_option tool_setting_options[] = {
 
     // Drives
     {.name = "disk-bus",
-     .value = "virtio|ahci[,...]",
-     .help = "Bus of each disk; the last one applies to all further disks (default: virtio)"},
+     .value = "BUS[,...]",
+     .help = "Bus of each disk: virtio or ahci, and on QEMU also virtio-scsi, pvscsi, lsi, lsi-sas "
+             "or nvme; the last one applies to all further disks (default: virtio)"},
     {.name = "physical-sector",
      .value = "4096|512",
      .help = "Physical sector size that disks with 512-byte sectors report (default: 4096)"},
@@ -49,6 +50,10 @@ const struct cli_option tool_setting_options[] = {
      .id = TOOL_OPTION_CDROM,
      .help = "A CD-ROM drive with this ISO image, which is copied unless it is on the VM's volume "
              "(default: none)"},
+    {.name = "second-cdrom",
+     .value = "FILE|empty|none",
+     .id = TOOL_OPTION_SECOND_CDROM,
+     .help = "Another CD-ROM drive, for example with drivers; only on QEMU (default: none)"},
     {.name = "boot",
      .value = "disk,cdrom|cdrom,disk",
      .help = "Order in which the firmware tries to boot (default: disk,cdrom)"},

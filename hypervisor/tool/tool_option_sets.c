@@ -84,7 +84,8 @@ const struct cli_option tool_nic_options[] = {
      .id = TOOL_OPTION_NET,
      .repeats = true,
      .help = "Add a NIC: bridge=BRIDGE[,vlan=N], an existing tap device, or 'user' for passt; then "
-             "any of ,model=virtio|e1000 ,mac=MAC ,mtu=N ,queues=N ,link=up|down (default: virtio, "
+             "any of ,model=virtio|e1000|e1000e|vmxnet3 ,mac=MAC ,mtu=N ,queues=N ,link=up|down "
+             "(default: virtio, "
              "with a random MAC address)"},
     {0},
 };

@@ -196,7 +196,9 @@ static bool take_of_vm(struct tool_options *options, const struct cli_given *giv
     case TOOL_OPTION_DISK:
         return take_disk(options, given->value, why);
     case TOOL_OPTION_CDROM:
-        tool_take_cdrom(&machine->cdrom, given->value);
+    case TOOL_OPTION_SECOND_CDROM:
+        tool_take_cdrom(&machine->cdroms[given->option->id == TOOL_OPTION_SECOND_CDROM],
+                        given->value);
         return true;
     case TOOL_OPTION_NET:
         return take_card(machine, given->value, why);
@@ -303,7 +305,7 @@ int tool_check_start(const struct tool_options *options)
     if (boot->kernel == NULL && boot->initrd != NULL)
         return tool_refuse("--initrd needs --kernel");
     if (boot->kernel == NULL && boot->firmware == NULL && options->disk_count == 0 &&
-        options->image == NULL && !options->machine.cdrom.is_present)
+        options->image == NULL && !options->machine.cdroms[0].is_present)
         return tool_refuse("nothing to boot: give --kernel or a bootable --disk or --cdrom");
     return 0;
 }

@@ -19,6 +19,7 @@ enum tool_option {
     TOOL_OPTION_VSOCK,
     TOOL_OPTION_DISK,
     TOOL_OPTION_CDROM,
+    TOOL_OPTION_SECOND_CDROM,
     TOOL_OPTION_NET,
     TOOL_OPTION_PORT,
     TOOL_OPTION_RESERVE,
@@ -51,7 +52,7 @@ bool tool_apply_processors(const struct cli_call *call, struct machine_options *
 // tool_cdrom.c
 void tool_take_cdrom(struct machine_cdrom *cdrom, const char *value); // of --cdrom
 // vm_medium_take_in and vm_medium_set; NULL empties the drive.
-bool tool_insert_medium(struct vm *vm, const char *wish, struct text *why);
+bool tool_insert_medium(struct vm *vm, unsigned drive, const char *wish, struct text *why);
 extern const struct cli_command tool_cdrom_command;
 
 // tool_option_sets.c

@@ -50,7 +50,7 @@ static int run_run(const struct cli_call *call)
                     &problem) ||
         !tool_firmware_prepare_run(&options.machine, &problem))
         return tool_fail_why(CODE_START, &problem);
-    if (options.machine.cdrom.file != NULL)
+    if (options.machine.cdroms[0].file != NULL)
         return tool_refuse("a CD image is served from a VM's volume; use `lunvm create --cdrom`");
     memcpy(options.machine.disks, options.disks, sizeof(options.disks));
     options.machine.disk_count = options.disk_count;

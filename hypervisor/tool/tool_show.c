@@ -15,6 +15,7 @@
 #include "hypervisor/vm/hardware/cpu_features.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_glance.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_settings.h"
@@ -100,8 +101,12 @@ static void print(const struct vm *vm, const struct vm_runner *runner, const cha
     print_start(vm);
     for (unsigned i = 0; i < vm->disk_count; i++)
         print_disk(vm->disks[i]);
-    if (machine->cdrom.is_present)
-        escape_printf("cdrom    %s\n", machine->cdrom.file != NULL ? machine->cdrom.file : "empty");
+    for (unsigned i = 0; i < MACHINE_CDROMS_MAX; i++) {
+        const struct machine_cdrom *drive = &machine->cdroms[i];
+        if (drive->is_present)
+            escape_printf("%-8s %s\n", vm_cdrom_names[i],
+                          drive->file != NULL ? drive->file : "empty");
+    }
     if (vm->on_disk_loss != VM_LOSS_PAUSE)
         printf("on-disk-loss %s\n", vm_loss_names[vm->on_disk_loss]);
     for (unsigned i = 0; i < machine->card_count; i++) {

@@ -113,13 +113,13 @@ static int list(struct vm *vm, const struct tool_options *options)
 }
 
 // A shared CD image is not part of a snapshot, and may have been removed since.
-static bool eject_missing_medium(struct vm *vm, struct text *why)
+static bool eject_missing_medium(struct vm *vm, unsigned drive, struct text *why)
 {
-    const char *file = vm->machine.cdrom.file;
+    const char *file = vm->machine.cdroms[drive].file;
     if (file == NULL || access(file, F_OK) == 0 || errno != ENOENT)
         return true;
     tool_say("warning: the CD image %s no longer exists, so the drive is empty", file);
-    return vm_medium_set(vm, NULL, why) && vm_save(vm, vm->directory, why);
+    return vm_medium_set(vm, drive, NULL, why) && vm_save(vm, vm->directory, why);
 }
 
 static int continue_snapshot(struct vm *vm, const struct tool_options *options)
@@ -135,7 +135,7 @@ static int revert(struct vm *vm, const struct tool_options *options)
     saved_state_release_detached(vm);
     if (!snapshot_revert(vm, options->second, &why))
         return tool_fail_why(CODE_SNAPSHOT, &why);
-    if (!eject_missing_medium(vm, &why))
+    if (!eject_missing_medium(vm, 0, &why) || !eject_missing_medium(vm, 1, &why))
         return tool_fail_why(CODE_SNAPSHOT, &why);
     if (!snapshot_has(vm, options->second, SNAPSHOT_STATE) ||
         tool_protected_start(vm, options, continue_snapshot, false) == TOOL_EXIT_OK)

@@ -191,12 +191,22 @@ static bool read_disks(struct vm *vm, struct json_object *value)
     return is_list;
 }
 
-static bool read_cdrom(struct vm *vm, struct json_object *value)
+static bool read_medium(struct vm *vm, struct machine_cdrom *drive, struct json_object *value)
 {
     const char *name = text_of(value);
-    vm->machine.cdrom.is_present = true;
-    vm->machine.cdrom.file = name != NULL && *name != '\0' ? vm_keep_path(vm, name) : NULL;
+    drive->is_present = true;
+    drive->file = name != NULL && *name != '\0' ? vm_keep_path(vm, name) : NULL;
     return name != NULL;
+}
+
+static bool read_cdrom(struct vm *vm, struct json_object *value)
+{
+    return read_medium(vm, &vm->machine.cdroms[0], value);
+}
+
+static bool read_second_cdrom(struct vm *vm, struct json_object *value)
+{
+    return read_medium(vm, &vm->machine.cdroms[1], value);
 }
 
 const char *const vm_loss_names[] = {
@@ -279,6 +289,7 @@ static const struct member {
     {"command_line", read_command_line, "must be a string", true},
     {"disks", read_disks, "must be a list of at most 16 file names", false},
     {"cdrom", read_cdrom, "must be a file name, or \"\" for an empty drive", false},
+    {"second_cdrom", read_second_cdrom, "must be a file name, or \"\" for an empty drive", false},
     {"on_disk_loss", read_loss, "must be pause, run or stop", false},
     {"on_host_shutdown", read_host_shutdown, "must be " VM_HOST_SHUTDOWN_CHOICES, false},
     {"cards", read_cards,

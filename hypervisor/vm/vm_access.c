@@ -19,7 +19,10 @@
 // Followed by a checksum of the path. The value is the path.
 #define GRANT "trusted.lunvm.grant."
 
-enum { GRANT_NAME_BYTES = sizeof(GRANT) + 8, FILES_MAX = MACHINE_DISKS_MAX + 4 };
+enum {
+    GRANT_NAME_BYTES = sizeof(GRANT) + 8,
+    FILES_MAX = MACHINE_DISKS_MAX + MACHINE_CDROMS_MAX + 3
+};
 
 struct files {
     const char *each[FILES_MAX];
@@ -30,7 +33,7 @@ static struct files files_of(const struct vm *vm)
 {
     const struct boot_options *boot = &vm->machine.boot;
     const char *const boot_files[] = {boot->kernel, boot->initrd, boot->firmware,
-                                      vm->machine.cdrom.file};
+                                      vm->machine.cdroms[0].file, vm->machine.cdroms[1].file};
     struct files files = {.count = vm->disk_count};
     memcpy(files.each, vm->disks, vm->disk_count * sizeof(*files.each));
     for (size_t i = 0; i < sizeof(boot_files) / sizeof(boot_files[0]); i++) {

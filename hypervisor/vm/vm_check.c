@@ -85,11 +85,11 @@ bool vm_check_hardware(const struct machine_options *machine, struct text *why)
         if (!vm_nic_check_level(&machine->cards[i], &machine->hardware, why))
             return false;
     }
-    if (machine->cdrom.is_present && !hardware_has_level(&machine->hardware, 2)) {
+    if (machine->cdroms[0].is_present && !hardware_has_level(&machine->hardware, 2)) {
         text_fail(why, CODE_UNSUPPORTED, "a CD-ROM drive needs hardware level 2; add --hardware 2");
         return false;
     }
-    return vm_settings_check_level(&machine->hardware, why) &&
+    return vm_settings_check_level(&machine->hardware, why) && vm_check_drives(machine, why) &&
            topology_check(&machine->hardware, machine->vcpu_count, why);
 }
 
@@ -159,7 +159,7 @@ bool vm_check_description(const struct vm *vm, struct text *why)
         return false;
     }
     if (boot->kernel == NULL && boot->firmware == NULL && vm->disk_count == 0 &&
-        !vm->machine.cdrom.is_present) {
+        !vm->machine.cdroms[0].is_present) {
         text_fail(why, CODE_SETTING,
                   "the description has nothing to boot: name a kernel, firmware or a disk");
         return false;

@@ -21,7 +21,7 @@
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_access.h"
 
-enum { ALL_DISKS = (1 << MACHINE_DISKS_MAX) - 1, COPIES_MAX = 1000 };
+enum { COPIES_MAX = 1000 };
 
 // --- settings ------------------------------------------------------------------------------------
 
@@ -40,44 +40,82 @@ static int take_item(const char **list, const char *const *words)
     return -1;
 }
 
-void vm_set_disk_bus(struct hardware *hardware, unsigned index, bool is_ahci)
+const char *const vm_bus_names[HARDWARE_BUSES + 2] = {[HARDWARE_BUS_VIRTIO] = "virtio",
+                                                      [HARDWARE_BUS_AHCI] = "ahci",
+                                                      [HARDWARE_BUS_VIRTIO_SCSI] = "virtio-scsi",
+                                                      [HARDWARE_BUS_PVSCSI] = "pvscsi",
+                                                      [HARDWARE_BUS_LSI] = "lsi",
+                                                      [HARDWARE_BUS_LSI_SAS] = "lsi-sas",
+                                                      [HARDWARE_BUS_NVME] = "nvme",
+                                                      [HARDWARE_BUSES] = "sata"};
+
+const char *vm_bus_driver(enum hardware_bus bus)
 {
-    unsigned before = (1u << index) - 1;
-    hardware->ahci_disks = (hardware->ahci_disks & before) | (is_ahci ? ALL_DISKS & ~before : 0);
+    return bus == HARDWARE_BUS_VIRTIO ? "virtio-blk-pci" : vm_bus_names[bus];
+}
+
+void vm_set_disk_bus(struct hardware *hardware, unsigned index, enum hardware_bus bus)
+{
+    memset(hardware->disk_buses + index, (int)bus, MACHINE_DISKS_MAX - index);
 }
 
 void vm_remove_disk_bus(struct hardware *hardware, unsigned index)
 {
-    unsigned disks = hardware->ahci_disks, before = (1u << index) - 1;
-    unsigned last = disks & 1u << (MACHINE_DISKS_MAX - 1);
-    hardware->ahci_disks = (disks & before) | (disks >> 1 & ~before) | last;
+    uint8_t *bus = hardware->disk_buses + index;
+    memmove(bus, bus + 1, MACHINE_DISKS_MAX - 1 - index);
 }
 
 bool vm_parse_disk_bus(struct hardware *hardware, const char *value, struct text *why)
 {
-    static const char *const buses[] = {"virtio", "ahci", "sata", NULL};
     for (unsigned i = 0; value != NULL; i++) {
-        int bus = take_item(&value, buses);
+        int bus = take_item(&value, vm_bus_names);
         if (bus < 0 || i == MACHINE_DISKS_MAX) {
             text_fail(why, CODE_SETTING,
-                      "use virtio or ahci, or one of them for each of up to 16 disks (example: "
-                      "ahci,virtio)");
+                      "use virtio or ahci, or on QEMU virtio-scsi, pvscsi, lsi, lsi-sas or nvme, "
+                      "or one of them for each of up to 16 disks (example: ahci,virtio)");
             return false;
         }
-        vm_set_disk_bus(hardware, i, bus != 0);
+        vm_set_disk_bus(hardware, i, bus < HARDWARE_BUSES ? bus : HARDWARE_BUS_AHCI);
     }
     return true;
 }
 
 void vm_format_disk_bus(const struct hardware *hardware, struct text *value)
 {
+    const uint8_t *buses = hardware->disk_buses;
     unsigned count = MACHINE_DISKS_MAX;
-    while (count > 1 &&
-           hardware_is_ahci_disk(hardware, count - 1) == hardware_is_ahci_disk(hardware, count - 2))
+    while (count > 1 && buses[count - 1] == buses[count - 2])
         count--;
-    for (unsigned i = 0; i < count && hardware->ahci_disks != 0; i++)
-        text_add(value, "%s%s", i > 0 ? "," : "",
-                 hardware_is_ahci_disk(hardware, i) ? "ahci" : "virtio");
+    for (unsigned i = 0; i < count && (count > 1 || buses[0] != HARDWARE_BUS_VIRTIO); i++)
+        text_add(value, "%s%s", i > 0 ? "," : "", vm_bus_names[buses[i]]);
+}
+
+bool vm_check_disk_bus(const struct hardware *hardware, enum hardware_bus bus, struct text *why)
+{
+    if (bus <= HARDWARE_BUS_AHCI || hardware->engine == HARDWARE_ENGINE_QEMU)
+        return true;
+    text_fail(why, CODE_UNSUPPORTED,
+              "--disk-bus %s needs --engine qemu; the compact engine has virtio and ahci",
+              vm_bus_names[bus]);
+    return false;
+}
+
+bool vm_check_drives(const struct machine_options *machine, struct text *why)
+{
+    const struct hardware *hardware = &machine->hardware;
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
+        if (!vm_check_disk_bus(hardware, hardware_disk_bus(hardware, i), why))
+            return false;
+    }
+    if (machine->cdroms[1].is_present && hardware->engine != HARDWARE_ENGINE_QEMU)
+        text_fail(why, CODE_UNSUPPORTED,
+                  "--second-cdrom needs --engine qemu; the compact engine has one CD-ROM drive");
+    else if (machine->cdroms[1].is_present && !machine->cdroms[0].is_present)
+        text_fail(why, CODE_SETTING,
+                  "--second-cdrom needs a first CD-ROM drive; add --cdrom empty");
+    else
+        return true;
+    return false;
 }
 
 bool vm_parse_physical_sector(struct hardware *hardware, const char *value, struct text *why)
@@ -116,6 +154,9 @@ void vm_format_boot_order(const struct hardware *hardware, struct text *value)
     if (hardware->boots_cdrom_first)
         text_add(value, "cdrom,disk");
 }
+
+const char *const vm_cdrom_members[MACHINE_CDROMS_MAX] = {"cdrom", "second_cdrom"};
+const char *const vm_cdrom_names[MACHINE_CDROMS_MAX] = {"cdrom", "second-cdrom"};
 
 // --- images --------------------------------------------------------------------------------------
 
@@ -193,11 +234,15 @@ bool vm_medium_check(const char *path, struct text *why)
 
 bool vm_medium_check_own(const struct vm *vm, struct text *why)
 {
-    const char *file = vm->machine.cdrom.file;
-    if (file == NULL || vm_medium_check(file, why))
-        return true;
-    text_add(why, "; this is the VM's CD, which `lunvm cdrom %s --eject` removes", vm->name);
-    return false;
+    for (unsigned drive = 0; drive < MACHINE_CDROMS_MAX; drive++) {
+        const char *file = vm->machine.cdroms[drive].file;
+        if (file == NULL || vm_medium_check(file, why))
+            continue;
+        text_add(why, "; this is the VM's CD, which `lunvm cdrom %s%s --eject` removes", vm->name,
+                 drive > 0 ? " --second" : "");
+        return false;
+    }
+    return true;
 }
 
 static bool are_equal(const char *one, const char *other)
@@ -279,9 +324,9 @@ bool vm_medium_take_in(const char *directory, const char *wish, char name[PATH_M
     return true;
 }
 
-bool vm_medium_set(struct vm *vm, const char *name, struct text *why)
+bool vm_medium_set(struct vm *vm, unsigned drive, const char *name, struct text *why)
 {
-    struct machine_cdrom *cdrom = &vm->machine.cdrom;
+    struct machine_cdrom *cdrom = &vm->machine.cdroms[drive];
     if (name != NULL && !vm_access_grant(vm, name, why))
         return false;
     const char *file = name != NULL ? vm_keep_path(vm, name) : NULL;
@@ -291,9 +336,9 @@ bool vm_medium_set(struct vm *vm, const char *name, struct text *why)
 }
 
 // By its name in the description, which stays when the VM is renamed or cloned.
-uint64_t vm_medium_identify(const struct vm *vm)
+uint64_t vm_medium_identify(const struct vm *vm, unsigned drive)
 {
-    const char *file = vm->machine.cdrom.file;
+    const char *file = vm->machine.cdroms[drive].file;
     if (file == NULL)
         return 0;
     const char *name = vm_inside(vm, file) != NULL ? vm_inside(vm, file) : file;

@@ -64,10 +64,13 @@ static bool set_bridge(struct card_options *card, const char *name, struct text 
 
 static bool set_model(struct card_options *card, const char *name, struct text *why)
 {
-    card->model = strcasecmp(name, "e1000") == 0 ? CARD_E1000 : CARD_VIRTIO;
-    return card->model == CARD_E1000 || strcasecmp(name, "virtio") == 0 ||
-           strcasecmp(name, "virtio-net") == 0 || strcasecmp(name, "virtio-net-pci") == 0 ||
-           refuse_value(MODEL, name, "virtio or e1000", why);
+    for (card->model = 0; card->model < CARD_MODELS; card->model++) {
+        if (strcasecmp(name, card_model_names[card->model]) == 0)
+            return true;
+    }
+    card->model = CARD_VIRTIO;
+    return strcasecmp(name, "virtio-net") == 0 || strcasecmp(name, "virtio-net-pci") == 0 ||
+           refuse_value(MODEL, name, "virtio or e1000, or on QEMU e1000e or vmxnet3", why);
 }
 
 static bool set(struct card_options *card, enum key key, const char *value, struct text *why)
@@ -103,7 +106,11 @@ static bool set(struct card_options *card, enum key key, const char *value, stru
 
 static bool check(const struct card_options *card, struct text *why)
 {
-    enum { E1000_MTU_MAX = 16110 };
+    static const unsigned mtus_max[CARD_MODELS] = {[CARD_VIRTIO] = UINT16_MAX,
+                                                   [CARD_E1000] = 16110,
+                                                   [CARD_E1000E] = 9212,
+                                                   [CARD_VMXNET3] = 9000};
+    const char *model = card_model_names[card->model], *article = *model == 'e' ? "an" : "a";
     bool has_bridge = card->bridge[0] != '\0';
     if (card->tap == NULL && !has_bridge)
         text_fail(why, CODE_SETTING,
@@ -116,12 +123,12 @@ static bool check(const struct card_options *card, struct text *why)
             card->bridge, card->tap);
     else if (card->vlan != 0 && !has_bridge)
         text_fail(why, CODE_SETTING, "vlan=%u needs bridge=NAME", card->vlan);
-    else if (card->model == CARD_E1000 && card->queues > 1)
-        text_fail(why, CODE_SETTING, "queues=%u needs model=virtio: an e1000 has one queue",
-                  card->queues);
-    else if (card->model == CARD_E1000 && card->mtu > E1000_MTU_MAX)
-        text_fail(why, CODE_SETTING, "mtu=%u is too large for an e1000: use at most %d", card->mtu,
-                  E1000_MTU_MAX);
+    else if (card->model != CARD_VIRTIO && card->queues > 1)
+        text_fail(why, CODE_SETTING, "queues=%u needs model=virtio: %s %s has one queue",
+                  card->queues, article, model);
+    else if (card->mtu > mtus_max[card->model])
+        text_fail(why, CODE_SETTING, "mtu=%u is too large for %s %s: use at most %u", card->mtu,
+                  article, model, mtus_max[card->model]);
     else
         return true;
     return false;
@@ -220,7 +227,7 @@ struct json_object *vm_nic_describe(const struct card_options *card)
     add_text(object, BRIDGE, card->bridge);
     add_number(object, VLAN, card->vlan);
     add_text(object, MAC, mac.bytes);
-    add_text(object, MODEL, card->model == CARD_E1000 ? "e1000" : NULL);
+    add_text(object, MODEL, card->model != CARD_VIRTIO ? card_model_names[card->model] : NULL);
     add_number(object, MTU, card->mtu);
     add_number(object, QUEUES, card->queues > 1 ? card->queues : 0);
     add_text(object, LINK, card->is_link_down ? "down" : NULL);
@@ -229,8 +236,8 @@ struct json_object *vm_nic_describe(const struct card_options *card)
 
 void vm_nic_add_settings(struct text *text, const struct card_options *card)
 {
-    if (card->model == CARD_E1000)
-        text_add(text, ", model=e1000");
+    if (card->model != CARD_VIRTIO)
+        text_add(text, ", model=%s", card_model_names[card->model]);
     if (card->mtu != 0)
         text_add(text, ", mtu=%u", card->mtu);
     if (card->queues > 1)
@@ -243,6 +250,13 @@ bool vm_nic_check_level(const struct card_options *card, const struct hardware *
                         struct text *why)
 {
     TEXT(settings, 80);
+    if (card->model > CARD_E1000 && hardware->engine != HARDWARE_ENGINE_QEMU) {
+        text_fail(
+            why, CODE_UNSUPPORTED,
+            "a NIC with model=%s needs --engine qemu; the compact engine has virtio and e1000",
+            card_model_names[card->model]);
+        return false;
+    }
     vm_nic_add_settings(&settings, card);
     if (settings.length == 0 || hardware_has_level(hardware, 2))
         return true;

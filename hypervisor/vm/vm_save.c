@@ -13,6 +13,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
+#include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_settings.h"
 
@@ -100,9 +101,12 @@ struct json_object *vm_describe(const struct vm *vm)
         json_object_object_add(json, "initrd", name_of(vm, machine->boot.initrd));
     json_add_text(json, "command_line", machine->boot.command_line);
     json_object_object_add(json, "disks", disks);
-    if (machine->cdrom.is_present)
-        json_object_object_add(json, "cdrom",
-                               name_of(vm, machine->cdrom.file != NULL ? machine->cdrom.file : ""));
+    for (unsigned i = 0; i < MACHINE_CDROMS_MAX; i++) {
+        const struct machine_cdrom *drive = &machine->cdroms[i];
+        if (drive->is_present)
+            json_object_object_add(json, vm_cdrom_members[i],
+                                   name_of(vm, drive->file != NULL ? drive->file : ""));
+    }
     json_add_text(json, "on_disk_loss", vm_loss_names[vm->on_disk_loss]);
     if (vm->on_host_shutdown != VM_HOST_SHUTDOWN_MIGRATE)
         json_add_text(json, "on_host_shutdown", vm_host_shutdown_names[vm->on_host_shutdown]);

@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_settings.h"
 
 // Each member is named once, for both directions.
@@ -152,9 +153,10 @@ bool manifest_fits(const struct manifest *manifest, const struct vm *vm, struct 
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]) && fits; i++)
         fits = is_unchanged(manifest, vm, now, names[i], why);
     // Another medium is a media change for the guest.
-    if (json_object_object_get_ex(manifest->description, "cdrom", NULL) !=
-        vm->machine.cdrom.is_present)
-        fits = fits && is_unchanged(manifest, vm, now, "cdrom", why);
+    for (unsigned i = 0; i < MACHINE_CDROMS_MAX && fits; i++)
+        fits = json_object_object_get_ex(manifest->description, vm_cdrom_members[i], NULL) ==
+                   vm->machine.cdroms[i].is_present ||
+               is_unchanged(manifest, vm, now, vm_cdrom_members[i], why);
     for (const struct vm_setting *setting = vm_settings; setting->member != NULL && fits; setting++)
         fits = setting->is_free_to_change || is_unchanged(manifest, vm, now, setting->member, why);
     json_object_put(now);

@@ -46,7 +46,7 @@ static bool has_files(const struct vm *vm, bool is_thorough, struct text *why)
 {
     const struct boot_options *boot = &vm->machine.boot;
     const char *const others[] = {boot->kernel, boot->initrd, boot->firmware,
-                                  vm->machine.cdrom.file};
+                                  vm->machine.cdroms[0].file, vm->machine.cdroms[1].file};
     bool has_all = true;
     for (unsigned i = 0; has_all && i < vm->disk_count; i++)
         has_all = has_file(vm->disks[i], is_thorough, why);

@@ -157,7 +157,8 @@ static bool check_vm(const struct site *site, const struct vm *vm, struct text *
         return networks_check_mapped(site->plan, vm, "it", why) && check_bridges(site, vm, why) &&
                check_file(site, boot->kernel, why) && check_file(site, boot->initrd, why) &&
                check_file(site, boot->firmware, why) &&
-               check_file(site, vm->machine.cdrom.file, why) &&
+               check_file(site, vm->machine.cdroms[0].file, why) &&
+               check_file(site, vm->machine.cdroms[1].file, why) &&
                host_fitness_check_hardware(vm, why);
     return false;
 }

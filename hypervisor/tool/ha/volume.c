@@ -23,7 +23,8 @@ static bool is_below(const char *path, const char *mount)
 
 static bool has_file_on(const struct vm *vm, const char *mount)
 {
-    bool has_file = is_below(vm->directory, mount) || is_below(vm->machine.cdrom.file, mount);
+    bool has_file = is_below(vm->directory, mount) || is_below(vm->machine.cdroms[0].file, mount) ||
+                    is_below(vm->machine.cdroms[1].file, mount);
     for (unsigned i = 0; i < vm->disk_count; i++)
         has_file = has_file || is_below(vm->disks[i], mount);
     return has_file;

@@ -199,7 +199,8 @@ static void plan_disks(struct import_plan *plan)
             source_omit(vm, "snapshots: each disk has its current state");
     }
     for (unsigned i = 0; i < vm->disk_count && i < MACHINE_DISKS_MAX; i++)
-        vm_set_disk_bus(&plan->options.machine.hardware, i, plan->disks[i].is_ahci);
+        vm_set_disk_bus(&plan->options.machine.hardware, i,
+                        plan->disks[i].is_ahci ? HARDWARE_BUS_AHCI : HARDWARE_BUS_VIRTIO);
     if (vm->disk_count > MACHINE_DISKS_MAX && !plan->is_for_libvirt)
         import_plan_add_problem(plan,
                                 "%u disks are more than the %d that lunvm supports; use --libvirt, "

@@ -52,7 +52,7 @@ static void describe_devices(const struct import_plan *plan, struct json_object 
     }
     for (const struct import_nic *nic = plan->nics; nic < plan->nics + plan->nic_count; nic++) {
         struct json_object *entry = vm_nic_describe(&nic->card);
-        json_add_text(entry, "model", nic->card.model == CARD_E1000 ? "e1000" : "virtio");
+        json_add_text(entry, "model", card_model_names[nic->card.model]);
         json_add_text(entry, "label", nic->source != NULL ? nic->source->label : NULL);
         json_add_text(entry, "network", nic->source != NULL ? nic->source->network : NULL);
         json_object_array_add(nics, entry);

@@ -115,7 +115,8 @@ bool vm_uses_list(const struct vm *vm, vm_use_visitor *visit, void *context)
     return continues && list_file(&listing, boot->kernel, VM_USE_BOOT_FILE) &&
            list_file(&listing, boot->initrd, VM_USE_BOOT_FILE) &&
            list_file(&listing, boot->firmware, VM_USE_BOOT_FILE) &&
-           list_file(&listing, vm->machine.cdrom.file, VM_USE_CD);
+           list_file(&listing, vm->machine.cdroms[0].file, VM_USE_CD) &&
+           list_file(&listing, vm->machine.cdroms[1].file, VM_USE_CD);
 }
 
 // --- all VMs -------------------------------------------------------------------------------------

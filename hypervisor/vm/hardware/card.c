@@ -18,6 +18,11 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/bridge.h"
 
+const char *const card_model_names[CARD_MODELS] = {[CARD_VIRTIO] = "virtio",
+                                                   [CARD_E1000] = "e1000",
+                                                   [CARD_E1000E] = "e1000e",
+                                                   [CARD_VMXNET3] = "vmxnet3"};
+
 void card_add_mac(struct text *text, const uint8_t mac[CARD_MAC_BYTES])
 {
     text_add(text, "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);

@@ -13,7 +13,9 @@
 struct text;
 
 enum { CARD_MAC_BYTES = 6, CARD_PCI_CLASS = 0x020000, CARD_QUEUES_MAX = 8, CARD_NAME_BYTES = 16 };
-enum card_model { CARD_VIRTIO, CARD_E1000 };
+// Only QEMU has those after CARD_E1000.
+enum card_model { CARD_VIRTIO, CARD_E1000, CARD_E1000E, CARD_VMXNET3, CARD_MODELS };
+extern const char *const card_model_names[CARD_MODELS];
 
 #define CARD_USER "user" // in the place of a tap device
 
@@ -35,6 +37,12 @@ struct card_options {
     bool is_link_down;
     struct card_files held; // by card_hold
 };
+
+// Its name in QMP's device_add.
+static inline const char *card_model_driver(enum card_model model)
+{
+    return model == CARD_VIRTIO ? "virtio-net-pci" : card_model_names[model];
+}
 
 static inline unsigned card_queue_pairs(const struct card_options *card)
 {

@@ -11,12 +11,24 @@
 // never changes, because guests and saved states depend on it.
 enum { HARDWARE_LEVEL_LATEST = 2 };
 
-enum { HARDWARE_UUID_BYTES = 16 };
+enum { HARDWARE_UUID_BYTES = 16, HARDWARE_DISKS_MAX = 16 };
 
 enum hardware_engine { HARDWARE_ENGINE_COMPACT, HARDWARE_ENGINE_QEMU };
 enum hardware_clock { HARDWARE_CLOCK_UTC, HARDWARE_CLOCK_LOCAL };
 enum hardware_uefi { HARDWARE_UEFI_OFF, HARDWARE_UEFI_ON, HARDWARE_UEFI_SECURE };
 enum hardware_display { HARDWARE_DISPLAY_NONE, HARDWARE_DISPLAY_VGA };
+
+enum hardware_bus {
+    HARDWARE_BUS_VIRTIO,
+    HARDWARE_BUS_AHCI,
+    // Only QEMU has these:
+    HARDWARE_BUS_VIRTIO_SCSI,
+    HARDWARE_BUS_PVSCSI,
+    HARDWARE_BUS_LSI,
+    HARDWARE_BUS_LSI_SAS,
+    HARDWARE_BUS_NVME,
+    HARDWARE_BUSES
+};
 
 // The CPU baseline. The default is that of the volume.
 enum hardware_cpu {
@@ -61,7 +73,7 @@ struct hardware {
     uint8_t uuid[HARDWARE_UUID_BYTES]; // in the order of its text
 
     // Drives
-    unsigned ahci_disks; // a bit for each disk, by its index; the others are virtio disks
+    uint8_t disk_buses[HARDWARE_DISKS_MAX]; // enum hardware_bus of each disk, by its index
     unsigned boots_cdrom_first;
     unsigned has_small_sectors; // a disk's physical sector is its logical one, not 4096 bytes
     unsigned disk_shares;       // I/O shares of each disk; 0: normal
@@ -79,7 +91,13 @@ static inline bool hardware_has_level(const struct hardware *hardware, unsigned 
     return level <= 1 || hardware->level >= level;
 }
 
+// The last bus applies to all further disks.
+static inline enum hardware_bus hardware_disk_bus(const struct hardware *hardware, unsigned index)
+{
+    return hardware->disk_buses[index < HARDWARE_DISKS_MAX ? index : HARDWARE_DISKS_MAX - 1];
+}
+
 static inline bool hardware_is_ahci_disk(const struct hardware *hardware, unsigned index)
 {
-    return (hardware->ahci_disks >> index & 1) != 0;
+    return hardware_disk_bus(hardware, index) == HARDWARE_BUS_AHCI;
 }

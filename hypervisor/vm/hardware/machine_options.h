@@ -46,7 +46,7 @@ enum { VHOST_VSOCK_CID_MIN = 3 };
 
 enum {
     MACHINE_VCPUS_MAX = 64,
-    MACHINE_DISKS_MAX = 16,
+    MACHINE_DISKS_MAX = HARDWARE_DISKS_MAX,
     MACHINE_CARDS_MAX = 8,
     // Where they stand on the PCI bus: each has a slot of its own, and can come and go.
     MACHINE_DISK_SLOT = 8,
@@ -82,7 +82,7 @@ enum machine_file {
     MACHINE_FILES
 };
 
-enum { MACHINE_CDROM_SOCKETS = 2, ATAPI_BLOCK_BYTES = 2048 };
+enum { MACHINE_CDROMS_MAX = 2, MACHINE_CDROM_SOCKETS = 2, ATAPI_BLOCK_BYTES = 2048 };
 
 struct machine_cdrom {
     bool is_present;
@@ -107,7 +107,7 @@ struct machine_options {
     // Sockets of vhost-user-blk; those behind the first `disk_count` are for disks that come later.
     const char *disks[MACHINE_DISKS_MAX];
     unsigned disk_count;
-    struct machine_cdrom cdrom;
+    struct machine_cdrom cdroms[MACHINE_CDROMS_MAX]; // the second only beside the first, on QEMU
     struct card_options cards[MACHINE_CARDS_MAX];
     unsigned card_count;
     uint32_t vsock_cid; // of the guest's sockets; 0: it has none
@@ -118,7 +118,7 @@ struct machine_options {
     bool is_unconfined; // the process keeps its rights
 };
 
-// An AHCI disk leaves its slot empty, and has only the socket of that.
+// On the compact engine an AHCI disk leaves its slot empty, and has only the socket of that.
 static inline unsigned machine_disk_slot(const struct machine_options *options, unsigned index)
 {
     return options->arrives != NULL ? options->arrives->disks[index] : MACHINE_DISK_SLOT + index;

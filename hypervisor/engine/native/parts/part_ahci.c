@@ -147,7 +147,7 @@ static void change_medium(struct part *part, uint64_t medium, unsigned socket)
     vhost_user_driver_drop(&drive->driver);
     atapi_change_medium(atapi_of(drive), 0);
     part->medium = medium;
-    drive->socket = medium != 0 ? part->machine->options->cdrom.sockets[socket] : NULL;
+    drive->socket = medium != 0 ? part->machine->options->cdroms[0].sockets[socket] : NULL;
     reconnect(part, drive);
     ahci_restart(&part->ahci, drive->port);
 }
@@ -200,7 +200,7 @@ static void state(void *device, struct machine_passing *passing)
 static void stay(void *device, bool has_arrived)
 {
     struct part *part = device;
-    const struct machine_cdrom *cdrom = &part->machine->options->cdrom;
+    const struct machine_cdrom *cdrom = &part->machine->options->cdroms[0];
     if (has_arrived && part->cdrom != NULL && part->medium != cdrom->medium)
         change_medium(part, cdrom->medium, cdrom->socket);
     for (unsigned i = 0; i < part->drive_count; i++) {
@@ -218,7 +218,7 @@ static bool is_wanted(const struct machine_options *options)
         if (hardware_is_ahci_disk(&options->hardware, i))
             return true;
     }
-    return options->cdrom.is_present;
+    return options->cdroms[0].is_present;
 }
 
 static void destroy(void *device)
@@ -264,7 +264,7 @@ static bool add_drive(struct part *part, const char *socket, bool is_cdrom)
 
 static bool add_drives(struct part *part, const struct machine_options *options)
 {
-    const struct machine_cdrom *cdrom = &options->cdrom;
+    const struct machine_cdrom *cdrom = &options->cdroms[0];
     for (unsigned i = 0; i < options->disk_count; i++) {
         const char *socket = options->disks[machine_disk_slot(options, i) - MACHINE_DISK_SLOT];
         if (hardware_is_ahci_disk(&options->hardware, i) && !add_drive(part, socket, false))

@@ -47,14 +47,13 @@ static void add_network(struct assembly *assembly, const char *id, const struct 
 // There is no boot ROM: its size would have to be the same on all hosts.
 static void add_nic(struct assembly *assembly, unsigned slot, const struct nic_order *nic)
 {
-    static const char *const drivers[] = {[CARD_VIRTIO] = "virtio-net-pci", [CARD_E1000] = "e1000"};
     const struct name network = name_of("network", slot);
     TEXT(mac, 20);
     card_add_mac(&mac, nic->card.mac);
     add_network(assembly, network.text, &nic->files);
     struct json_object *device =
-        MEMBERS(STRING("driver", drivers[nic->card.model]), STRING("netdev", network.text),
-                STRING("mac", mac.bytes), STRING("romfile", ""));
+        MEMBERS(STRING("driver", card_model_driver(nic->card.model)),
+                STRING("netdev", network.text), STRING("mac", mac.bytes), STRING("romfile", ""));
     if (nic->card.model == CARD_VIRTIO && nic->files.mtu != 0)
         json_add_number(device, "host_mtu", nic->files.mtu);
     if (nic->card.model == CARD_VIRTIO && nic->files.count > 1) {

@@ -96,6 +96,16 @@ static const struct {
 
 enum { ROWS = sizeof(rows) / sizeof(rows[0]), NAMED = sizeof(named) / sizeof(named[0]) };
 
+bool screen_key_exists(uint8_t key)
+{
+    bool exists = false;
+    for (unsigned i = 0; i < ROWS; i++)
+        exists |= key >= rows[i].first && key < rows[i].first + strlen(rows[i].plain);
+    for (unsigned i = 0; i < NAMED; i++)
+        exists |= key == named[i].key;
+    return exists;
+}
+
 uint8_t screen_key_of_character(uint32_t character, unsigned leds, bool *needs_shift)
 {
     *needs_shift = false;

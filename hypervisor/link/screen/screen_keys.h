@@ -21,6 +21,8 @@ uint8_t screen_key_of_name(const char *name);
 uint8_t screen_key_of_character(uint32_t character, unsigned leds, bool *needs_shift);
 // For keysyms that are not characters.
 uint8_t screen_key_of_keysym(uint32_t keysym);
+// Whether it has a name or a character.
+bool screen_key_exists(uint8_t key);
 
 // Names that are joined by '-' or '+', such as "ctrl-alt-delete". False if one is unknown.
 bool screen_chord_parse(const char *text, struct screen_chord *chord);

@@ -20,6 +20,7 @@ struct assembly {
     int files[JAIL_FILES_MAX];
     char *devices[ASSEMBLY_DEVICES_MAX];
     unsigned argument_count, file_count, device_count;
+    bool has_usb; // devices/usb_controller.h
 };
 
 // An ID of QEMU, or the name by which it knows a descriptor.

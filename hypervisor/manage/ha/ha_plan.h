@@ -5,10 +5,9 @@
 // Pacemaker knows no capacity and no rule between VMs, so it has no reason to stop one for another.
 // It knows each VM's home and next host, and restarts a VM without waiting for a new plan:
 //
-//   command, watcher   record facts ─► plan ··········· n1 fails ─► plan again
-//   Pacemaker                                           fences n1 ─► starts the VM on its next host
-//   agent                                                            plans again; starts if it
-//   agrees
+//   command, watcher   record facts ─► plan ··· n1 fails ·························· plan again
+//   Pacemaker                                   fences n1 ─► starts the VM on its next host
+//   agent                                                    plans again; starts if it agrees
 #pragma once
 
 #include "hypervisor/manage/pacemaker/resources.h"

@@ -11,7 +11,7 @@
 
 enum { PATIENCE_MS = 60000, BACK_OFF_US = 20000, BACK_OFF_STEPS = 16, WHY_BYTES = 600 };
 
-bool ha_update(ha_change *change, void *context, struct text *why)
+static bool update(ha_change *change, void *context, bool yields_to_fence, struct text *why)
 {
     uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + PATIENCE_MS;
     for (unsigned attempt = 1;; attempt++) {
@@ -22,6 +22,8 @@ bool ha_update(ha_change *change, void *context, struct text *why)
             return false;
         if (change != NULL)
             change(&cib, context);
+        if (yields_to_fence && cib_awaits_fence(&cib))
+            return true;
         ha_plan_renew(&cib);
         members_read(&members);
         if (!members.is_quorate) {
@@ -36,6 +38,16 @@ bool ha_update(ha_change *change, void *context, struct text *why)
         // Different for each process, so that they do not meet again.
         usleep(BACK_OFF_US * ((unsigned)getpid() * attempt % BACK_OFF_STEPS));
     }
+}
+
+bool ha_update(ha_change *change, void *context, struct text *why)
+{
+    return update(change, context, false, why);
+}
+
+bool ha_update_unless_fencing(ha_change *change, void *context, struct text *why)
+{
+    return update(change, context, true, why);
 }
 
 struct news {

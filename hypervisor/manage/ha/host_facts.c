@@ -140,7 +140,7 @@ static void record(struct cib *cib, void *context)
     if (facts->node == NULL || !resources_are_enabled(cib))
         return;
     record_closure(cib, facts->host);
-    if (is_pacemaker_busy(cib))
+    if (cib_awaits_fence(cib) || is_pacemaker_busy(cib))
         return;
     record_own_vms(cib, facts);
     record_other_vms(cib, facts);
@@ -155,7 +155,7 @@ struct json_object *host_facts_record(struct json_object *checked)
     if (!nodes_read(&nodes, &ignored))
         return NULL;
     facts.host = nodes.each[nodes.own].name;
-    if (ha_update(record, &facts, &ignored) && facts.is_recorded)
+    if (ha_update_unless_fencing(record, &facts, &ignored) && facts.is_recorded)
         return facts.checked;
     json_object_put(facts.checked);
     return NULL;

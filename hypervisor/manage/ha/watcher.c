@@ -84,7 +84,7 @@ static struct json_object *renew(const void *unused)
     struct json_object *result = json_object_new_object();
     TEXT(ignored, 1);
     (void)unused;
-    if (!ha_update(report, result, &ignored))
+    if (!ha_update_unless_fencing(report, result, &ignored))
         return NULL;
     if (json_flag(result, "converts"))
         command_run((const char *[]){CHILD_SELF, "ha", "enable", NULL}, NULL, NULL, &ignored);

@@ -313,6 +313,17 @@ bool cib_node_is_online(const struct cib *cib, const char *host)
     return cib_node_is_up(cib, host) && xml_has(cib_find_state(cib, host), "join", "member");
 }
 
+// A fence and an orderly exit both set `expected` to "down".
+bool cib_awaits_fence(const struct cib *cib)
+{
+    for (const struct xml *node = cib->nodes->first; node != NULL; node = node->next) {
+        const char *host = xml_get(node, "uname");
+        if (!cib_node_is_up(cib, host) && xml_has(cib_find_state(cib, host), "expected", "member"))
+            return true;
+    }
+    return false;
+}
+
 const char *cib_get_transient(const struct cib *cib, const char *host, const char *name)
 {
     return cib_get(xml_child(cib_find_state(cib, host), "transient_attributes"), CIB_PARAMETERS,

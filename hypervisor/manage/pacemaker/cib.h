@@ -55,6 +55,8 @@ const struct xml *cib_find_state(const struct cib *cib, const char *host);
 // Whether Pacemaker runs on that host; and has joined, which it does again after each election.
 bool cib_node_is_up(const struct cib *cib, const char *host);
 bool cib_node_is_online(const struct cib *cib, const char *host);
+// Whether a host has failed that Pacemaker has not fenced yet.
+bool cib_awaits_fence(const struct cib *cib);
 bool cib_node_is_standby(const struct cib *cib, const char *host);
 const char *cib_get_transient(const struct cib *cib, const char *host, const char *name);
 // Sets a node attribute until that host's Pacemaker stops; a NULL value removes it. A NULL host is

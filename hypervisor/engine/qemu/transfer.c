@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/text.h"
+#include "hypervisor/engine/qemu/devices/memory.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/departure.h"
 
@@ -151,10 +152,11 @@ static bool make_movable(struct run *run)
                               monitor_do(run->monitor, "stop", NULL, run->why)));
 }
 
-// Before version 9, QEMU's emulator misses writes to pages that it has copied already.
+// See memory_is_padded.
 static bool misses_writes(struct run *run)
 {
-    if (!run->transfer->parts->driver->is_emulated)
+    const struct driver *driver = run->transfer->parts->driver;
+    if (!driver->is_emulated || memory_is_padded(driver))
         return false;
     TEXT(ignored, 1);
     CLEANUP_JSON struct json_object *version =

@@ -6,11 +6,22 @@
 
 #include "base/text.h"
 
-enum { STATISTICS_INTERVAL_S = 2 };
+enum { STATISTICS_INTERVAL_S = 2, PADDING_BYTES = 8192 };
 
 struct memory {
     bool has_statistics; // the guest is asked for them, from the first ORDER_ASK on
 };
+
+bool memory_is_padded(const struct driver *driver)
+{
+    return driver->is_emulated && machine_spare_memory(driver->machine) == 0 &&
+           driver->machine->pages != GUEST_PAGES_HUGETLB;
+}
+
+static uint64_t first_bytes(const struct driver *driver)
+{
+    return driver->machine->memory_bytes + (memory_is_padded(driver) ? PADDING_BYTES : 0);
+}
 
 // The exports map it, so it is shared.
 static void add_backend(struct assembly *assembly, const char *id, uint64_t bytes,
@@ -27,10 +38,10 @@ static void assemble(void *own, struct driver *driver, struct assembly *assembly
     const struct machine_options *machine = driver->machine;
     uint64_t spare = machine_spare_memory(machine);
     (void)own;
-    add_backend(assembly, "ram", machine->memory_bytes, machine->pages);
+    add_backend(assembly, "ram", first_bytes(driver), machine->pages);
     assembly_add_option(assembly, "-machine", "memory-backend=ram");
     assembly_add_option(assembly, "-m", "size=%" PRIu64 "B,maxmem=%" PRIu64 "B",
-                        machine->memory_bytes, machine->memory_bytes + spare);
+                        first_bytes(driver), first_bytes(driver) + spare);
     assembly_add_to_root(assembly, ROOT_SLOT_BALLOON,
                          MEMBERS(STRING("driver", "virtio-balloon-pci"), STRING("id", "balloon"),
                                  FLAG("deflate-on-oom", true), FLAG("free-page-reporting", true)));
@@ -88,7 +99,7 @@ static bool obey(void *own, struct driver *driver, const struct message *order,
     (void)files;
     if (order->what == ORDER_LEND)
         driver_command(driver, "balloon",
-                       MEMBERS(NUMBER("value", machine->memory_bytes - order->number)));
+                       MEMBERS(NUMBER("value", first_bytes(driver) - order->number)));
     if (order->what == ORDER_GROW && machine_spare_memory(machine) > 0)
         set_property(driver, "/machine/peripheral/spare", "requested-size",
                      steps * MACHINE_MEMORY_BYTES_STEP);
@@ -99,7 +110,7 @@ static bool obey(void *own, struct driver *driver, const struct message *order,
 
 static void hear(void *own, struct driver *driver, const char *event, struct json_object *data)
 {
-    uint64_t all = driver->machine->memory_bytes, actual = json_number(data, "actual");
+    uint64_t all = first_bytes(driver), actual = json_number(data, "actual");
     (void)own;
     if (strcmp(event, "BALLOON_CHANGE") == 0 && actual <= all)
         driver_report(driver, REPORT_MEMORY, VIRTIO_BALLOON_LENT, all - actual);

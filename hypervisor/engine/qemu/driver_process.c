@@ -296,7 +296,7 @@ _Noreturn void driver_process_run(const struct machine_options *machine,
     CHECK(process.qemu >= 0);
     message_send(channel, &(struct message){0});
     if (process.driver.is_emulated && process.driver.facts == NULL)
-        vm_log("this host has no KVM, so QEMU emulates the guest's processors");
+        vm_log("this host has no KVM, so QEMU emulates the vCPUs");
     drive(&process, supervisor);
     _exit(EXIT_SUCCESS);
 }

@@ -206,9 +206,11 @@ static bool leave(struct run *run)
 
 // --- arriving ------------------------------------------------------------------------------------
 
+// QEMU announces the NICs when it has loaded, which is before rule 29 decides. Without any round
+// it crashes at the next reset of a virtio NIC, so there is one.
 static bool arrive(struct run *run)
 {
-    return begin_migration(run, "migrate-incoming", MEMBERS(NUMBER("announce-rounds", 0))) &&
+    return begin_migration(run, "migrate-incoming", MEMBERS(NUMBER("announce-rounds", 1))) &&
            section_say(&run->peer, "fits") && await_migration(run, NULL) &&
            parts_start(run->transfer->parts, run->why) && section_say(&run->peer, "loaded");
 }

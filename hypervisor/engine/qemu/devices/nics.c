@@ -170,7 +170,7 @@ static bool tell(void *own, struct driver *driver, struct json_object *facts, st
     return true;
 }
 
-// QEMU's own announcement at the end of a migration is off: it would come before rule 29 decides.
+// Also on a source that stays, because the destination's QEMU may have announced the NICs already.
 static void announce(void *own, struct driver *driver)
 {
     (void)own;

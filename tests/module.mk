@@ -135,6 +135,7 @@ bench: test-packages
 	@BUILD=$(BUILD) tests/bench/machines
 	@BUILD=$(BUILD) tests/bench/inventory
 	@BUILD=$(BUILD) tests/bench/moves
+	@BUILD=$(BUILD) tests/bench/engine
 	@BUILD=$(BUILD) tests/bench/restart
 	@BUILD=$(BUILD) tests/bench/failover
 	@BUILD=$(BUILD) HOST_COUNT=2 tests/lib/contain bench-hosts tests/hosts/run tests/bench/beside-qemu.sh

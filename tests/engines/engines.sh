@@ -19,16 +19,24 @@ GUEST=$BUILD/engines-guest
 vm=$MOUNT/vms/guest
 "$REPOSITORY/tests/engines/build-guest" "$GUEST"
 
-# All bridges have one MAC address, so that a guest that has migrated need not ask for it again.
 engines_start() {
+    lun_make "${LUN_MIB:-1024}"
+    lunfs_format -L test
+    cluster_start main "$@"
+    engines_join "$@"
+}
+
+# The part of engines_start that follows corosync. All bridges have one MAC address, so that a guest that has migrated
+# need not ask for it again.
+engines_join() {
     local node
-    LUN_MIB=${LUN_MIB:-1024} lunfs_start_all "$@"
-    on "$1" mkdir "$MOUNT/vms"
     for node in "$@"; do
+        lunfs_mount "$node"
         on "$node" sh -c 'ip link add br0 address 02:99:00:00:00:01 type bridge forward_delay 0 &&
             ip address add 10.99.0.1/24 dev br0 && ip link set br0 up'
         listen_on "$node"
     done
+    on "$1" mkdir "$MOUNT/vms"
 }
 
 guest_create() {
@@ -69,3 +77,15 @@ work_goes_on() {
 }
 
 vm_log() { on "$1" sh -c 'cat /run/lunvm/"$1"-*/log' sh "${vm##*/}"; }
+
+vm_is() { [ "$(on "$1" lunvm show "$vm" --json | jq -r .state)" = "$2" ]; }
+
+# control NODE COMMAND [ARGUMENTS]: prints the result from the VM's control socket on that node.
+control() {
+    local answer
+    answer=$(on "$1" sh -c 'echo "$2" | socat -t 5 - UNIX-CONNECT:"$(echo /run/lunvm/"$1"-*/control)"' sh "${vm##*/}" \
+        "{\"execute\": \"qmp_capabilities\"} {\"execute\": \"$2\", \"arguments\": ${3:-"{}"}, \"id\": 1}")
+    jq -ce 'select(.id == 1) | .return' <<< "$answer" || fail "$2: $answer"
+}
+
+has_event() { on "$1" lunfs events "$MOUNT" --json | grep -qF "\"$2\""; }

@@ -248,8 +248,8 @@ static bool load_uefi(struct keeper *keeper, struct text *why)
     bool boots = keeper->move.arrival == NULL;
     char path[VM_PATH_BYTES];
     vm_path(vm, VM_UEFI_VARIABLES, path);
-    vm->machine.boot.uefi_code = vm_keep_path(vm, uefi_code_name(uefi));
-    if ((boots && !uefi_files_provide(vm->directory, uefi, NULL, why)) ||
+    vm->machine.boot.uefi_code = vm_keep_path(vm, uefi_code_name(&vm->machine.hardware));
+    if ((boots && !uefi_files_provide(vm->directory, &vm->machine.hardware, NULL, why)) ||
         vm_access_check(vm, vm->machine.boot.uefi_code, why) == VM_ACCESS_DENIED ||
         !load(keeper, NVRAM_UEFI, why))
         return false;

@@ -153,6 +153,7 @@ static int set_stopped(struct vm *vm, const struct tool_options *options,
     if (!is_done)
         return tool_fail_why(CODE_CHANGE, &why);
     tool_cloud_init_finish(cloud_init, vm);
+    tool_firmware_warn_of_bus(vm);
     tool_warn_of_saved_state(vm);
     return TOOL_EXIT_OK;
 }

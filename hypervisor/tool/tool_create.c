@@ -65,7 +65,7 @@ static bool take_in_firmware(const char *directory, struct machine_options *mach
     if (machine->hardware.uefi == HARDWARE_UEFI_OFF)
         return take_in(directory, &machine->boot.firmware, "firmware", why);
     machine->boot.firmware = NULL;
-    return uefi_files_provide(directory, machine->hardware.uefi, named, why);
+    return uefi_files_provide(directory, &machine->hardware, named, why);
 }
 
 static bool add_disk(struct making *making, bool imports, const char *partial, const char *wish,

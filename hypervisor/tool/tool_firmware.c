@@ -13,6 +13,7 @@
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/nvram/nvram_file.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
+#include "hypervisor/vm/vm_drives.h"
 
 const struct cli_option tool_firmware_reset_options[] = {
     {.name = "reset-uefi", .help = "Discard the UEFI variables, including the boot entries"},
@@ -43,10 +44,22 @@ bool tool_firmware_change(const struct vm *vm, const struct tool_options *option
                   vm->name);
         return false;
     }
-    return (uefi == HARDWARE_UEFI_OFF ||
-            uefi_files_provide(vm->directory, uefi, options->machine.boot.firmware, why)) &&
+    return (uefi == HARDWARE_UEFI_OFF || uefi_files_provide(vm->directory, &vm->machine.hardware,
+                                                            options->machine.boot.firmware, why)) &&
            (!resets_uefi || uefi_files_reset(vm->directory, why)) &&
            (!resets_tpm || reset_tpm(vm, why));
+}
+
+// Not an error, because the VM may boot from another drive, or have another build of OVMF.
+void tool_firmware_warn_of_bus(const struct vm *vm)
+{
+    const struct hardware *hardware = &vm->machine.hardware;
+    enum hardware_bus bus = hardware_disk_bus(hardware, 0);
+    if (hardware->uefi != HARDWARE_UEFI_OFF && vm->machine.disk_count > 0 &&
+        !uefi_can_boot_from(bus))
+        tool_warn("warning: Debian's OVMF cannot boot from %s, which the first disk is on; put the "
+                  "boot disk on ahci, nvme, virtio or virtio-scsi with `lunvm set --disk-bus`",
+                  vm_bus_names[bus]);
 }
 
 static bool load_default_variables(struct machine_options *machine, struct text *why)
@@ -74,7 +87,7 @@ bool tool_firmware_prepare_run(struct machine_options *machine, struct text *why
     }
     if (machine->hardware.uefi == HARDWARE_UEFI_OFF)
         return true;
-    machine->boot.uefi_code = uefi_choose_code(machine->hardware.uefi, machine->boot.firmware, why);
+    machine->boot.uefi_code = uefi_choose_code(&machine->hardware, machine->boot.firmware, why);
     return machine->boot.uefi_code != NULL && load_default_variables(machine, why);
 }
 

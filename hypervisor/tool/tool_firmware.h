@@ -10,6 +10,8 @@ extern const struct cli_option tool_firmware_reset_options[];
 // With UEFI, --firmware names its code and is dealt with here.
 bool tool_firmware_change(const struct vm *vm, const struct tool_options *options,
                           struct text *why);
+// After a change of the description: warns if the firmware cannot read the first disk.
+void tool_firmware_warn_of_bus(const struct vm *vm);
 // For `run`: variables that last until the command ends.
 bool tool_firmware_prepare_run(struct machine_options *machine, struct text *why);
 // Before a snapshot or clone: waits until a running VM's files have what its guest has written.

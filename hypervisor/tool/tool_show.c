@@ -39,7 +39,7 @@ static void print_start(const struct vm *vm)
     const struct boot_options *boot = &vm->machine.boot;
     enum hardware_uefi uefi = vm->machine.hardware.uefi;
     if (uefi != HARDWARE_UEFI_OFF) {
-        escape_printf("firmware %s/%s\n", vm->directory, uefi_code_name(uefi));
+        escape_printf("firmware %s/%s\n", vm->directory, uefi_code_name(&vm->machine.hardware));
         return;
     }
     if (boot->kernel == NULL) {

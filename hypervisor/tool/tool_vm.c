@@ -16,6 +16,7 @@
 #include "hypervisor/manage/cluster/vm_survey.h"
 #include "hypervisor/storage/backup_stage.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
@@ -101,10 +102,12 @@ int tool_make_machine(const char *target,
         return tool_fail_why(CODE_FAILED, &why);
     command_event_note_vm(vm.directory);
     bool is_done = vm_check_devices(&vm, &why) && card_pool_claim(&vm, &why);
-    if (!is_done)
-        machine_directory_remove(vm.directory, &ignored);
-    else
+    if (is_done) {
         tool_warn_if_hidden(&vm);
+        tool_firmware_warn_of_bus(&vm);
+    } else {
+        machine_directory_remove(vm.directory, &ignored);
+    }
     vm_unload(&vm);
     return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_FAILED, &why);
 }

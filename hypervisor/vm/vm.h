@@ -139,6 +139,7 @@ uint64_t vm_demand_bytes(const struct vm *vm);
 
 #define VM_UEFI_CODE        "uefi-code"
 #define VM_UEFI_SECURE_CODE "uefi-code-secure"
+#define VM_UEFI_SMM_CODE    "uefi-code-smm"
 #define VM_UEFI_VARIABLES   "uefi-vars"
 #define VM_TPM_STATE        "tpm-state"
 

@@ -95,9 +95,18 @@ bool vm_check_hardware(const struct machine_options *machine, struct text *why)
 
 bool vm_check_disk_name(const struct vm *vm, const char *path, struct text *why)
 {
-    static const char *const reserved[] = {
-        VM_DESCRIPTION,      VM_LOCK,           VM_STATE,     VM_SPOOL, VM_SERIALS, VM_UEFI_CODE,
-        VM_UEFI_SECURE_CODE, VM_UEFI_VARIABLES, VM_TPM_STATE, VM_CLOCK, VM_NOTES};
+    static const char *const reserved[] = {VM_DESCRIPTION,
+                                           VM_LOCK,
+                                           VM_STATE,
+                                           VM_SPOOL,
+                                           VM_SERIALS,
+                                           VM_UEFI_CODE,
+                                           VM_UEFI_SECURE_CODE,
+                                           VM_UEFI_SMM_CODE,
+                                           VM_UEFI_VARIABLES,
+                                           VM_TPM_STATE,
+                                           VM_CLOCK,
+                                           VM_NOTES};
     const char *name = vm_inside(vm, path);
     for (size_t i = 0; name != NULL && i < sizeof(reserved) / sizeof(reserved[0]); i++) {
         if (strcmp(name, reserved[i]) == 0) {

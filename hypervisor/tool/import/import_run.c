@@ -302,7 +302,7 @@ static void check_host(struct import_plan *plan)
     if (plan->adds_drivers && !import_drivers_check(&drivers))
         import_plan_add_problem(plan, "%s", drivers.bytes);
     if (!plan->is_for_libvirt && machine->hardware.uefi != HARDWARE_UEFI_OFF &&
-        uefi_choose_code(machine->hardware.uefi, machine->boot.firmware, &firmware) == NULL)
+        uefi_choose_code(&machine->hardware, machine->boot.firmware, &firmware) == NULL)
         import_plan_add_problem(plan, "%s", firmware.bytes);
 }
 

@@ -16,6 +16,7 @@
 #include "hypervisor/vm/nvram/variable_store.h"
 
 #define HOST_CODE     "/usr/share/OVMF/OVMF_CODE_4M.fd"
+#define HOST_SMM_CODE "/usr/share/OVMF/OVMF_CODE_4M.secboot.fd"
 #define HOST_KEYS     "/usr/share/OVMF/OVMF_VARS_4M.ms.fd"
 // Debian stopped building these 2 MB images before it took Secure Boot out of HOST_CODE.
 #define HOST_OLD_CODE "/usr/share/OVMF/OVMF_CODE.fd"
@@ -24,11 +25,23 @@ enum { VARIABLES_BYTES = 528 << 10, CODE_BYTES = (4 << 20) - VARIABLES_BYTES };
 
 // --- the code ------------------------------------------------------------------------------------
 
+bool uefi_has_smm(const struct hardware *hardware)
+{
+    return hardware->uefi == HARDWARE_UEFI_SECURE && hardware->engine == HARDWARE_ENGINE_QEMU;
+}
+
+bool uefi_can_boot_from(enum hardware_bus bus)
+{
+    return bus != HARDWARE_BUS_PVSCSI && bus != HARDWARE_BUS_LSI && bus != HARDWARE_BUS_LSI_SAS;
+}
+
 // Not every build can enforce Secure Boot, and its compressed code does not tell. So one that was
 // chosen for it has a name of its own.
-const char *uefi_code_name(enum hardware_uefi uefi)
+const char *uefi_code_name(const struct hardware *hardware)
 {
-    return uefi == HARDWARE_UEFI_SECURE ? VM_UEFI_SECURE_CODE : VM_UEFI_CODE;
+    if (uefi_has_smm(hardware))
+        return VM_UEFI_SMM_CODE;
+    return hardware->uefi == HARDWARE_UEFI_SECURE ? VM_UEFI_SECURE_CODE : VM_UEFI_CODE;
 }
 
 static bool is_installed(const char *path, struct text *why)
@@ -66,31 +79,43 @@ static bool check_code(const char *path, struct text *why)
     return false;
 }
 
-// Such a build would hang without a word. Only its name tells; Debian's other names are links to
-// it.
-static bool check_needs_no_smm(const char *path, struct text *why)
+// A build for SMM hangs without it, and any other keeps no variables in a flash that only SMM can
+// write. Only the name tells them apart; Debian's other names are links.
+static bool check_smm(const char *path, bool has_smm, struct text *why)
 {
     char real[PATH_MAX];
-    if (path_named_resolve(path, R_OK, real) != 0 || strstr(basename(real), ".secboot.") == NULL)
+    if (path_named_resolve(path, R_OK, real) != 0 ||
+        (strstr(basename(real), ".secboot.") != NULL) == has_smm)
         return true;
-    text_fail(why, CODE_BOOT_FILE,
-              "%s: this build of OVMF needs SMM, which lunvm does not emulate; for Secure Boot use "
-              "`--uefi secure` with Debian 12's OVMF_CODE_4M.fd, the default",
-              path);
+    if (has_smm)
+        text_fail(why, CODE_BOOT_FILE,
+                  "%s: Secure Boot on QEMU needs a build of OVMF for SMM, whose name contains "
+                  "\".secboot.\", such as " HOST_SMM_CODE ", the default",
+                  path);
+    else
+        text_fail(
+            why, CODE_BOOT_FILE,
+            "%s: this build of OVMF needs SMM, which a VM has only with `--engine qemu --uefi "
+            "secure`; otherwise use Debian 12's OVMF_CODE_4M.fd, the default",
+            path);
     return false;
 }
 
-const char *uefi_choose_code(enum hardware_uefi uefi, const char *named, struct text *why)
+const char *uefi_choose_code(const struct hardware *hardware, const char *named, struct text *why)
 {
     if (named != NULL)
-        return check_code(named, why) && check_needs_no_smm(named, why) ? named : NULL;
+        return check_code(named, why) && check_smm(named, uefi_has_smm(hardware), why) ? named
+                                                                                       : NULL;
+    if (uefi_has_smm(hardware))
+        return is_installed(HOST_SMM_CODE, why) ? HOST_SMM_CODE : NULL;
     if (!is_installed(HOST_CODE, why))
         return NULL;
-    if (uefi != HARDWARE_UEFI_SECURE || access(HOST_OLD_CODE, F_OK) == 0)
+    if (hardware->uefi != HARDWARE_UEFI_SECURE || access(HOST_OLD_CODE, F_OK) == 0)
         return HOST_CODE;
     text_fail(why, CODE_BOOT_FILE,
-              "this host's OVMF has Secure Boot only with SMM, which lunvm does not emulate; "
-              "give --firmware with OVMF_CODE_4M.fd from Debian 12's package ovmf");
+              "this host's OVMF has Secure Boot only with SMM, which the compact engine lacks; "
+              "use `--engine qemu`, or give --firmware with OVMF_CODE_4M.fd from Debian 12's "
+              "package ovmf");
     return NULL;
 }
 
@@ -123,12 +148,12 @@ static bool check_replacement(const char *directory, const char *name, const cha
     return false;
 }
 
-bool uefi_files_provide(const char *directory, enum hardware_uefi uefi, const char *code,
+bool uefi_files_provide(const char *directory, const struct hardware *hardware, const char *code,
                         struct text *why)
 {
-    const char *name = uefi_code_name(uefi);
+    const char *name = uefi_code_name(hardware);
     if (code != NULL || is_missing(directory, name)) {
-        code = uefi_choose_code(uefi, code, why);
+        code = uefi_choose_code(hardware, code, why);
         if (code == NULL || !check_replacement(directory, name, code, why) ||
             !machine_file_take_in(directory, code, name, why))
             return false;

@@ -8,14 +8,18 @@
 
 #define UEFI_HOST_VARIABLES "/usr/share/OVMF/OVMF_VARS_4M.fd"
 
+// Whether the variables are protected by System Management Mode, which needs its own build of OVMF.
+bool uefi_has_smm(const struct hardware *hardware);
+// Whether Debian's OVMF has a driver for it.
+bool uefi_can_boot_from(enum hardware_bus bus);
 // The name of the code in the VM's directory.
-const char *uefi_code_name(enum hardware_uefi uefi);
+const char *uefi_code_name(const struct hardware *hardware);
 // The file to take the code from: `named` by the user, if it fits, or for NULL the host's.
-const char *uefi_choose_code(enum hardware_uefi uefi, const char *named, struct text *why);
+const char *uefi_choose_code(const struct hardware *hardware, const char *named, struct text *why);
 
 // Copies the code and the variables into `directory` where they are missing. `code`: NULL, or a
 // file that replaces the code in any case.
-bool uefi_files_provide(const char *directory, enum hardware_uefi uefi, const char *code,
+bool uefi_files_provide(const char *directory, const struct hardware *hardware, const char *code,
                         struct text *why);
 // Replaces the variables by those of a new VM.
 bool uefi_files_reset(const char *directory, struct text *why);

@@ -87,14 +87,22 @@ static bool copy_file(int from, int to)
     return count == 0;
 }
 
-void assembly_add_copy(struct assembly *assembly, const char *option, const char *path)
+struct name assembly_copy_file(struct assembly *assembly, const char *title, const char *path)
 {
+    struct name name;
     CLEANUP_CLOSE int file = path_named_open(path, O_RDONLY, 0);
-    CLEANUP_CLOSE int copy = file >= 0 ? memfd_create(option + 1, MFD_CLOEXEC) : -1;
+    CLEANUP_CLOSE int copy = file >= 0 ? memfd_create(title, MFD_CLOEXEC) : -1;
     if (copy < 0 || !copy_file(file, copy))
         assembly_fail(assembly, CODE_BOOT_FILE, "%s: %s", path, path_beneath_error_text(-errno));
-    assembly_add_option(assembly, option, "/proc/self/fd/%s",
-                        assembly_add_file(assembly, copy).text);
+    snprintf(name.text, sizeof(name.text), "/proc/self/fd/%.10s",
+             assembly_add_file(assembly, copy).text);
+    return name;
+}
+
+void assembly_add_copy(struct assembly *assembly, const char *option, const char *path)
+{
+    assembly_add_option(assembly, option, "%s",
+                        assembly_copy_file(assembly, option + 1, path).text);
 }
 
 void assembly_allow_device(struct assembly *assembly, const char *path)

@@ -70,7 +70,9 @@ void assembly_add_option(struct assembly *assembly, const char *option, const ch
     __attribute__((format(printf, 3, 4)));
 // A word that QEMU takes as it is.
 void assembly_add_argument(struct assembly *assembly, const char *argument);
-// An option that names a file. QEMU gets a copy in memory, and never sees the volume.
+// QEMU gets a copy of the file in memory, and never sees the volume. Returns its path for QEMU.
+struct name assembly_copy_file(struct assembly *assembly, const char *title, const char *path);
+// The same for an option that names a file.
 void assembly_add_copy(struct assembly *assembly, const char *option, const char *path);
 // QEMU may open this character device of the host, which is in /dev or one directory below.
 void assembly_allow_device(struct assembly *assembly, const char *path);

@@ -107,7 +107,7 @@ static void add_vsock(uint32_t cid, struct assembly *assembly)
 static void add_boot_files(const struct boot_options *boot, struct assembly *assembly)
 {
     if (boot->kernel == NULL) {
-        if (boot->firmware != NULL)
+        if (boot->firmware != NULL && boot->uefi_code == NULL)
             assembly_add_copy(assembly, "-bios", boot->firmware);
         return;
     }

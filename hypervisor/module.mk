@@ -42,3 +42,8 @@ $(BUILD)/hypervisor/web/api/openapi.o: hypervisor/web/api/schemas.json
 .PHONY: openapi
 openapi: $(BUILD)/lunvm-web
 	@$< openapi > docs/reference/openapi.json
+
+# Rewrites the table of what each engine can do, which tests/engines/test-choice checks.
+.PHONY: engines-page
+engines-page: $(BUILD)/lunvm
+	@BUILD=$(BUILD) hypervisor/engine/engines-page update

@@ -8,20 +8,33 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 
+static const struct {
+    const char *name, *text;
+} abilities[ENGINE_ABILITIES] = {
+    [ENGINE_LINKED_CLONES] = {"linked_clones", "run linked clones (--linked)"},
+    [ENGINE_LAZY_RESTORE] = {"lazy_restore",
+                             "run a guest while its memory is being read (restore --bandwidth)"},
+    [ENGINE_MERGED_PAGES] = {"merged_pages", "merge equal pages (--pages ksm)"},
+    [ENGINE_FORCED_DETACH] = {"forced_detach",
+                              "detach a device that the guest does not release (--force)"},
+    [ENGINE_TEMPORARY_VMS] = {"temporary_vms", "run a VM that has no directory (lunvm run)"},
+    [ENGINE_PARALLEL_STREAMS] = {"parallel_streams",
+                                 "migrate over several connections (--streams)"},
+    [ENGINE_COMPRESSION] = {"compression", "compress the guest's memory (--compress)"},
+    [ENGINE_MEMORY_THROUGH_LUN] =
+        {"memory_through_lun",
+         "migrate the guest's memory through the LUN (--quick, --if-busy lun)"},
+    [ENGINE_MOVES] = {"migration", "migrate, save or snapshot a running guest's memory"},
+};
+
 const char *engine_ability_to_text(enum engine_ability ability)
 {
-    static const char *const names[ENGINE_ABILITIES] = {
-        [ENGINE_LINKED_CLONES] = "run linked clones",
-        [ENGINE_LAZY_RESTORE] = "run a guest while its memory is being read",
-        [ENGINE_MERGED_PAGES] = "merge equal pages (--pages ksm)",
-        [ENGINE_FORCED_DETACH] = "detach a device that the guest does not release",
-        [ENGINE_TEMPORARY_VMS] = "run a VM that has no directory (lunvm run)",
-        [ENGINE_PARALLEL_STREAMS] = "migrate over several connections (--streams)",
-        [ENGINE_COMPRESSION] = "compress the guest's memory (--compress)",
-        [ENGINE_MEMORY_THROUGH_LUN] = "migrate the guest's memory through the LUN",
-        [ENGINE_MOVES] = "migrate, save or snapshot a running guest's memory",
-    };
-    return names[ability];
+    return abilities[ability].text;
+}
+
+const char *engine_ability_to_name(enum engine_ability ability)
+{
+    return abilities[ability].name;
 }
 
 static const char *find_hindrance(const struct engine *engine,

@@ -166,6 +166,8 @@ struct engine {
     // Of what waitpid has said, and after the last report: 0 the guest has switched itself off,
     // LIFE_RESET, else it went wrong.
     int (*status)(const struct life *life, int waited);
+    // Whether this guest runs without KVM. Only if the engine `emulates`.
+    bool (*is_emulated)(const struct life *life);
 
     // Starts the mover, a child that migrates, saves or measures the guest as `departure` wishes,
     // and may be killed at any moment. It offers the disks only when the guest is frozen and stays
@@ -197,6 +199,8 @@ bool engine_can(const struct engine *engine, const struct machine_options *machi
                 enum engine_ability ability, struct text *why);
 // What follows "cannot" in such a sentence.
 const char *engine_ability_to_text(enum engine_ability ability);
+// Its name in JSON.
+const char *engine_ability_to_name(enum engine_ability ability);
 
 // `life` is zeroed or has been ended. If no process can begin, `process` is -1, and errno or the
 // log says why; the life is to be ended in any case.

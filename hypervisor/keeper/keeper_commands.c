@@ -41,6 +41,9 @@ static int query_status(struct keeper *keeper, struct json_object **result, cons
         name = "finish-migrate";
     json_add_text(*result, "status", name);
     json_add_flag(*result, "running", name == names[KEEPER_RUNS]);
+    const struct engine *engine = keeper->life.engine;
+    if (engine != NULL && engine->emulates && engine->is_emulated(&keeper->life))
+        json_add_flag(*result, "emulated", true);
     return 0;
 }
 
@@ -83,6 +86,7 @@ static int query_resources(struct keeper *keeper, struct json_object **result, c
         return -CODE_VM_OFF;
     *result = json_object_new_object();
     json_add_number(*result, "cpu_ns", clock_now_ns(clock));
+    json_add_text(*result, "engine", keeper->life.engine->name);
     json_add_number(*result, "vcpus", machine->vcpu_count);
     json_add_signed(*result, "memory_bytes", resident_bytes(keeper->life.process));
     json_add_number(*result, "memory_size_bytes", machine->memory_bytes);

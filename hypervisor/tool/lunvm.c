@@ -7,7 +7,7 @@
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/events/command_rows.h"
 
-extern const struct cli_command tool_metrics_command, tool_plan_command;
+extern const struct cli_command tool_engines_command, tool_metrics_command, tool_plan_command;
 
 static const struct cli_command *const subcommands[] = {
     CLI_HEADING("Create and delete VMs"),
@@ -39,6 +39,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_users_command,
     &tool_metrics_command,
     &tool_hosts_command,
+    &tool_engines_command,
 
     CLI_HEADING("Change VMs"),
     &tool_set_command,

@@ -7,6 +7,7 @@
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
+#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
@@ -25,6 +26,8 @@ static bool alter_memory(struct vm *vm, const struct tool_options *options, stru
         machine->memory_bytes = wanted->memory_bytes;
     if (tool_is_given(options, "memory-max"))
         machine->memory_max_bytes = wanted->memory_max_bytes;
+    if (tool_is_given(options, "pages"))
+        machine->pages = wanted->pages;
     if (tool_is_given(options, "reserve"))
         vm->memory.reserved_bytes = options->memory.reserved_bytes;
     if (tool_is_given(options, "limit"))
@@ -52,15 +55,13 @@ static bool alter_hardware(struct vm *vm, const struct tool_options *options, st
     if (!hardware_has_level(&machine->hardware, 2) && !tool_is_given(options, "uuid"))
         vm_uuid_renew(&machine->hardware); // to none
     vm_uuid_complete(&machine->hardware);
-    return vm_check_hardware(machine, why);
+    return true;
 }
 
 static bool alter_settings(struct vm *vm, const struct tool_options *options, struct text *why)
 {
     const struct machine_options *wanted = &options->machine;
     struct machine_options *machine = &vm->machine;
-    if (tool_is_given(options, "pages"))
-        machine->pages = wanted->pages;
     if (tool_is_given(options, "vsock"))
         machine->vsock_cid = wanted->vsock_cid;
     if (tool_is_given(options, "append"))
@@ -145,7 +146,12 @@ static int set_stopped(struct vm *vm, const struct tool_options *options,
     TEXT(why, PATH_MAX + 200);
     if (!vm_take(vm, &why))
         return tool_fail_why(CODE_CHANGE, &why);
+    const struct hardware before = vm->machine.hardware;
     if (!alter_memory(vm, options, &why) || !alter_hardware(vm, options, &why))
+        return tool_refuse("%s", why.bytes);
+    if (!tool_engine_change(vm, options->call, &before, &why))
+        return tool_fail_why(CODE_CHANGE, &why);
+    if (!vm_check_hardware(&vm->machine, &why) || !tool_engine_check(&vm->machine, &why))
         return tool_refuse("%s", why.bytes);
     bool is_done = tool_cloud_init_change(cloud_init, vm, &why) &&
                    alter_settings(vm, options, &why) && tool_firmware_change(vm, options, &why) &&
@@ -154,6 +160,7 @@ static int set_stopped(struct vm *vm, const struct tool_options *options,
         return tool_fail_why(CODE_CHANGE, &why);
     tool_cloud_init_finish(cloud_init, vm);
     tool_firmware_warn_of_bus(vm);
+    tool_engine_say_change(vm, &before);
     tool_warn_of_saved_state(vm);
     return TOOL_EXIT_OK;
 }

@@ -11,10 +11,10 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/engine/engine.h"
 #include "hypervisor/link/moving/linked_clone.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
+#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/program.h"
@@ -160,13 +160,13 @@ static int clone_linked(struct vm *vm, const char *target)
 {
     static struct linked_original original;
     TEXT(why, PATH_MAX + 300);
+    if (tool_engine_require(vm, ENGINE_LINKED_CLONES) != TOOL_EXIT_OK)
+        return TOOL_EXIT_FAILURE;
     if (!vm_is_saved(vm))
         return tool_fail(
             CODE_VM_NOT_SAVED,
             "%s: a linked clone needs a saved VM; run `lunvm save` while the VM is running",
             vm->name);
-    if (!engine_can(engine_of(&vm->machine), &vm->machine, ENGINE_LINKED_CLONES, &why))
-        return tool_fail(code_or(&why, CODE_STORAGE), "%s: %s", vm->name, why.bytes);
     int status = vm_take_in_turn(vm, &why) && linked_original_open(&original, vm, &why)
                      ? tool_make_machine(target, fill, &(struct wish){.vm = vm, .is_linked = true})
                      : tool_fail_why(CODE_STORAGE, &why);

@@ -11,6 +11,7 @@
 #include "hypervisor/storage/disk_import.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
+#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
 #include "hypervisor/vm/vm.h"
@@ -204,11 +205,14 @@ static int make(const struct cli_call *call, bool imports)
     int status = tool_parse(call, &making.options);
     if (status >= 0)
         return status;
+    TEXT(why, PATH_MAX + VALUE_WHY_BYTES);
+    if (!tool_engine_choose(&making.options, false, &notes, &why))
+        return why.code == CODE_SETTING ? tool_refuse("%s", why.bytes)
+                                        : tool_fail_why(CODE_FILE, &why);
     choose_display(&making.options, imports);
     choose_memory(&making.options);
     if ((status = tool_check_start(&making.options)) != 0)
         return status;
-    TEXT(why, PATH_MAX + VALUE_WHY_BYTES);
     if (!check_image_size(&making.options, &why) ||
         !tool_cloud_init_parse(&making.cloud_init, call, &why))
         return tool_refuse("%s", why.bytes);

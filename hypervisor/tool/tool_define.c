@@ -14,6 +14,7 @@
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
@@ -87,8 +88,9 @@ static bool replace(const char *directory, int input, const char *file, const st
         return false;
     complete_uuid(&vm);
     bool is_saved = has_files(&vm, why) && vm_check_description(&vm, why) &&
-                    check_memory(&vm, why) && vm_access_grant_new(&vm, edited, why) &&
-                    card_pool_claim(&vm, why) && vm_save(&vm, directory, why);
+                    tool_engine_check(&vm.machine, why) && check_memory(&vm, why) &&
+                    vm_access_grant_new(&vm, edited, why) && card_pool_claim(&vm, why) &&
+                    vm_save(&vm, directory, why);
     vm_unload(&vm);
     return is_saved;
 }

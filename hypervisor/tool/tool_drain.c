@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/nodes.h"
+#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/vm.h"
@@ -81,6 +82,8 @@ static bool send_off(struct drain *drain, const struct vm *vm)
     vm_find_runner(vm, &runner);
     if (runner.is_running && nodes_find_host(&drain->nodes, runner.node) != drain->node)
         return true; // it has left with a VM that it belongs to
+    if (tool_engine_require(vm, ENGINE_MOVES) != TOOL_EXIT_OK)
+        return false;
     is_tried[drain->node] = true;
     for (unsigned left = drain->nodes.count - 1; left > 0 && !stop_request_has_come(&drain->stop);
          left--) {

@@ -11,7 +11,11 @@ const struct cli_option tool_setting_options[] = {
      .help = "Hardware level; 1 also runs on nodes that are not upgraded yet (default: 2)"},
     {.name = "engine",
      .value = "compact|qemu",
-     .help = "What runs the guest: lunvm's own hypervisor, or QEMU (default: compact)"},
+     .help = "What runs the guest: lunvm's own hypervisor, or QEMU (default: compact, unless the "
+             "guest is Windows or the volume has another; see 'lunvm engines')"},
+    {.name = "machine-type",
+     .value = "pc-q35-VERSION",
+     .help = "QEMU's board, which every host that runs the VM must have (default: pc-q35-7.2)"},
 
     // Processors
     {.name = "cpu",

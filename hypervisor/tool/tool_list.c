@@ -12,6 +12,7 @@
 #include "hypervisor/manage/ha/troubled_list.h"
 #include "hypervisor/manage/ha/vm_status.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/files/vm_notes.h"
 #include "hypervisor/vm/vm.h"
@@ -159,6 +160,9 @@ static struct json_object *describe_vm(const char *directory, struct json_object
     add_state(row, &vm, survey);
     json_add_number(row, "memory_bytes", vm.machine.memory_bytes);
     json_add_number(row, "vcpus", vm.machine.vcpu_count);
+    if (engine_of(&vm.machine) != engine_default())
+        json_add_text(row, "engine", engine_of(&vm.machine)->name);
+    tool_engine_add_lacks(row, &vm.machine);
     json_add_number(row, "disks", vm.disk_count);
     json_object_object_add(row, "disk_capacity_bytes", tool_disk_capacities(&vm));
     add_networks(row, &vm);
@@ -278,14 +282,30 @@ static bool has_problem(struct json_object *rows)
     return false;
 }
 
+static bool has_other_engine(struct json_object *rows)
+{
+    for (size_t i = 0; i < json_length(rows); i++) {
+        if (json_text_or(json_at(rows, i), "engine", NULL) != NULL)
+            return true;
+    }
+    return false;
+}
+
+static void add_engine_cell(struct cli_table *table, struct json_object *row)
+{
+    bool is_known = json_number(row, "vcpus") > 0;
+    cli_table_add(table, "%s",
+                  json_text_or(row, "engine", is_known ? engine_default()->name : "-"));
+}
+
 static void print_table(struct json_object *rows, bool shows_rates, bool shows_networks)
 {
     struct cli_table table;
-    bool shows_problems = has_problem(rows);
+    bool shows_problems = has_problem(rows), shows_engines = has_other_engine(rows);
     TEXT(titles, 100);
-    text_add(&titles, "NAME\tNODE\tSTATE\t>MEMORY\t>VCPUS%s%s%s",
-             shows_rates ? "\t>CPU\t>READ/s\t>WRITE/s" : "", shows_networks ? "\tNETWORKS" : "",
-             shows_problems ? "\tPROBLEM" : "");
+    text_add(&titles, "NAME\tNODE\tSTATE\t>MEMORY\t>VCPUS%s%s%s%s",
+             shows_rates ? "\t>CPU\t>READ/s\t>WRITE/s" : "", shows_engines ? "\tENGINE" : "",
+             shows_networks ? "\tNETWORKS" : "", shows_problems ? "\tPROBLEM" : "");
     cli_table_init(&table, titles.bytes);
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
@@ -299,6 +319,8 @@ static void print_table(struct json_object *rows, bool shows_rates, bool shows_n
             add_size_cell(&table, row, "read_bytes_per_s");
             add_size_cell(&table, row, "write_bytes_per_s");
         }
+        if (shows_engines)
+            add_engine_cell(&table, row);
         if (shows_networks)
             add_networks_cell(&table, row);
         if (shows_problems)

@@ -13,6 +13,7 @@
 #include "fs/protocol/command_event.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/control_call.h"
+#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
@@ -93,6 +94,31 @@ static struct json_object *arguments_of(const char *name, const struct tool_opti
     return arguments;
 }
 
+// A command that moves many VMs gives each the options that its engine has.
+static void fit_to_engine(const struct vm *vm, struct json_object *arguments)
+{
+    const struct {
+        enum engine_ability ability;
+        const char *name;
+        bool is_used;
+    } uses[] = {
+        {ENGINE_PARALLEL_STREAMS, "streams", json_number(arguments, "streams") > 1},
+        {ENGINE_COMPRESSION, "compress", json_flag(arguments, "compress")},
+        {ENGINE_MEMORY_THROUGH_LUN, "through_lun", json_flag(arguments, "through_lun")},
+        {ENGINE_MEMORY_THROUGH_LUN, "if_busy", strcmp(json_text(arguments, "if_busy"), "lun") == 0},
+    };
+    for (size_t i = 0; i < sizeof(uses) / sizeof(uses[0]); i++) {
+        TEXT(why, 300);
+        if (!uses[i].is_used ||
+            engine_can(engine_of(&vm->machine), &vm->machine, uses[i].ability, &why))
+            continue;
+        tool_warn("warning: %s: %s, so it is migrated without that", vm->name, why.bytes);
+        json_object_object_del(arguments, uses[i].name);
+        if (strcmp(uses[i].name, "if_busy") == 0) // lun ends in force, too
+            json_add_text(arguments, "if_busy", "force");
+    }
+}
+
 static const struct {
     const char *command, *outcome;
 } ways[] = {[TOOL_TO_NODE] = {"migrate", "migrated to "},
@@ -125,6 +151,8 @@ int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
     struct json_object *arguments = arguments_of(name, options);
     TEXT(why, PATH_MAX + 800);
     TEXT(copied, 32);
+    if (way == TOOL_TO_NODE && options->call->command != &tool_migrate_command)
+        fit_to_engine(vm, arguments);
     progress_init(&watch.progress);
     if (options->json)
         watch.progress.out = NULL;
@@ -163,6 +191,8 @@ static int save(struct vm *vm, const struct tool_options *options)
 static int move(struct vm *vm, const struct tool_options *options)
 {
     struct stop_request stop;
+    if (tool_engine_require(vm, ENGINE_MOVES) != TOOL_EXIT_OK)
+        return TOOL_EXIT_FAILURE;
     if (options->second == NULL)
         return tool_protected_stop(vm, options, save);
     stop_request_init(&stop);

@@ -90,7 +90,12 @@ const struct cli_option tool_nic_options[] = {
     {0},
 };
 
+// With what else is known of a new VM's guest.
 const struct cli_option tool_import_options[] = {
+    {.name = "os",
+     .value = "windows|linux|other",
+     .help = "The guest's system; windows makes --engine qemu, --hyperv on, --clock local and "
+             "--display vga the defaults (default: what the CD or the imported VM shows)"},
     {.name = "from",
      .value = "FORMAT",
      .id = TOOL_OPTION_FROM,

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "hypervisor/link/moving/departure.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_nics.h"
@@ -298,7 +299,7 @@ int tool_check_start(const struct tool_options *options)
     TEXT(why, VALUE_WHY_BYTES);
     if (!vm_check_memory(vm_memory_sizes_of(&options->machine, &options->memory),
                          (struct vm_memory_sizes){0}, &why) ||
-        !vm_check_hardware(&options->machine, &why))
+        !vm_check_hardware(&options->machine, &why) || !tool_engine_check(&options->machine, &why))
         return tool_refuse("%s", why.bytes);
     if (options->image != NULL && options->disk_count == MACHINE_DISKS_MAX)
         return tool_refuse("a VM can have at most %d disks, including --image", MACHINE_DISKS_MAX);

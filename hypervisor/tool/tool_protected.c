@@ -13,6 +13,7 @@
 #include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/manage/placement/layout.h"
+#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/vm/status/run_record.h"
 
 enum { WHY_BYTES = 2 * PATH_MAX, MEASURE_MS = 500 };
@@ -219,8 +220,8 @@ static int start_placed(struct start *start, tool_work *launch)
     return TOOL_EXIT_OK;
 }
 
-int tool_protected_start(struct vm *vm, const struct tool_options *options, tool_work *launch,
-                         bool may_choose)
+static int start_somewhere(struct vm *vm, const struct tool_options *options, tool_work *launch,
+                           bool may_choose)
 {
     struct start start = {.vm = vm,
                           .options = options,
@@ -245,6 +246,15 @@ int tool_protected_start(struct vm *vm, const struct tool_options *options, tool
     cleanup_close_descriptor(&start.lock);
     inventory_free(start.inventory);
     protection_close(&start.protection);
+    return status;
+}
+
+int tool_protected_start(struct vm *vm, const struct tool_options *options, tool_work *launch,
+                         bool may_choose)
+{
+    int status = start_somewhere(vm, options, launch, may_choose);
+    if (status == TOOL_EXIT_OK)
+        tool_engine_warn_if_emulated(vm);
     return status;
 }
 
@@ -308,12 +318,41 @@ static int migrate_one(struct inventory *inventory, const struct cib *cib, size_
     return status;
 }
 
+static int require_moves(const char *directory)
+{
+    static struct vm vm;
+    TEXT(why, WHY_BYTES);
+    if (!vm_load(&vm, directory, &why))
+        return tool_fail_why(CODE_HA, &why);
+    int status = tool_engine_require(&vm, ENGINE_MOVES);
+    vm_unload(&vm);
+    return status;
+}
+
+int tool_check_group_moves(const struct inventory *inventory, size_t vm, int host)
+{
+    struct layout layout;
+    size_t member = vm;
+    int status = TOOL_EXIT_OK;
+    layout_init(&layout, &inventory->model);
+    do {
+        const char *directory = inventory->directories.each[member];
+        if (layout.host_of[member] != host && paths_have(&inventory->immobile, directory))
+            status = require_moves(directory);
+        member = layout.next_with[member];
+    } while (member != vm && status == TOOL_EXIT_OK);
+    layout_deinit(&layout);
+    return status;
+}
+
 int tool_gather_group(struct inventory *inventory, const struct cib *cib, size_t vm, int host,
                       const struct tool_options *options, struct stop_request *stop)
 {
     struct layout layout;
     size_t member = vm;
-    int status = TOOL_EXIT_OK;
+    int status = tool_check_group_moves(inventory, vm, host);
+    if (status != TOOL_EXIT_OK)
+        return status;
     layout_init(&layout, &inventory->model);
     do {
         if (layout.host_of[member] != MODEL_NOWHERE && layout.host_of[member] != host)

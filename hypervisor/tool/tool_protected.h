@@ -21,6 +21,9 @@ int tool_protected_stop(struct vm *vm, const struct tool_options *options, tool_
 int tool_protected_migrate(const struct vm *vm, const char *host,
                            const struct tool_options *options, struct stop_request *stop);
 
+// Refuses if that VM, or one that belongs to it, runs on another host than `host` and cannot be
+// migrated. `host` may be MODEL_NOWHERE.
+int tool_check_group_moves(const struct inventory *inventory, size_t vm, int host);
 // Migrates a VM of the inventory and those that belong to it, and updates the inventory. It does
 // not check the rules.
 int tool_gather_group(struct inventory *inventory, const struct cib *cib, size_t vm, int host,

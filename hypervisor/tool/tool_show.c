@@ -11,6 +11,7 @@
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
+#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/vm/files/vm_notes.h"
 #include "hypervisor/vm/hardware/cpu_features.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
@@ -151,8 +152,11 @@ static int show(struct vm *vm, const struct tool_options *options)
     vm_notes_read(vm, &notes, &ignored);
     tool_find_state(vm, &runner, &state);
     const char *status = vm_status_find(&source, vm, state.bytes, &reason);
+    bool is_emulated = runner.is_running && tool_engine_is_emulated(vm);
     if (!options->json) {
         print(vm, &runner, state.bytes);
+        if (is_emulated)
+            printf("warning  its processors are emulated: it was booted on a host without KVM\n");
         if (*notes.text != '\0')
             escape_printf("notes    %s\n", vm_notes_summarize(&notes));
         if (reason.length > 0)
@@ -167,6 +171,9 @@ static int show(struct vm *vm, const struct tool_options *options)
     json_add_text(json, "reason", reason.length > 0 ? reason.bytes : NULL);
     json_add_text(json, "node", runner.is_running ? runner.node : NULL);
     json_add_text(json, "notes", notes.text);
+    tool_engine_add_lacks(json, &vm->machine);
+    if (is_emulated)
+        json_add_flag(json, "emulated", true);
     cli_json_print(json);
     json_object_put(json);
     return TOOL_EXIT_OK;

@@ -13,6 +13,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/moving/saved_state.h"
+#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/catalog/snapshot.h"
@@ -61,6 +62,8 @@ static int create(struct vm *vm, const struct tool_options *options)
     struct vm_runner runner;
     struct stop_request stop; // Ctrl-C leaves no guest frozen
     TEXT(why, WHY_BYTES);
+    if (tool_is_given(options, "memory") && tool_engine_require(vm, ENGINE_MOVES) != TOOL_EXIT_OK)
+        return TOOL_EXIT_FAILURE;
     stop_request_init(&stop);
     if (!snapshot_prepare(vm, options->second, &why))
         return tool_fail_why(CODE_SNAPSHOT, &why);
@@ -127,11 +130,29 @@ static int continue_snapshot(struct vm *vm, const struct tool_options *options)
     return tool_go_on(vm, options->second, options);
 }
 
+// The snapshot has its own description, perhaps with another engine.
+static int check_bandwidth(const struct vm *vm, const char *name)
+{
+    static struct vm then;
+    char path[VM_PATH_BYTES];
+    TEXT(ignored, 1);
+    snapshot_path(vm, name, VM_DESCRIPTION, path);
+    CLEANUP_CLOSE int input =
+        snapshot_has(vm, name, SNAPSHOT_STATE) ? vm_open_input(path, &ignored) : -1;
+    if (input < 0 || !vm_read(&then, input, path, vm->directory, &ignored))
+        return TOOL_EXIT_OK;
+    int status = tool_engine_require(&then, ENGINE_LAZY_RESTORE);
+    vm_unload(&then);
+    return status;
+}
+
 static int revert(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, WHY_BYTES);
     if (!vm_take(vm, &why) || !snapshot_check_revert(vm, options->second, &why))
         return tool_fail_why(CODE_SNAPSHOT, &why);
+    if (options->bytes_per_s != 0 && check_bandwidth(vm, options->second) != TOOL_EXIT_OK)
+        return TOOL_EXIT_FAILURE;
     saved_state_release_detached(vm);
     if (!snapshot_revert(vm, options->second, &why))
         return tool_fail_why(CODE_SNAPSHOT, &why);

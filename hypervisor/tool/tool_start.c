@@ -19,6 +19,7 @@
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/host/systemd_scope.h"
 #include "hypervisor/manage/memory/pool.h"
+#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
@@ -116,11 +117,9 @@ static bool check_no_revert(const struct vm *vm, struct text *why)
 
 static bool settle(struct vm *vm, struct text *why)
 {
-    return (vm->machine.pages != GUEST_PAGES_KSM ||
-            engine_can(engine_of(&vm->machine), &vm->machine, ENGINE_MERGED_PAGES, why)) &&
-           check_no_revert(vm, why) && vm_access_check_all(vm, why) &&
-           maintenance_admits(vm, why) && vm_settle_here(vm, why) && memory_pool_admit(vm, why) &&
-           card_pool_claim(vm, why) && tool_settle_baseline(vm, why);
+    return tool_engine_check_start(&vm->machine, why) && check_no_revert(vm, why) &&
+           vm_access_check_all(vm, why) && maintenance_admits(vm, why) && vm_settle_here(vm, why) &&
+           memory_pool_admit(vm, why) && card_pool_claim(vm, why) && tool_settle_baseline(vm, why);
 }
 
 // A supervisor that died with its host, or was killed, could not say so itself.
@@ -199,13 +198,20 @@ static int run_start(const struct cli_call *call)
     return tool_on_vm(call, start);
 }
 
+static int restore(struct vm *vm, const struct tool_options *options)
+{
+    int status =
+        options->bytes_per_s != 0 ? tool_engine_require(vm, ENGINE_LAZY_RESTORE) : TOOL_EXIT_OK;
+    return status == TOOL_EXIT_OK ? tool_restore(vm, options) : status;
+}
+
 static int run_restore(const struct cli_call *call)
 {
     if (call->operand_count > 1)
         return tool_restore_backup(call);
     if (cli_has(call, "ignore-time"))
         return tool_refuse("--ignore-time applies to a backup, not to a saved VM");
-    return tool_on_vm(call, tool_restore);
+    return tool_on_vm(call, restore);
 }
 
 // --- command line --------------------------------------------------------------------------------

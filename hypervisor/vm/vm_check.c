@@ -10,6 +10,7 @@
 #include "hypervisor/vm/hardware/topology.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_drives.h"
+#include "hypervisor/vm/vm_engine.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_settings.h"
 
@@ -89,7 +90,8 @@ bool vm_check_hardware(const struct machine_options *machine, struct text *why)
         text_fail(why, CODE_UNSUPPORTED, "a CD-ROM drive needs hardware level 2; add --hardware 2");
         return false;
     }
-    return vm_settings_check_level(&machine->hardware, why) && vm_check_drives(machine, why) &&
+    return vm_check_machine_type(&machine->hardware, why) &&
+           vm_settings_check_level(&machine->hardware, why) && vm_check_drives(machine, why) &&
            topology_check(&machine->hardware, machine->vcpu_count, why);
 }
 

@@ -4,6 +4,7 @@
 #include "hypervisor/vm/vm_settings.h"
 
 #include "hypervisor/vm/hardware/cpu_features.h"
+#include "hypervisor/vm/vm_engine.h"
 #include "hypervisor/vm/vm_uuid.h"
 
 #define AT(name)     .offset = offsetof(struct hardware, name)
@@ -22,7 +23,9 @@ static void format_cpu_features(const struct hardware *hardware, struct text *va
 
 const struct vm_setting vm_settings[] = {
     {"hardware", "hardware", VM_SETTING_NUMBER, AT(level), .max = HARDWARE_LEVEL_LATEST},
-    {"engine", "engine", VM_SETTING_CHOICE, AT(engine), CHOICES("compact", "qemu"), .level = 2},
+    {"engine", "engine", VM_SETTING_CHOICE, AT(engine), .choices = vm_engine_names, .level = 2},
+    {"machine_type", "machine-type", VM_SETTING_TEXT, .parse = vm_parse_machine_type,
+     .format = vm_format_machine_type, .level = 2},
 
     // Processors
     {"sockets", "sockets", VM_SETTING_NUMBER, AT(sockets), .max = 64, .level = 2},

@@ -31,7 +31,8 @@ static bool check_host(const struct machine_options *machine, struct text *why)
     CLEANUP_CLOSE int kvm = open("/dev/kvm", O_RDWR | O_CLOEXEC);
     (void)machine;
     if (kvm < 0)
-        text_fail(why, CODE_KVM, "/dev/kvm: %s", strerror(errno));
+        text_fail(why, CODE_KVM, "/dev/kvm: %s; only --engine qemu runs without KVM",
+                  strerror(errno));
     return kvm >= 0;
 }
 

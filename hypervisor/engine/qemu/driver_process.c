@@ -283,6 +283,7 @@ _Noreturn void driver_process_run(const struct machine_options *machine,
     prctl(PR_SET_NAME, "lunvm-qemu");
     signal(SIGPIPE, SIG_IGN);
     prepare(&process, machine, files, channel);
+    outcome->is_emulated = process.driver.is_emulated;
     int supervisor = pidfd_open(parent, 0);
     CHECK(supervisor >= 0);
     start_qemu(&process, &assembly);

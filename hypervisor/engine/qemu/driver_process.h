@@ -10,6 +10,7 @@ struct driver_outcome {
     int status;    // of the life, as engine.h has it; valid when the driver has ended, as the next
     char why[600]; // why QEMU could not start, or the last line that it has printed
     int code;
+    bool is_emulated; // valid with `qemu`
 };
 
 // In a new child of the supervisor. The first message on `channel` says that `outcome->qemu` is

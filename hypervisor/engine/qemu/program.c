@@ -8,19 +8,25 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/child.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_engine.h"
 
 #define PROGRAM "/bin/qemu-system-x86_64" // below /usr
 
 // Each VM has a user of its own: this number plus its supervisor's process ID. Neither Debian nor
 // systemd gives out these numbers.
 #define FIRST_USER 0x70000000U
+
+enum { TYPES_BYTES_MAX = 64 << 10 };
 
 // The variable names the /usr of another installation of Debian, for its QEMU.
 static const char *find_usr(void)
@@ -38,6 +44,50 @@ bool qemu_is_installed(struct text *why)
     text_fail(why, CODE_PROGRAM_MISSING,
               "the VM runs on QEMU, but %s is missing; install the package qemu-system-x86",
               path.bytes);
+    return false;
+}
+
+static bool furnish_nothing(const struct jail *jail)
+{
+    (void)jail;
+    return true;
+}
+
+// What `-machine help` prints, which the caller frees. NULL if QEMU cannot be asked.
+static char *list_machine_types(void)
+{
+    CLEANUP_CLOSE int output = memfd_create("machine types", MFD_CLOEXEC);
+    const struct jail jail = {.arguments = CHILD_ARGUMENTS("/usr" PROGRAM, "-machine", "help"),
+                              .usr = find_usr(),
+                              .user = FIRST_USER + (uid_t)getpid(),
+                              .output = output,
+                              .furnish = furnish_nothing};
+    pid_t pid = 0;
+    mkdir(VM_RUN, S_IRWXU);
+    bool has_run = output > 0 && jail_start(&jail, &pid) == 0;
+    if (pid > 0)
+        child_reap(pid);
+    return has_run ? child_read(output, TYPES_BYTES_MAX, NULL) : NULL;
+}
+
+// Asking takes as long as a start of QEMU, so the type that every supported version has is taken
+// for granted. Without an answer, QEMU decides when it starts.
+bool qemu_can_build(const struct hardware *hardware, struct text *why)
+{
+    TEXT(type, 20);
+    TEXT(line, 24);
+    if (!qemu_is_installed(why))
+        return false;
+    CLEANUP_FREE char *types =
+        hardware->machine_type > VM_MACHINE_TYPE_OLDEST ? list_machine_types() : NULL;
+    vm_format_machine_type(hardware, &type);
+    text_add(&line, "\n%s ", type.bytes);
+    if (types == NULL || *types == '\0' || strstr(types, line.bytes) != NULL)
+        return true;
+    text_fail(why, CODE_UNSUPPORTED,
+              "this host's QEMU lacks the machine type %s; upgrade it, or choose another with "
+              "`lunvm set --machine-type` while the VM is off",
+              type.bytes);
     return false;
 }
 

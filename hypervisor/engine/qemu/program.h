@@ -3,9 +3,12 @@
 #pragma once
 
 #include "hypervisor/engine/qemu/control/assembly.h"
+#include "hypervisor/vm/hardware/hardware.h"
 
 // False with one sentence in `why`.
 bool qemu_is_installed(struct text *why);
+// The same, and it has the machine type.
+bool qemu_can_build(const struct hardware *hardware, struct text *why);
 // Else a guest that boots is emulated.
 bool qemu_has_kvm(void);
 

@@ -22,6 +22,7 @@
 #include "hypervisor/engine/qemu/transfer.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/mover.h"
+#include "hypervisor/vm/vm.h"
 
 enum { LAST_WORDS_MS = 3000, STREAM_BUFFER_BYTES = 512 << 10 };
 
@@ -33,8 +34,7 @@ struct qemu_life {
 
 static bool check_host(const struct machine_options *machine, struct text *why)
 {
-    (void)machine;
-    return qemu_is_installed(why);
+    return qemu_can_build(&machine->hardware, why);
 }
 
 // --- a life --------------------------------------------------------------------------------------
@@ -117,6 +117,11 @@ static int status(const struct life *life, int waited)
     return waited == 0 ? own->outcome.status : EXIT_FAILURE;
 }
 
+static bool is_emulated(const struct life *life)
+{
+    return ((const struct qemu_life *)life->own)->outcome.is_emulated;
+}
+
 // --- moves ---------------------------------------------------------------------------------------
 
 // Our ends of the sockets of transfer.h. False with errno.
@@ -159,7 +164,7 @@ static bool can_receive(struct arrival *arrival, const struct vm *vm)
         text_fail(&arrival->why, CODE_KVM, "the guest runs with KVM, which this host lacks");
         return false;
     }
-    return qemu_is_installed(&arrival->why) && arrival_has_memory(arrival, vm);
+    return check_host(&vm->machine, &arrival->why) && arrival_has_memory(arrival, vm);
 }
 
 // What QEMU has printed explains more than a socket that was closed.
@@ -197,6 +202,7 @@ const struct engine qemu_engine = {
     .plug_card = plug_card,
     .hear = hear,
     .status = status,
+    .is_emulated = is_emulated,
     .depart = depart,
     .can_receive = can_receive,
     .receive = receive,

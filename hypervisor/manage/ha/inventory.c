@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/engine/engine.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/host_report.h"
 #include "hypervisor/manage/cluster/host_request.h"
@@ -87,6 +88,10 @@ static void read_vm(struct inventory *inventory, size_t index, bool is_eager)
     if (runner.is_running && !is_eager) {
         run_record_read(&vm, &record);
         entry->is_fixed = time(NULL) - record.since_s < SETTLING_S;
+    }
+    if (runner.is_running && !engine_can(engine_of(&vm.machine), &vm.machine, ENGINE_MOVES, NULL)) {
+        entry->is_fixed = true;
+        paths_add(&inventory->immobile, directory);
     }
     vm_unload(&vm);
 }
@@ -316,6 +321,7 @@ void inventory_free(struct inventory *inventory)
     free(inventory->model.rules);
     free((void *)inventory->model.objections);
     paths_deinit(&inventory->astray);
+    paths_deinit(&inventory->immobile);
     free((void *)inventory->resources);
     free(inventory->has_moved);
     free(inventory);

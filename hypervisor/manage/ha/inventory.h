@@ -28,6 +28,7 @@ struct inventory {
     uint64_t planning;           // ... and follows the restart plan
     char *objections[NODES_MAX]; // of each host, to the VM of the wish
     struct paths astray;         // VMs whose lock names a host that is no node
+    struct paths immobile;       // running VMs that their engine cannot migrate; they are fixed
     // By host: VMs that it runs and that no volume lists, such as one that was moved while it ran.
     struct paths unlisted[NODES_MAX];
 };

@@ -16,6 +16,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
+#include "hypervisor/engine/engine.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/host/local_vms.h"
@@ -213,10 +214,16 @@ static enum vm_host_shutdown choose_policy(struct leaver *leaver)
         return VM_HOST_SHUTDOWN_SHUTDOWN;
     }
     leaver->name = leaver->vm.name;
-    if (!runs_elsewhere(&leaver->vm))
+    if (runs_elsewhere(&leaver->vm)) {
+        vm_log("%s: another host runs this VM now", leaver->name);
+        return VM_HOST_SHUTDOWN_POWER_OFF;
+    }
+    const struct machine_options *machine = &leaver->vm.machine;
+    if (leaver->vm.on_host_shutdown >= VM_HOST_SHUTDOWN_SHUTDOWN ||
+        engine_can(engine_of(machine), machine, ENGINE_MOVES, &why))
         return leaver->vm.on_host_shutdown;
-    vm_log("%s: another host runs this VM now", leaver->name);
-    return VM_HOST_SHUTDOWN_POWER_OFF;
+    vm_log("%s: is shut down instead: %s", leaver->name, why.bytes);
+    return VM_HOST_SHUTDOWN_SHUTDOWN;
 }
 
 static bool leave(struct leaver *leaver)

@@ -63,6 +63,8 @@ static bool send_away(struct maintenance *work, size_t vm)
 {
     struct model *model = &work->inventory->model;
     uint64_t tried = model_host_bit(work->host);
+    if (tool_check_group_moves(work->inventory, vm, MODEL_NOWHERE) != TOOL_EXIT_OK)
+        return false;
     for (bool is_first = true; !stop_request_has_come(&work->stop); is_first = false) {
         struct layout layout;
         TEXT(why, HA_WHY_BYTES);

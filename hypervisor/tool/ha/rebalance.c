@@ -162,6 +162,9 @@ static void print_tables(const struct plan *plan, const struct layout *layout)
                       model->hosts[i].unusable != NULL ? model->hosts[i].unusable : "");
     }
     cli_table_finish(&table, stdout);
+    for (size_t i = 0; i < plan->inventory->immobile.count; i++)
+        tool_say("%s has a device that rules out live migration, and stays where it is.",
+                 basename(plan->inventory->immobile.each[i]));
     (void)puts(plan->count > 0 ? ""
                                : "\nNo migration is proposed. VMs that started or moved in the "
                                  "last 10 minutes count only with --include-recent.");

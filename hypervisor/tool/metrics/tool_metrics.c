@@ -29,6 +29,7 @@ enum vm_metric {
     VM_DOWN,
     INVENTORY_AGE,
     LOCAL_STATE,
+    ENGINE,
     CPU_TIME,
     VCPUS,
     MEMORY_SIZE,
@@ -48,6 +49,8 @@ static const struct metric table[VM_METRICS] = {
     [INVENTORY_AGE] = {"lunvm_inventory_age_seconds", METRIC_GAUGE,
                        "Time since the states of the cluster's VMs were read."},
     [LOCAL_STATE] = {"lunvm_vm_state", METRIC_GAUGE, "1 for the state of each VM on this host."},
+    [ENGINE] = {"lunvm_vm_engine", METRIC_GAUGE,
+                "1 for the engine of each VM on this host, and whether it emulates the guest."},
     [CPU_TIME] = {"lunvm_vm_cpu_seconds_total", METRIC_COUNTER,
                   "CPU time of a VM's process on this host."},
     [VCPUS] = {"lunvm_vm_vcpus", METRIC_GAUGE, "vCPUs of a VM."},
@@ -188,6 +191,11 @@ static void add_local_vm(struct metrics *metrics, struct json_object *row)
                 1);
     if (json_object_object_get(row, "cpu_ns") == NULL)
         return;
+    metrics_add(metrics, ENGINE,
+                METRIC_LABELS("vm", name, "directory", directory, "engine",
+                              json_text_or(row, "engine", "compact"), "emulated",
+                              json_flag(row, "emulated") ? "true" : "false"),
+                1);
     metrics_add_us(metrics, CPU_TIME, labels, json_number(row, "cpu_ns") / NS_PER_US);
     metrics_add(metrics, VCPUS, labels, json_number(row, "vcpus"));
     metrics_add(metrics, MEMORY_SIZE, labels, json_number(row, "memory_size_bytes"));

@@ -61,6 +61,7 @@ const struct command_event_row lunvm_command_rows[] = {
     {"volume remove", "host.volume", "remove", "removed", "the volume %1", HOST, NULL},
     {"host-remove", "host.remove", "remove", "removed", "the host %1", HOST, NULL},
     {"cpu", "host.cpu", "change", "changed", "the CPU baselines[ of %1]", HOST, "default forget"},
+    {"engines", "host.engines", "change", "changed", "the default engine[ of %1]", HOST, "default"},
     {"host-shutdown", "host.shutdown", "clear", "cleared", "this host of its VMs", HOST, NULL},
     {"host-start", "host.start", "bring back", "brought back", "the VMs of this host", HOST, NULL},
 

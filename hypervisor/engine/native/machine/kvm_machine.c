@@ -22,7 +22,8 @@ int kvm_machine_open(struct text *why)
               strerror(errno),
               errno == EACCES ? "run as root"
                               : "check that virtualization is enabled in the firmware and that "
-                                "kvm_intel or kvm_amd is loaded");
+                                "kvm_intel or kvm_amd is loaded, or emulate the guest with `lunvm "
+                                "set NAME --engine qemu`");
     if (system >= 0)
         close(system);
     return -1;

@@ -14,8 +14,7 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/machine_clock.h"
-
-enum { OLDEST_MACHINE_TYPE = 702 };
+#include "hypervisor/vm/vm_engine.h"
 
 struct board {
     uint8_t generation[HARDWARE_UUID_BYTES];
@@ -25,12 +24,12 @@ struct board {
 // QEMU prints the BIOS's text on the serial port if it has no graphics.
 static void add_chipset(const struct hardware *hardware, struct assembly *assembly)
 {
-    unsigned type = hardware->machine_type != 0 ? hardware->machine_type : OLDEST_MACHINE_TYPE;
+    TEXT(type, 20);
     TEXT(uuid, 40);
+    vm_format_machine_type(hardware, &type);
     text_add_uuid(&uuid, hardware->uuid);
-    assembly_add_option(assembly, "-machine",
-                        "pc-q35-%u.%u,vmport=off,dump-guest-core=off,graphics=%s", type / 100,
-                        type % 100, hardware->display != HARDWARE_DISPLAY_NONE ? "on" : "off");
+    assembly_add_option(assembly, "-machine", "%s,vmport=off,dump-guest-core=off,graphics=%s",
+                        type.bytes, hardware->display != HARDWARE_DISPLAY_NONE ? "on" : "off");
     assembly_add_option(assembly, "-uuid", "%s", uuid.bytes);
     assembly_add_option(assembly, "-global", "ICH9-LPC.disable_s3=1");
     assembly_add_option(assembly, "-global", "ICH9-LPC.disable_s4=1");

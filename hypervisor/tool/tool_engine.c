@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/tool/tool_engine.h"
+
+#include <fcntl.h>
+#include <libgen.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/host/mount_type.h"
+#include "base/host/path_beneath.h"
+#include "base/host/paths.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "hypervisor/manage/host/cpu_baseline.h"
+#include "hypervisor/manage/host/default_engine.h"
+#include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm_check.h"
+#include "hypervisor/vm/vm_engine.h"
+
+enum { WHY_BYTES = PATH_MAX + 300 };
+
+// --- a new VM ------------------------------------------------------------------------------------
+
+// By the publisher in the primary volume descriptor of ISO 9660.
+static bool is_windows_cd(const char *path)
+{
+    enum { DESCRIPTOR = 16 * ATAPI_BLOCK_BYTES, PUBLISHER = 318 };
+    static const char magic[] = "\1CD001", publisher[] = "MICROSOFT CORPORATION";
+    char bytes[PUBLISHER + sizeof(publisher)];
+    CLEANUP_CLOSE int file = path != NULL ? path_named_open(path, O_RDONLY, 0) : -1;
+    return file >= 0 && pread(file, bytes, sizeof(bytes), DESCRIPTOR) == sizeof(bytes) &&
+           memcmp(bytes, magic, strlen(magic)) == 0 &&
+           memcmp(bytes + PUBLISHER, publisher, strlen(publisher)) == 0;
+}
+
+static bool find_system(const struct tool_options *options, bool *is_windows, struct text *why)
+{
+    const char *name = cli_value(options->call, "os");
+    if (name == NULL) {
+        *is_windows = *is_windows || is_windows_cd(options->machine.cdroms[0].file);
+        return true;
+    }
+    *is_windows = strcasecmp(name, "windows") == 0;
+    if (*is_windows || strcasecmp(name, "linux") == 0 || strcasecmp(name, "other") == 0)
+        return true;
+    text_fail(why, CODE_SETTING, "invalid --os '%.60s': use windows, linux or other", name);
+    return false;
+}
+
+static bool read_default(const char *target, enum hardware_engine *engine, struct text *why)
+{
+    CLEANUP_PATHS struct paths volume = {.count = 0};
+    char copy[PATH_MAX];
+    TEXT(parent, PATH_MAX + 2);
+    text_copy(copy, sizeof(copy), target);
+    text_add(&parent, "%s/.", dirname(copy));
+    mount_type_find_volume(parent.bytes, &volume);
+    if (volume.count == 0 && cpu_volume_of(target, copy)) // a dry run has not made the parent
+        paths_add(&volume, copy);
+    *engine = HARDWARE_ENGINE_COMPACT;
+    return volume.count == 0 || default_engine_read(volume.each[0], engine, why);
+}
+
+// A default never makes a command fail that works on the compact engine.
+static void prefer_qemu(struct machine_options *machine, const char *cause, struct text *notes)
+{
+    struct machine_options trial = *machine;
+    TEXT(obstacle, WHY_BYTES);
+    trial.hardware.engine = HARDWARE_ENGINE_QEMU;
+    if (!hardware_has_level(&trial.hardware, 2))
+        text_add(&obstacle, "QEMU needs hardware level 2");
+    else if (tool_engine_check(&trial, &obstacle) &&
+             engine_of(&trial)->check_host(&trial, &obstacle))
+        machine->hardware.engine = HARDWARE_ENGINE_QEMU;
+    if (obstacle.length > 0)
+        text_add(notes, "The VM gets the compact engine although %s: %s.\n", cause, obstacle.bytes);
+    else
+        text_add(notes, "The VM gets the engine qemu, because %s; --engine chooses another.\n",
+                 cause);
+}
+
+static void suit_windows(struct tool_options *options)
+{
+    struct hardware *hardware = &options->machine.hardware;
+    if (!tool_is_given(options, "hyperv"))
+        hardware->has_hyperv = true;
+    if (!tool_is_given(options, "clock"))
+        hardware->clock = HARDWARE_CLOCK_LOCAL;
+    if (!tool_is_given(options, "display"))
+        hardware->display = HARDWARE_DISPLAY_VGA;
+}
+
+bool tool_engine_choose(struct tool_options *options, bool is_windows, struct text *notes,
+                        struct text *why)
+{
+    struct machine_options *machine = &options->machine;
+    enum hardware_engine standard = HARDWARE_ENGINE_COMPACT;
+    bool is_open = !tool_is_given(options, "engine");
+    if (!find_system(options, &is_windows, why) ||
+        (is_open && !read_default(options->target, &standard, why)))
+        return false;
+    if (is_open && (is_windows || standard == HARDWARE_ENGINE_QEMU))
+        prefer_qemu(machine, is_windows ? "its guest is Windows" : "qemu is the volume's default",
+                    notes);
+    // A guess leaves a compact VM as earlier releases made it.
+    if (is_windows && hardware_has_level(&machine->hardware, 2) &&
+        (tool_is_given(options, "os") || machine->hardware.engine == HARDWARE_ENGINE_QEMU))
+        suit_windows(options);
+    return true;
+}
+
+// --- a change ------------------------------------------------------------------------------------
+
+static bool has_new_board(const struct hardware *now, const struct hardware *before)
+{
+    TEXT(type, 20);
+    TEXT(old_type, 20);
+    vm_format_machine_type(now, &type);
+    vm_format_machine_type(before, &old_type);
+    return now->engine != before->engine || strcmp(type.bytes, old_type.bytes) != 0;
+}
+
+bool tool_engine_change(struct vm *vm, const struct cli_call *call, const struct hardware *before,
+                        struct text *why)
+{
+    struct hardware *hardware = &vm->machine.hardware;
+    if (hardware->engine != before->engine && !cli_has(call, "machine-type"))
+        hardware->machine_type = 0;
+    if (!has_new_board(hardware, before) || !vm_is_saved(vm))
+        return true;
+    text_fail(why, CODE_VM_SAVED,
+              "%s: the VM is saved, and its state fits no other engine or machine type; restore "
+              "it and shut it down first",
+              vm->name);
+    return false;
+}
+
+void tool_engine_say_change(const struct vm *vm, const struct hardware *before)
+{
+    const struct machine_options *machine = &vm->machine;
+    TEXT(obstacle, WHY_BYTES);
+    if (!has_new_board(&machine->hardware, before))
+        return;
+    if (machine->hardware.engine != before->engine)
+        tool_say("%s now has the engine %s. The guest gets a new board: its NICs may get other "
+                 "names, Windows may ask to be activated, and keys sealed in a TPM need their "
+                 "recovery key.",
+                 vm->name, engine_of(machine)->name);
+    if (machine->hardware.engine == HARDWARE_ENGINE_QEMU &&
+        !engine_of(machine)->check_host(machine, &obstacle))
+        tool_warn("warning: %s cannot start on this host: %s", vm->name, obstacle.bytes);
+}
+
+// --- refusals ------------------------------------------------------------------------------------
+
+bool tool_engine_check(const struct machine_options *machine, struct text *why)
+{
+    return machine->pages != GUEST_PAGES_KSM ||
+           engine_can(engine_of(machine), machine, ENGINE_MERGED_PAGES, why);
+}
+
+// A vm.json that was edited by hand has passed no check. What both engines would refuse is left to
+// the engine, as in earlier releases, and the compact one looks for KVM itself.
+bool tool_engine_check_start(const struct machine_options *machine, struct text *why)
+{
+    struct machine_options on_qemu = *machine;
+    TEXT(ignored, 1);
+    if (machine->hardware.engine == HARDWARE_ENGINE_QEMU)
+        return tool_engine_check(machine, why) && vm_check_hardware(machine, why) &&
+               engine_of(machine)->check_host(machine, why);
+    on_qemu.hardware.engine = HARDWARE_ENGINE_QEMU;
+    return !vm_check_hardware(&on_qemu, &ignored) || vm_check_hardware(machine, why);
+}
+
+int tool_engine_require(const struct vm *vm, enum engine_ability ability)
+{
+    TEXT(why, WHY_BYTES);
+    return engine_can(engine_of(&vm->machine), &vm->machine, ability, &why)
+               ? TOOL_EXIT_OK
+               : tool_fail(CODE_UNSUPPORTED, "%s: %s", vm->name, why.bytes);
+}
+
+// --- what is shown -------------------------------------------------------------------------------
+
+bool tool_engine_is_emulated(const struct vm *vm)
+{
+    CLEANUP_JSON struct json_object *status =
+        engine_of(&vm->machine)->emulates ? tool_ask(vm, "query-status") : NULL;
+    return json_flag(status, "emulated");
+}
+
+void tool_engine_warn_if_emulated(const struct vm *vm)
+{
+    if (tool_engine_is_emulated(vm))
+        tool_warn("warning: %s was booted on a host without KVM, so its processors are emulated "
+                  "and it runs many times slower; enable virtualization in that host's firmware",
+                  vm->name);
+}
+
+void tool_engine_add_lacks(struct json_object *object, const struct machine_options *machine)
+{
+    struct json_object *lacks = NULL;
+    for (unsigned ability = 0; ability < ENGINE_ABILITIES; ability++) {
+        if (engine_can(engine_of(machine), machine, ability, NULL))
+            continue;
+        if (lacks == NULL)
+            lacks = json_add_array(object, "lacks");
+        json_append_text(lacks, engine_ability_to_name(ability));
+    }
+}

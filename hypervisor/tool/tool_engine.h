@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+// What commands do about a VM's engine: choosing it, changing it, and refusing what it lacks. What
+// returns false has put one sentence into `why`.
+#pragma once
+
+#include "hypervisor/engine/engine.h"
+#include "hypervisor/tool/tool_options.h"
+
+struct json_object;
+
+// For a new VM in `options->target`, unless the call names the engine. `is_windows` is what the
+// caller knows of the guest; --os and an installation CD count too. Appends lines for the user to
+// `notes`.
+bool tool_engine_choose(struct tool_options *options, bool is_windows, struct text *notes,
+                        struct text *why);
+// After the call's settings have been applied to the VM, whose hardware was `before`.
+bool tool_engine_change(struct vm *vm, const struct cli_call *call, const struct hardware *before,
+                        struct text *why);
+// When that change has been saved.
+void tool_engine_say_change(const struct vm *vm, const struct hardware *before);
+
+// Whether the engine has all that the description asks for.
+bool tool_engine_check(const struct machine_options *machine, struct text *why);
+// The same before a start, when the host must have it too.
+bool tool_engine_check_start(const struct machine_options *machine, struct text *why);
+// TOOL_EXIT_OK, or it has reported that the VM's engine cannot do that.
+int tool_engine_require(const struct vm *vm, enum engine_ability ability);
+
+// Asks the supervisor of a VM whose engine can emulate.
+bool tool_engine_is_emulated(const struct vm *vm);
+void tool_engine_warn_if_emulated(const struct vm *vm);
+// Adds the array "lacks" with the abilities that the VM does not have, if there are any.
+void tool_engine_add_lacks(struct json_object *object, const struct machine_options *machine);

@@ -90,13 +90,13 @@ static void put_disk(FILE *out, const struct import_plan *plan, unsigned index, 
     put_between(out, is_device ? "      <source dev='" : "      <source file='", path.bytes,
                 "'/>\n");
     fprintf(out, "      <target dev='%s%s' bus='%s'/>\n",
-            !disk->is_ahci    ? "vd"
-            : plan->needs_ide ? "hd"
-                              : "sd",
+            disk->bus != HARDWARE_BUS_AHCI ? "vd"
+            : plan->needs_ide              ? "hd"
+                                           : "sd",
             letters.bytes,
-            !disk->is_ahci    ? "virtio"
-            : plan->needs_ide ? "ide"
-                              : "sata");
+            disk->bus != HARDWARE_BUS_AHCI ? "virtio"
+            : plan->needs_ide              ? "ide"
+                                           : "sata");
     if (disk->file.sector_bytes == LARGE_SECTOR_BYTES)
         fputs("      <blockio logical_block_size='4096' physical_block_size='4096'/>\n", out);
     if (index == 0)
@@ -141,7 +141,7 @@ static void put_devices(FILE *out, const struct import_plan *plan, const char *d
     unsigned counts[2] = {0};
     fputs("  <devices>\n", out);
     for (unsigned i = 0; i < plan->source->vm.disk_count; i++)
-        put_disk(out, plan, i, counts[plan->disks[i].is_ahci]++, directory);
+        put_disk(out, plan, i, counts[plan->disks[i].bus == HARDWARE_BUS_AHCI]++, directory);
     for (unsigned i = 0; i < plan->nic_count; i++)
         put_nic(out, &plan->nics[i]);
     if (hardware->has_tpm)

@@ -74,16 +74,24 @@ static bool is_host_bridge(const char *name)
     return *name != '\0' && strpbrk(name, "/,=") == NULL && access(path.bytes, F_OK) == 0;
 }
 
-static void spell_settings(const struct source_nic *nic, const char *target, bool has_virtio,
+static enum card_model choose_model(const struct import_plan *plan, const struct source_nic *nic,
+                                    bool has_virtio)
+{
+    if (import_plan_is_on_qemu(plan) && !plan->adds_drivers &&
+        import_model_on_qemu(nic) != CARD_E1000)
+        return import_model_on_qemu(nic);
+    return has_virtio || strcasestr(nic->model, "virtio") != NULL ? CARD_VIRTIO : CARD_E1000;
+}
+
+static void spell_settings(const struct source_nic *nic, const char *target, enum card_model model,
                            struct text *settings)
 {
     size_t first = strcspn(target, ",");
     bool is_user = first == strlen(CARD_USER) && strncmp(target, CARD_USER, first) == 0;
     bool is_named = memchr(target, '=', first) != NULL;
     text_add(settings, "%s%s", is_user || is_named ? "" : "bridge=", target);
-    if (strcasestr(target, "model=") == NULL && !has_virtio &&
-        strcasestr(nic->model, "virtio") == NULL)
-        text_add(settings, ",model=e1000");
+    if (strcasestr(target, "model=") == NULL && model != CARD_VIRTIO)
+        text_add(settings, ",model=%s", card_model_names[model]);
     if (strcasestr(target, "link=") == NULL && nic->is_disconnected)
         text_add(settings, ",link=down");
     if (strcasestr(target, "vlan=") == NULL && nic->vlan != 0 &&
@@ -111,7 +119,7 @@ static bool add_nic(struct import_plan *plan, const struct source_nic *nic, bool
     }
     struct import_nic *planned = &plan->nics[plan->nic_count++];
     planned->source = nic;
-    spell_settings(nic, target, has_virtio, &settings);
+    spell_settings(nic, target, choose_model(plan, nic, has_virtio), &settings);
     paths_add(&plan->strings, settings.bytes);
     if (!vm_nic_parse(&planned->card, plan->strings.each[plan->strings.count - 1], why))
         return false;

@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_uuid.h"
@@ -130,7 +131,7 @@ static void plan_board(struct import_plan *plan)
     if (!is_given(plan, "clock") && (vm->has_local_clock || is_windows(vm->guest)))
         hardware->clock = HARDWARE_CLOCK_LOCAL;
     if (!is_given(plan, "hyperv"))
-        hardware->has_hyperv = vm->has_hyperv != 0;
+        hardware->has_hyperv = hardware->has_hyperv || vm->has_hyperv != 0;
     if (!is_given(plan, "tpm"))
         hardware->has_tpm = vm->has_tpm != 0;
     if (!is_given(plan, "display") && hardware_has_level(hardware, 2))
@@ -177,12 +178,14 @@ static bool place_disk(struct source *source, const char *value, struct text *wh
 }
 
 // A guest has a virtio driver in its boot path only if it has booted from such a disk before.
-static bool is_ahci(const struct import_plan *plan, unsigned index)
+static enum hardware_bus choose_bus(const struct import_plan *plan, unsigned index)
 {
+    const struct source_disk *disk = &plan->source->vm.disks[index];
     if (is_given(plan, "disk-bus"))
-        return hardware_is_ahci_disk(&plan->options.machine.hardware,
-                                     index < MACHINE_DISKS_MAX ? index : MACHINE_DISKS_MAX - 1);
-    return !plan->adds_drivers && !plan->source->vm.disks[index].is_virtio;
+        return hardware_disk_bus(&plan->options.machine.hardware, index);
+    if (plan->adds_drivers || disk->is_virtio)
+        return HARDWARE_BUS_VIRTIO;
+    return import_plan_is_on_qemu(plan) ? import_bus_on_qemu(disk) : HARDWARE_BUS_AHCI;
 }
 
 static void plan_disks(struct import_plan *plan)
@@ -194,13 +197,12 @@ static void plan_disks(struct import_plan *plan)
         TEXT(why, 2 * PATH_MAX);
         if (!source_inspect_disk(plan->source, i, &disk->file, &why))
             import_plan_add_problem(plan, "disk %s: %s (see --disk-file)", label, why.bytes);
-        disk->is_ahci = is_ahci(plan, i);
+        disk->bus = choose_bus(plan, i);
         if (disk->file.image_count > 1)
             source_omit(vm, "snapshots: each disk has its current state");
     }
     for (unsigned i = 0; i < vm->disk_count && i < MACHINE_DISKS_MAX; i++)
-        vm_set_disk_bus(&plan->options.machine.hardware, i,
-                        plan->disks[i].is_ahci ? HARDWARE_BUS_AHCI : HARDWARE_BUS_VIRTIO);
+        vm_set_disk_bus(&plan->options.machine.hardware, i, plan->disks[i].bus);
     if (vm->disk_count > MACHINE_DISKS_MAX && !plan->is_for_libvirt)
         import_plan_add_problem(plan,
                                 "%u disks are more than the %d that lunvm supports; use --libvirt, "
@@ -208,7 +210,7 @@ static void plan_disks(struct import_plan *plan)
                                 vm->disk_count, MACHINE_DISKS_MAX);
     if (vm->disk_count == 0 && !is_given(plan, "cdrom") && !is_given(plan, "kernel"))
         import_plan_add_problem(plan, "the VM has no disk, so there is nothing to boot");
-    bool is_old = plan->disks[0].is_ahci && lacks_ahci(vm->guest);
+    bool is_old = plan->disks[0].bus == HARDWARE_BUS_AHCI && lacks_ahci(vm->guest);
     plan->needs_ide = is_old && plan->is_for_libvirt && vm->disk_count <= IDE_DISKS_MAX;
     if (is_old && !plan->needs_ide)
         text_add(plan->source->notes, "Warning: this Windows has no AHCI driver of its own. With "
@@ -230,6 +232,10 @@ bool import_plan_make(struct import_plan *plan, struct text *why)
             !place_disk(plan->source, call->given[i].value, why))
             return false;
     }
+    if (!plan->is_for_libvirt &&
+        !tool_engine_choose(&plan->options, is_windows(plan->source->vm.guest), plan->source->notes,
+                            why))
+        return false;
     if (!import_plan_nics(plan, plan->adds_drivers || has_virtio_nic(plan->source->vm.guest), why))
         return false;
     plan_memory(plan);
@@ -237,10 +243,19 @@ bool import_plan_make(struct import_plan *plan, struct text *why)
     plan_disks(plan);
     plan_board(plan);
     plan_firmware(plan);
+    import_plan_cdroms(plan);
+    import_plan_fit_boot_disk(plan);
+    import_plan_advise(plan);
+    for (unsigned i = 0; plan->is_for_libvirt && i < plan->source->vm.disk_count; i++) {
+        if (plan->disks[i].bus > HARDWARE_BUS_AHCI) {
+            text_fail(why, CODE_IMPORT, "with --libvirt, --disk-bus is virtio or ahci");
+            return false;
+        }
+    }
     if (!plan->is_for_libvirt &&
         (!vm_check_memory(vm_memory_sizes_of(machine, &plan->options.memory),
                           (struct vm_memory_sizes){0}, &problem) ||
-         !vm_check_hardware(machine, &problem)))
+         !vm_check_hardware(machine, &problem) || !tool_engine_check(machine, &problem)))
         import_plan_add_problem(plan, "%s", problem.bytes);
     return true;
 }

@@ -11,7 +11,7 @@
 
 struct import_disk {
     struct disk_imported file; // as inspected, and then as copied
-    bool is_ahci;
+    enum hardware_bus bus;
 };
 
 struct import_nic {
@@ -39,8 +39,19 @@ bool import_plan_make(struct import_plan *plan, struct text *why);
 void import_plan_add_problem(struct import_plan *plan, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-// import_networks.c. The same for the NICs. Without `has_virtio`, those that were not virtio
-// become e1000.
+// import_devices.c. Which of the source's devices a VM on QEMU keeps.
+bool import_plan_is_on_qemu(const struct import_plan *plan);
+// AHCI for a controller that QEMU lacks, and e1000 for such a NIC.
+enum hardware_bus import_bus_on_qemu(const struct source_disk *disk);
+enum card_model import_model_on_qemu(const struct source_nic *nic);
+void import_plan_cdroms(struct import_plan *plan);
+// Once the firmware is known: moves the first disk to a bus that it boots from.
+void import_plan_fit_boot_disk(struct import_plan *plan);
+// Notes what the choice of the engine costs.
+void import_plan_advise(const struct import_plan *plan);
+
+// import_networks.c. As import_plan_make, for the NICs. Without `has_virtio`, those that were not
+// virtio and that the engine lacks become e1000.
 bool import_plan_nics(struct import_plan *plan, bool has_virtio, struct text *why);
 
 // import_report.c. As lines, or as the member "plan" of the JSON result.

@@ -6,6 +6,8 @@
 #include "base/text.h"
 #include "hypervisor/tool/import/import_plan.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/vm_drives.h"
+#include "hypervisor/vm/vm_engine.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_uuid.h"
 
@@ -20,7 +22,8 @@ static const char *firmware_name(const struct hardware *hardware)
 
 static const char *bus_name(const struct import_plan *plan, unsigned index)
 {
-    return !plan->disks[index].is_ahci ? "virtio" : plan->needs_ide ? "ide" : "ahci";
+    enum hardware_bus bus = plan->disks[index].bus;
+    return bus == HARDWARE_BUS_AHCI && plan->needs_ide ? "ide" : vm_bus_names[bus];
 }
 
 static const char *disk_source(const struct source *source, unsigned index)
@@ -71,6 +74,8 @@ static struct json_object *describe(const struct import_plan *plan)
     json_add_text(object, "name", plan->name);
     json_add_text(object, "guest", or_null(vm->guest));
     json_add_text(object, "description", or_null(vm->notes));
+    json_add_text(object, "engine",
+                  plan->is_for_libvirt ? NULL : vm_engine_names[hardware->engine]);
     json_add_number(object, "memory_bytes", machine->memory_bytes);
     json_add_number(object, "vcpus", machine->vcpu_count);
     json_add_number(object, "sockets", topology.sockets);
@@ -114,6 +119,7 @@ static void show_settings(const struct import_plan *plan)
     vm_uuid_format(hardware, &uuid);
     show_line("name", plan->name);
     show_line("guest", plan->source->vm.guest);
+    show_line("engine", plan->is_for_libvirt ? "" : vm_engine_names[hardware->engine]);
     show_line("memory", memory.bytes);
     show_line("vCPUs", vcpus.bytes);
     show_line("firmware", firmware.bytes);

@@ -21,6 +21,7 @@
 #include "hypervisor/vm/files/vm_notes.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
+#include "hypervisor/vm/vm_drives.h"
 
 #define STAGING ".import"
 
@@ -188,7 +189,7 @@ static bool check_sectors(const struct import_plan *plan, unsigned index, struct
     enum { SMALL_SECTOR_BYTES = 512 };
     const struct import_disk *disk = &plan->disks[index];
     if (disk->file.sector_bytes <= SMALL_SECTOR_BYTES || !plan->source->wants_raw ||
-        (plan->is_for_libvirt && !disk->is_ahci))
+        (plan->is_for_libvirt && disk->bus == HARDWARE_BUS_VIRTIO))
         return true;
     text_fail(why, CODE_IMPORT, "it has 4096-byte sectors; %s",
               plan->is_for_libvirt ? "give --disk-bus virtio" : "import it without --virt-v2v");
@@ -215,6 +216,7 @@ static bool copy_disks(struct import_plan *plan, const char *partial, struct tex
         hardware->uefi == HARDWARE_UEFI_OFF) {
         hardware->uefi = HARDWARE_UEFI_ON;
         text_add(source->notes, "The first disk boots with UEFI, so the VM has that firmware.\n");
+        import_plan_fit_boot_disk(plan);
     }
     return (!plan->adds_drivers || add_drivers(plan, partial, why)) &&
            remove_directory(staging.bytes, why);
@@ -225,8 +227,10 @@ static bool supply_disks(void *context, const char *partial, struct vm *vm, stru
     struct import_plan *plan = context;
     if (!copy_disks(plan, partial, why))
         return false;
-    for (unsigned i = 0; i < plan->source->vm.disk_count; i++)
+    for (unsigned i = 0; i < plan->source->vm.disk_count; i++) {
         vm->disks[vm->disk_count++] = plan->disks[i].file.name;
+        vm_set_disk_bus(&vm->machine.hardware, i, plan->disks[i].bus);
+    }
     vm->machine.hardware.uefi = plan->options.machine.hardware.uefi;
     return true;
 }
@@ -273,7 +277,7 @@ static int carry_out(struct import_plan *plan)
         return status;
     keep_description(plan);
     tool_say("Imported VM %s in %s.", plan->name, target);
-    if (plan->disks[0].is_ahci)
+    if (plan->disks[0].bus == HARDWARE_BUS_AHCI)
         tool_say("It boots from an AHCI disk. virtio is faster: once the guest has the drivers, "
                  "switch with `lunvm set %s --disk-bus virtio`.",
                  plan->name);

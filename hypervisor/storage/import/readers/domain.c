@@ -89,15 +89,37 @@ static uint64_t find_order(const xmlNode *element)
     return rank << RANK_SHIFT | index;
 }
 
+// "lsilogic" is QEMU's chip only in a domain of QEMU.
+static enum source_controller find_controller(const xmlNode *element)
+{
+    const xmlNode *devices = element->parent, *domain = devices->parent;
+    const char *bus = xml_attribute(xml_child(element, "target"), "bus");
+    long index = strtol(xml_attribute(xml_child(element, "address"), "controller"), NULL, 10);
+    if (strcmp(bus, "scsi") != 0)
+        return source_controller_of(bus);
+    XML_FOR_EACH (controller, devices, "controller") {
+        if (!xml_has(controller, "type", "scsi") ||
+            strtol(xml_attribute(controller, "index"), NULL, 10) != index)
+            continue;
+        bool is_of_qemu = xml_has(domain, "type", "kvm") || xml_has(domain, "type", "qemu");
+        return is_of_qemu && xml_has(controller, "model", "lsilogic")
+                   ? SOURCE_LSI_53C895A
+                   : source_controller_of(xml_attribute(controller, "model"));
+    }
+    return SOURCE_OTHER;
+}
+
 static bool read_disk(const xmlNode *element, struct source_vm *vm, struct text *why)
 {
     const xmlNode *source = xml_child(element, "source"), *target = xml_child(element, "target");
     const char *name = xml_attribute(target, "dev"), *file = xml_attribute(source, "file");
     const char *format = xml_attribute(xml_child(element, "driver"), "type");
-    if (xml_has(element, "device", "cdrom") || xml_has(element, "device", "floppy")) {
-        source_omit(vm, "%s drive %s%s%s",
-                    xml_has(element, "device", "cdrom") ? "CD-ROM" : "floppy", name,
-                    *file != '\0' ? " with " : "", file);
+    if (xml_has(element, "device", "cdrom")) {
+        source_add_cdrom(vm, name, file);
+        return true;
+    }
+    if (xml_has(element, "device", "floppy")) {
+        source_omit(vm, "floppy drive %s%s%s", name, *file != '\0' ? " with " : "", file);
         return true;
     }
     struct source_disk *disk = source_add_disk(vm, why);
@@ -107,6 +129,7 @@ static bool read_disk(const xmlNode *element, struct source_vm *vm, struct text 
     text_copy(disk->format, sizeof(disk->format), strcmp(format, "vpc") == 0 ? "vhd" : format);
     source_set_file(disk, *file != '\0' ? file : xml_attribute(source, "volume"));
     disk->order = find_order(element);
+    disk->controller = find_controller(element);
     disk->is_virtio = xml_has(target, "bus", "virtio") ||
                       (xml_has(target, "bus", "") && strncmp(name, "vd", 2) == 0);
     struct text obstacle;

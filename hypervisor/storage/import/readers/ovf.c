@@ -129,6 +129,7 @@ static void place_disk(const struct reader *reader, const xmlNode *item, struct 
                     : strcasestr(subtype, "nvme") != NULL ? 4
                     : type == TYPE_OTHER_STORAGE          ? 2
                                                           : 3;
+    disk->controller = source_controller_of(subtype);
     disk->order = rank << 3 * NUMBER_BITS | small_number(controller, "Address") << 2 * NUMBER_BITS |
                   small_number(controller, "InstanceID") << NUMBER_BITS |
                   small_number(item, "AddressOnParent");
@@ -244,6 +245,13 @@ static bool read_memory(struct reader *reader, const xmlNode *item)
                                SOURCE_MEMORY_BYTES_MAX, &reader->vm->memory_bytes, reader->why);
 }
 
+static void add_cdrom(struct source_vm *vm, const xmlNode *item)
+{
+    TEXT(label, SOURCE_NAME_BYTES);
+    text_add(&label, "'%s'", item_name(item));
+    source_add_cdrom(vm, label.bytes, "");
+}
+
 static bool read_item(struct reader *reader, const xmlNode *item)
 {
     struct source_vm *vm = reader->vm;
@@ -265,7 +273,7 @@ static bool read_item(struct reader *reader, const xmlNode *item)
         return true;
     case TYPE_CD:
     case TYPE_DVD:
-        source_omit(vm, "CD-ROM drive '%s'", item_name(item));
+        add_cdrom(vm, item);
         return true;
     case TYPE_FLOPPY:
         source_omit(vm, "floppy drive '%s'", item_name(item));

@@ -27,6 +27,41 @@ struct source_nic *source_add_nic(struct source_vm *vm, struct text *why)
     return NULL;
 }
 
+void source_add_cdrom(struct source_vm *vm, const char *label, const char *file)
+{
+    TEXT(phrase, SOURCE_NAME_BYTES);
+    text_add(&phrase, "%s%s%s", label, *file != '\0' ? " with " : "", file);
+    if (vm->cdrom_count < SOURCE_CDROMS_MAX)
+        text_copy(vm->cdroms[vm->cdrom_count++], SOURCE_NAME_BYTES, phrase.bytes);
+    else
+        source_omit(vm, "CD-ROM drive %s", phrase.bytes);
+}
+
+enum source_controller source_controller_of(const char *model)
+{
+    static const struct {
+        const char *name;
+        enum source_controller controller;
+    } known[] = {
+        {"pvscsi", SOURCE_PVSCSI},
+        {"vmpvscsi", SOURCE_PVSCSI},
+        {"VirtualSCSI", SOURCE_PVSCSI},
+        {"lsisas1068", SOURCE_LSI_SAS},
+        {"lsilogicsas", SOURCE_LSI_SAS},
+        {"nvme", SOURCE_NVME},
+        {"vmware.nvme.controller", SOURCE_NVME},
+        {"virtio-scsi", SOURCE_VIRTIO_SCSI},
+        {"virtio-transitional", SOURCE_VIRTIO_SCSI},
+        {"virtio-non-transitional", SOURCE_VIRTIO_SCSI},
+        {"VirtioSCSI", SOURCE_VIRTIO_SCSI},
+    };
+    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
+        if (strcasecmp(model, known[i].name) == 0)
+            return known[i].controller;
+    }
+    return SOURCE_OTHER;
+}
+
 void source_omit(struct source_vm *vm, const char *format, ...)
 {
     TEXT(phrase, SOURCE_NAME_BYTES);
@@ -129,6 +164,7 @@ void source_vm_normalize(struct source_vm *vm)
 {
     vm->disk_count = at_most(vm->disk_count, SOURCE_DISKS_MAX);
     vm->nic_count = at_most(vm->nic_count, SOURCE_NICS_MAX);
+    vm->cdrom_count = at_most(vm->cdrom_count, SOURCE_CDROMS_MAX);
     vm->omission_count = at_most(vm->omission_count, SOURCE_OMISSIONS_MAX);
     vm->vcpu_count = at_most(vm->vcpu_count, SOURCE_VCPUS_MAX);
     vm->cores = at_most(vm->cores, SOURCE_VCPUS_MAX);
@@ -144,12 +180,15 @@ void source_vm_normalize(struct source_vm *vm)
         CLEAN(disk->file);
         CLEAN(disk->format);
         CLEAN(disk->obstacle);
+        disk->controller = disk->controller <= SOURCE_NVME ? disk->controller : SOURCE_OTHER;
     }
     for (struct source_nic *nic = vm->nics; nic < vm->nics + vm->nic_count; nic++) {
         CLEAN(nic->label);
         CLEAN(nic->network);
         CLEAN(nic->model);
     }
+    for (uint32_t i = 0; i < vm->cdrom_count; i++)
+        CLEAN(vm->cdroms[i]);
     for (uint32_t i = 0; i < vm->omission_count; i++)
         CLEAN(vm->omissions[i]);
     sort_disks(vm);

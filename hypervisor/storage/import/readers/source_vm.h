@@ -13,6 +13,7 @@ enum {
     SOURCE_BYTES_MAX = 4 << 20, // of a description
     SOURCE_DISKS_MAX = 256,
     SOURCE_NICS_MAX = 32,
+    SOURCE_CDROMS_MAX = 8,
     SOURCE_OMISSIONS_MAX = 64,
     SOURCE_VCPUS_MAX = 4096,
     SOURCE_WORD_BYTES = 64,
@@ -24,6 +25,17 @@ enum {
 
 enum source_firmware { SOURCE_FIRMWARE_UNKNOWN, SOURCE_BIOS, SOURCE_UEFI, SOURCE_SECURE_BOOT };
 
+// By the driver that the guest uses. VMware's parallel LSI Logic is none of these: it is another
+// chip than QEMU's.
+enum source_controller {
+    SOURCE_OTHER,
+    SOURCE_VIRTIO_SCSI,
+    SOURCE_PVSCSI,
+    SOURCE_LSI_53C895A,
+    SOURCE_LSI_SAS,
+    SOURCE_NVME,
+};
+
 // Flags are bytes and not bool, so that any value from the pipe is valid.
 struct source_disk {
     char label[SOURCE_NAME_BYTES];    // its place in the source: "scsi0:1", "vda"
@@ -33,6 +45,7 @@ struct source_disk {
     uint64_t bytes;                   // capacity; 0: not stated
     uint64_t file_bytes;              // of all its chunks; 0: not stated
     uint64_t order;                   // disks are sorted by this
+    uint8_t controller;               // enum source_controller
     uint8_t is_virtio, is_compressed, is_chunked;
 };
 
@@ -55,9 +68,10 @@ struct source_vm {
     uint32_t firmware;                   // enum source_firmware
     uint8_t uuid[16];
     uint8_t has_tpm, has_local_clock, has_hyperv;
-    uint32_t disk_count, nic_count, omission_count;
+    uint32_t disk_count, nic_count, cdrom_count, omission_count;
     struct source_disk disks[SOURCE_DISKS_MAX]; // the boot disk first
     struct source_nic nics[SOURCE_NICS_MAX];
+    char cdroms[SOURCE_CDROMS_MAX][SOURCE_NAME_BYTES];       // "ide1:0 with tools.iso"
     char omissions[SOURCE_OMISSIONS_MAX][SOURCE_NAME_BYTES]; // what is not carried over
 };
 
@@ -76,6 +90,10 @@ void source_vm_normalize(struct source_vm *vm);
 // NULL with a sentence in `why` if there are too many.
 struct source_disk *source_add_disk(struct source_vm *vm, struct text *why);
 struct source_nic *source_add_nic(struct source_vm *vm, struct text *why);
+// `file` is its medium, or empty.
+void source_add_cdrom(struct source_vm *vm, const char *label, const char *file);
+// By its name in a .vmx file, an OVF descriptor or a libvirt domain.
+enum source_controller source_controller_of(const char *model);
 // Adds a phrase to the omissions, once.
 void source_omit(struct source_vm *vm, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

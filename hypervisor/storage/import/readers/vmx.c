@@ -55,14 +55,12 @@ static bool is_boot_disk(const struct reader *reader, const char *device)
     return length == strlen(device) && strncasecmp(order, device, length) == 0;
 }
 
-static bool add_drive(struct reader *reader, const char *device, uint64_t order)
+static bool add_drive(struct reader *reader, const char *device, const char *model, uint64_t order)
 {
     struct source_vm *vm = reader->vm;
     const char *type = get(reader, device, "devicetype"), *file = get(reader, device, "filename");
     if (strcasestr(type, "cdrom") != NULL || source_has_ending(file, ".iso")) {
-        source_omit(vm, "CD-ROM drive %s%s%s", device,
-                    source_has_ending(file, ".iso") ? " with " : "",
-                    source_has_ending(file, ".iso") ? file : "");
+        source_add_cdrom(vm, device, source_has_ending(file, ".iso") ? file : "");
         return true;
     }
     if (strcasestr(type, "passthru") != NULL && !source_has_ending(file, ".vmdk")) {
@@ -75,6 +73,7 @@ static bool add_drive(struct reader *reader, const char *device, uint64_t order)
     text_copy(disk->label, sizeof(disk->label), device);
     text_copy(disk->format, sizeof(disk->format), "vmdk");
     source_set_file(disk, file);
+    disk->controller = source_controller_of(model);
     disk->order = is_boot_disk(reader, device) ? 0 : order;
     if (!source_has_ending(file, ".vmdk"))
         text_copy(disk->obstacle, sizeof(disk->obstacle), "it names no .vmdk file");
@@ -96,8 +95,11 @@ static bool read_drive(struct reader *reader, const char *device)
             continue;
         TEXT(controller, SOURCE_WORD_BYTES);
         text_add(&controller, "%s%u", buses[bus], number);
+        const char *model = strcmp(buses[bus], "scsi") == 0
+                                ? get(reader, controller.bytes, "virtualdev")
+                                : buses[bus];
         if (!is_off(reader, controller.bytes, "present"))
-            return add_drive(reader, device, 1 + (bus * NUMBERS + number) * NUMBERS + unit);
+            return add_drive(reader, device, model, 1 + (bus * NUMBERS + number) * NUMBERS + unit);
         source_omit(reader->vm, "%s, whose controller is not present", device);
     }
     return true;

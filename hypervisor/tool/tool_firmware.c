@@ -55,11 +55,10 @@ void tool_firmware_warn_of_bus(const struct vm *vm)
 {
     const struct hardware *hardware = &vm->machine.hardware;
     enum hardware_bus bus = hardware_disk_bus(hardware, 0);
-    if (hardware->uefi != HARDWARE_UEFI_OFF && vm->machine.disk_count > 0 &&
-        !uefi_can_boot_from(bus))
-        tool_warn("warning: Debian's OVMF cannot boot from %s, which the first disk is on; put the "
-                  "boot disk on ahci, nvme, virtio or virtio-scsi with `lunvm set --disk-bus`",
-                  vm_bus_names[bus]);
+    if (hardware->uefi != HARDWARE_UEFI_OFF && vm->disk_count > 0 && !uefi_can_boot_from(bus))
+        tool_say("warning: Debian's OVMF cannot boot from %s, which the first disk is on; put the "
+                 "boot disk on ahci, nvme, virtio or virtio-scsi with `lunvm set --disk-bus`",
+                 vm_bus_names[bus]);
 }
 
 static bool load_default_variables(struct machine_options *machine, struct text *why)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "hypervisor/vm/nvram/uefi_files.h"
 
 enum { STATISTICS_INTERVAL_S = 2, PADDING_BYTES = 8192 };
 
@@ -33,6 +34,17 @@ static void add_backend(struct assembly *assembly, const char *id, uint64_t byte
                          FLAG("hugetlb", pages == GUEST_PAGES_HUGETLB)));
 }
 
+// SMM has the top of the memory below 4 GiB, and OVMF crashes unless that is aligned. From 4 GiB on
+// the padding is above it anyway.
+static void keep_padding_from_smm(const struct driver *driver, struct assembly *assembly)
+{
+    const struct machine_options *machine = driver->machine;
+    if (memory_is_padded(driver) && uefi_has_smm(&machine->hardware) &&
+        machine->memory_bytes <= UINT32_MAX)
+        assembly_add_option(assembly, "-machine", "max-ram-below-4g=%" PRIu64,
+                            machine->memory_bytes);
+}
+
 static void assemble(void *own, struct driver *driver, struct assembly *assembly)
 {
     const struct machine_options *machine = driver->machine;
@@ -40,6 +52,7 @@ static void assemble(void *own, struct driver *driver, struct assembly *assembly
     (void)own;
     add_backend(assembly, "ram", first_bytes(driver), machine->pages);
     assembly_add_option(assembly, "-machine", "memory-backend=ram");
+    keep_padding_from_smm(driver, assembly);
     assembly_add_option(assembly, "-m", "size=%" PRIu64 "B,maxmem=%" PRIu64 "B",
                         first_bytes(driver), first_bytes(driver) + spare);
     assembly_add_to_root(assembly, ROOT_SLOT_BALLOON,

@@ -44,6 +44,8 @@ static const struct field fields_settings[] = {
     {FIELD("pmu", SWITCH, "Performance counters")},
     {FIELD("hyperv", SWITCH, "Hyper-V enlightenments")},
     {FIELD("hardware", NUMBER, "Hardware level, 1 or 2")},
+    {FIELD("engine", TEXT, "compact or qemu")},
+    {FIELD("machine_type", TEXT, "QEMU's board, such as pc-q35-7.2")},
     {FIELD("kernel", FILE, "Boot this kernel")},
     {FIELD("initrd", FILE, "Its initial RAM disk")},
     {FIELD("append", TEXT, "Its command line")},
@@ -85,6 +87,7 @@ static const struct field fields_devices[] = {
 };
 
 static const struct field fields_source[] = {
+    {FIELD("os", TEXT, "The guest's system, which chooses defaults: windows, linux or other")},
     {FIELD("from", TEXT, "Format of the images (default: by name and content)")},
     {FIELD("allow_dir", DIRECTORY, "Where the images' parents and extents may be")},
     {0},

@@ -82,6 +82,29 @@ await browserCase("create with an ISO, and from a cloud image; import", async (u
     await user.see("24 MiB on 2 disks");
 }, { user: "operator" });
 
+await browserCase("the engine: what QEMU adds is offered, and what it lacks is not", async (user) => {
+    await user.open("vms");
+    await user.click("Create");
+    const devices = { "Disk bus": "nvme", Network: "user", "NIC model": "vmxnet3" };
+    await user.submit("Create", { Name: "fixed", Memory: "64M", "Disk size": "1M", Engine: "qemu", ...devices });
+    await expectVm("fixed", { engine: "qemu", machine_type: "pc-q35-7.2", disk_bus: "nvme" });
+    await user.open("vms", "fixed", "hardware");
+    await user.click("Edit settings");
+    await user.fill({ Engine: "compact" });
+    await user.click("Save", user.dialog);
+    await user.see("needs --engine qemu", user.dialog);
+    await user.click("Close", user.dialog);
+    await shell("on", "n1", "lunvm", "detach", "fixed", "--net", (await lunvm("show", "fixed")).cards[0].mac);
+    await user.click("Start");
+    await user.seeState("Running");
+    await user.expectDisabled(user.button("Migrate"), "One of the VM's devices rules out migration and saving");
+    if ((await lunvm("show", "fixed")).emulated) await user.see("Its processors are emulated");
+    await user.click("Remove", user.card("Disks"));
+    await user.see("The guest loses the disk", user.dialog);
+    assert.equal(await user.dialog.getByRole("checkbox").count(), 0);
+    await shell("on", "n1", "lunvm", "stop", "fixed", "--force");
+}, { user: "operator" });
+
 await browserCase("settings, disks, NICs and the CD-ROM drive", async (user) => {
     await makeVm("parts");
     await user.open("vms", "parts", "hardware");

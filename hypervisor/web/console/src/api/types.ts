@@ -125,6 +125,10 @@ export interface VmState {
     memory_bytes?: number;
     vcpus?: number;
     disk_capacity_bytes?: (number | null)[];
+    /** Absent for the compact engine. */
+    engine?: string;
+    /** What its engine cannot do with it. */
+    lacks?: string[];
 }
 
 export interface VmRow extends VmState {
@@ -149,6 +153,11 @@ export interface Vm extends VmState {
     cards: Nic[];
     /** Absent without a drive, and empty without a medium. */
     cdrom?: string;
+    second_cdrom?: string;
+    machine_type?: string;
+    emulated?: boolean;
+    vcpus_max?: number;
+    passthrough?: string;
     kernel?: string;
     uefi?: string;
     tpm?: boolean;

@@ -11,7 +11,7 @@ import { count, directoryName, size } from "../../ui/format";
 import { Loaded } from "../../ui/layout";
 import { go, link } from "../../ui/route";
 import { useHosts } from "../hosts";
-import { nameOf, routeOf, unlessOff, unlessRunning } from "./state";
+import { can, nameOf, routeOf, unlessMovable, unlessOff, unlessRunning } from "./state";
 
 interface Props {
     vm: VmState;
@@ -78,7 +78,7 @@ function MigrateDialog({ vm }: Props) {
                         ["force", "Pause the guest for longer"],
                     ]}
                 />
-                <CheckField name="compress" label="Compress the memory" />
+                {can(vm, "compression") && <CheckField name="compress" label="Compress the memory" />}
             </Group>
         </FormDialog>
     );
@@ -206,11 +206,11 @@ export function actionsOf(store: Store, vm: VmState): { main: Action[]; more: Ac
             isPaused
                 ? { ...direct("Resume", "/resume"), icon: "play", kind: "primary" }
                 : { ...shutDown, icon: "power" },
-            { ...asking("Migrate", <MigrateDialog vm={vm} />), icon: "migrate" },
+            { ...asking("Migrate", <MigrateDialog vm={vm} />), icon: "migrate", unless: unlessMovable(vm) },
         ],
         more: [
             ...(isPaused ? [] : [direct("Pause", "/pause")]),
-            direct("Save and stop", "/save"),
+            { ...direct("Save and stop", "/save"), unless: unlessMovable(vm) },
             confirmed("Reset", `The VM restarts at once. ${loss}`, "/reset"),
             confirmed("Power off", `The VM stops at once. ${loss}`, "/stop", { force: true }),
             ...always,

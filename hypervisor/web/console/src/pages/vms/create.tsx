@@ -7,7 +7,7 @@ import { Button } from "../../ui/controls";
 import { filled, FormDialog, type Submission, type Values } from "../../ui/dialog";
 import { CheckField, FileField, Group, SelectField, TextField } from "../../ui/fields";
 import { go } from "../../ui/route";
-import { BUSES, FIRMWARES, NicFields, nicOf } from "./hardware_fields";
+import { busesOf, ENGINES, FIRMWARES, NicFields, nicOf } from "./hardware_fields";
 
 // A bare name is enough if the host has only one volume.
 function idOf({ volume, name }: Values): string {
@@ -24,7 +24,7 @@ function NameFields() {
     );
 }
 
-function CommonFields() {
+function CommonFields({ onEngine }: { onEngine: (engine: string) => void }) {
     return (
         <>
             <NameFields />
@@ -36,17 +36,25 @@ function CommonFields() {
                     ["windows", "Windows (Hyper-V interface, local time)"],
                 ]}
             />
+            <div onChange={(event) => onEngine((event.target as HTMLSelectElement).value)}>
+                <SelectField
+                    name="engine"
+                    label="Engine"
+                    options={[["", "Automatic"], ...ENGINES]}
+                    hint="Automatic is QEMU for Windows, and else the volume's default. Choose QEMU for more devices."
+                />
+            </div>
             <TextField name="vcpus" label="vCPUs" value="2" isNumber isRequired />
             <TextField name="memory" label="Memory" value="2G" isRequired />
         </>
     );
 }
 
-function BoardFields() {
+function BoardFields({ engine }: { engine: string }) {
     return (
         <Group title="Firmware and disk bus">
             <SelectField name="uefi" label="Firmware" options={FIRMWARES} />
-            <SelectField name="disk_bus" label="Disk bus" options={BUSES} />
+            <SelectField name="disk_bus" label="Disk bus" options={busesOf(engine)} />
             <CheckField name="tpm" label="TPM 2.0" />
         </Group>
     );
@@ -58,7 +66,8 @@ function commonOptions(values: Values): object {
     return {
         ...{ name: idOf(values), vcpus: Number(values.vcpus), memory, uefi, disk_bus, display: "vga" },
         ...(values.tpm && { tpm: "on" }),
-        ...(values.system === "windows" && { hyperv: "on", clock: "local" }),
+        ...(values.system === "windows" && { os: "windows" }),
+        ...filled({ engine: values.engine }),
         ...(nic && { net: [nic] }),
     };
 }
@@ -66,23 +75,25 @@ function commonOptions(values: Values): object {
 const open = (values: Values) => go("vms", idOf(values));
 
 export function CreateDialog() {
+    const [engine, setEngine] = useState("");
     function submit({ values, task }: Submission) {
-        const { disk, image, cdrom, user, ssh_key, ip, gateway } = values;
+        const { disk, image, cdrom, second_cdrom, user, ssh_key, ip, gateway } = values;
         const lists = Object.entries(filled({ ssh_key, ip, gateway })).map(([name, value]) => [name, [value]] as const);
         return task("POST", "/vms", {
             ...commonOptions(values),
-            ...filled({ cdrom, user }),
+            ...filled({ cdrom, second_cdrom, user }),
             ...Object.fromEntries(lists),
             ...(image ? filled({ image, image_size: disk }) : disk && { disk: [disk] }),
         });
     }
     return (
         <FormDialog title="Create a VM" verb="Create" isWide submit={submit} onDone={open}>
-            <CommonFields />
+            <CommonFields onEngine={setEngine} />
             <TextField name="disk" label="Disk size" value="32G" hint="Thin: it takes space as the guest writes." />
-            <NicFields isOptional />
+            <NicFields engine={engine} isOptional />
             <FileField name="cdrom" label="Installation ISO" placeholder="None" />
-            <BoardFields />
+            {engine === "qemu" && <FileField name="second_cdrom" label="Driver ISO" placeholder="None" />}
+            <BoardFields engine={engine} />
             <Group title="Cloud image">
                 <FileField
                     name="image"
@@ -99,6 +110,7 @@ export function CreateDialog() {
 }
 
 export function ImportDialog() {
+    const [engine, setEngine] = useState("");
     const [diskCount, setDiskCount] = useState(1);
     const names = Array.from({ length: diskCount }, (_, index) => `disk${index}`);
     const submit = ({ values, task }: Submission) =>
@@ -111,15 +123,15 @@ export function ImportDialog() {
             <p>
                 The disks must be on a volume: VMDK, VHD, VHDX, qcow2, VDI or raw. They are copied and stay as they are.
             </p>
-            <CommonFields />
+            <CommonFields onEngine={setEngine} />
             {names.map((name, index) => (
                 <FileField key={name} name={name} label={`Disk ${index + 1}`} isRequired={index === 0} />
             ))}
             <div class="full">
                 <Button label="Add a disk" icon="plus" run={() => setDiskCount(diskCount + 1)} />
             </div>
-            <NicFields isOptional />
-            <BoardFields />
+            <NicFields engine={engine} isOptional />
+            <BoardFields engine={engine} />
         </FormDialog>
     );
 }

@@ -8,8 +8,8 @@ import { CheckField, FileField, SelectField, TextField } from "../../ui/fields";
 import { size, sizeInput } from "../../ui/format";
 import { Alert, Badge, Card, Empty, Facts } from "../../ui/layout";
 import { Table } from "../../ui/table";
-import { BUSES, FIRMWARES, labelOf, NicFields, nicOf } from "./hardware_fields";
-import { nameOf, routeOf, unlessOff } from "./state";
+import { busesOf, ENGINES, FIRMWARES, labelOf, NicFields, nicOf, QEMU_BUSES } from "./hardware_fields";
+import { can, nameOf, routeOf, unlessOff } from "./state";
 
 const DISPLAYS = [
     ["vga", "VGA"],
@@ -43,7 +43,14 @@ const CPUS = [["default", "Default of the volume"], "host", "x86-64-v2", "x86-64
 
 // `lunvm show` leaves out what has its default value.
 function withDefaults(vm: Vm) {
-    const defaults = { uefi: "off", display: "none", boot: "disk,cdrom", cpu: "default", clock: "utc" };
+    const defaults = {
+        engine: "compact",
+        uefi: "off",
+        display: "none",
+        boot: "disk,cdrom",
+        cpu: "default",
+        clock: "utc",
+    };
     return { ...defaults, disk_shares: "1000", on_disk_loss: "pause", on_host_shutdown: "migrate", ...vm };
 }
 
@@ -53,7 +60,7 @@ function SettingsDialog({ vm: given }: { vm: Vm }) {
     async function submit({ changes, task }: Submission) {
         const options = Object.entries(changes).map(([name, value]) => {
             if (typeof value === "boolean") return [name, value ? "on" : "off"] as const;
-            return [name, name === "vcpus" ? Number(value) : value] as const;
+            return [name, name.startsWith("vcpus") ? Number(value) : value] as const;
         });
         if (options.length > 0) await task("PATCH", routeOf(vm), Object.fromEntries(options));
     }
@@ -66,7 +73,7 @@ function SettingsDialog({ vm: given }: { vm: Vm }) {
                 value={String(vm.vcpus)}
                 isNumber
                 isRequired
-                isDisabled={isDisabled}
+                isDisabled={isDisabled && !vm.vcpus_max}
             />
             <TextField
                 name="memory"
@@ -75,6 +82,35 @@ function SettingsDialog({ vm: given }: { vm: Vm }) {
                 isRequired
                 isDisabled={isDisabled}
             />
+            <SelectField
+                name="engine"
+                label="Engine"
+                value={vm.engine}
+                options={ENGINES}
+                hint="Another engine is a new board for the guest."
+                isDisabled={isDisabled || vm.status === "saved"}
+            />
+            {vm.engine === "qemu" && (
+                <>
+                    <TextField
+                        name="machine_type"
+                        label="Machine type"
+                        value={vm.machine_type}
+                        hint="Every host's QEMU must have it."
+                        isRequired
+                        isDisabled={isDisabled || vm.status === "saved"}
+                    />
+                    <TextField
+                        name="vcpus_max"
+                        label="Hot-add limit"
+                        value={vm.vcpus_max?.toString()}
+                        placeholder="None"
+                        hint="The most vCPUs that it can get while it runs."
+                        isNumber
+                        isDisabled={isDisabled}
+                    />
+                </>
+            )}
             <SelectField name="cpu" label="CPU baseline" value={vm.cpu} options={CPUS} isDisabled={isDisabled} />
             <SelectField name="uefi" label="Firmware" value={vm.uefi} options={FIRMWARES} isDisabled={isDisabled} />
             <SelectField name="boot" label="Boot order" value={vm.boot} options={BOOT_ORDERS} isDisabled={isDisabled} />
@@ -109,7 +145,12 @@ function SettingsDialog({ vm: given }: { vm: Vm }) {
 function Settings({ vm: given }: { vm: Vm }) {
     const store = useStore();
     const vm = withDefaults(given);
-    const features = [vm.tpm && "TPM 2.0", vm.hyperv && "Hyper-V interface", vm.nested && "nested virtualization"];
+    const features = [
+        vm.tpm && "TPM 2.0",
+        vm.hyperv && "Hyper-V interface",
+        vm.nested && "nested virtualization",
+        vm.passthrough && `pass-through of ${vm.passthrough}`,
+    ];
     return (
         <Card
             title="Settings"
@@ -120,7 +161,8 @@ function Settings({ vm: given }: { vm: Vm }) {
             <div class="two-facts">
                 <Facts
                     rows={[
-                        ["vCPUs", vm.vcpus],
+                        ["Engine", [labelOf(ENGINES, vm.engine), vm.machine_type].filter(Boolean).join(", ")],
+                        ["vCPUs", vm.vcpus_max ? `${vm.vcpus} of at most ${vm.vcpus_max}` : vm.vcpus],
                         ["Memory", size(vm.memory_bytes)],
                         ["CPU baseline", labelOf([CPUS[0]], vm.cpu)],
                         ["Firmware", vm.kernel ? "Direct kernel boot" : labelOf(FIRMWARES, vm.uefi)],
@@ -147,7 +189,9 @@ function DetachDialog({ vm, title, text, device }: { vm: Vm; title: string; text
             submit={({ values, task }) => task("POST", routeOf(vm, "/detach"), { ...device, ...filled(values) })}
         >
             <p>{text}</p>
-            {vm.node && <CheckField name="force" label="Do not ask the guest to release it" />}
+            {vm.node && can(vm, "forced_detach") && (
+                <CheckField name="force" label="Do not ask the guest to release it" />
+            )}
         </FormDialog>
     );
 }
@@ -160,12 +204,17 @@ function Disks({ vm }: { vm: Vm }) {
         bytes: vm.disk_capacity_bytes?.[index],
         bus: buses[index] ?? buses.at(-1),
     }));
+    const isHotPluggable = (bus: string) => bus !== "ahci";
     const attach = ({ values: { file, bytes, disk_bus }, task }: Submission) =>
         task("POST", routeOf(vm, "/attach"), { disk: [file === "" ? bytes : file], disk_bus });
     const adding = (
         <FormDialog title="Add a disk" verb="Add" submit={attach}>
             <TextField name="bytes" label="Size" value="32G" />
-            <SelectField name="disk_bus" label="Bus" options={vm.node ? [BUSES[0]] : BUSES} />
+            <SelectField
+                name="disk_bus"
+                label="Bus"
+                options={busesOf(vm.engine).filter(([bus]) => !vm.node || isHotPluggable(bus))}
+            />
             <FileField name="file" label="Existing image" placeholder="None: create a new thin disk" />
         </FormDialog>
     );
@@ -203,7 +252,11 @@ function Disks({ vm }: { vm: Vm }) {
                 empty="No disks."
                 columns={[
                     { title: "File", width: "35%", cell: ({ file }) => file },
-                    { title: "Bus", cell: ({ bus }) => (bus === "ahci" ? "SATA" : "VirtIO") },
+                    {
+                        title: "Bus",
+                        cell: ({ bus }) =>
+                            labelOf([["virtio", "VirtIO"], ["ahci", "SATA"], ...QEMU_BUSES], bus ?? "virtio"),
+                    },
                     {
                         title: "Size",
                         cell: ({ bytes }) => (bytes == null ? <Badge tone="error" text="unreadable" /> : size(bytes)),
@@ -268,7 +321,7 @@ function Nics({ vm }: { vm: Vm }) {
             verb="Add"
             submit={({ values, task }) => task("POST", routeOf(vm, "/attach"), { net: [nicOf(values)] })}
         >
-            <NicFields />
+            <NicFields engine={vm.engine} />
         </FormDialog>
     );
     return (
@@ -297,14 +350,18 @@ function Nics({ vm }: { vm: Vm }) {
     );
 }
 
-function Cdrom({ vm }: { vm: Vm }) {
+function Cdrom({ vm, second }: { vm: Vm; second?: true }) {
     const store = useStore();
     const route = routeOf(vm, "/cdrom");
-    const setDrive = (cdrom: string) => () => store.perform("PATCH", routeOf(vm), { cdrom });
-    if (vm.cdrom === undefined) {
+    const [member, title] = second
+        ? (["second_cdrom", "Second drive for CDs"] as const)
+        : (["cdrom", "CD-ROM drive"] as const);
+    const medium = vm[member];
+    const setDrive = (value: string) => () => store.perform("PATCH", routeOf(vm), { [member]: value });
+    if (medium === undefined) {
         return (
             <Card
-                title="CD-ROM drive"
+                title={title}
                 actions={
                     <Button
                         label="Add drive"
@@ -323,7 +380,7 @@ function Cdrom({ vm }: { vm: Vm }) {
         <FormDialog
             title="Insert a CD"
             verb="Insert"
-            submit={({ values, task }) => task("POST", route, filled(values))}
+            submit={({ values, task }) => task("POST", route, { ...filled(values), second })}
         >
             <FileField name="file" label="ISO image" isRequired />
             {vm.node && <CheckField name="force" label="Even if the guest has locked the tray" />}
@@ -335,15 +392,15 @@ function Cdrom({ vm }: { vm: Vm }) {
             <Button
                 label="Eject"
                 role="operator"
-                unless={!vm.cdrom && "The drive is empty"}
-                run={() => store.perform("POST", route, { eject: true })}
+                unless={!medium && "The drive is empty"}
+                run={() => store.perform("POST", route, { eject: true, second })}
             />
             <Button label="Remove drive" role="operator" unless={unlessOff(vm)} run={setDrive("none")} />
         </>
     );
     return (
-        <Card title="CD-ROM drive" actions={actions}>
-            {vm.cdrom ? <Facts rows={[["Medium", vm.cdrom]]} /> : <Empty>The drive is empty.</Empty>}
+        <Card title={title} actions={actions}>
+            {medium ? <Facts rows={[["Medium", medium]]} /> : <Empty>The drive is empty.</Empty>}
         </Card>
     );
 }
@@ -355,6 +412,7 @@ export function HardwareTab({ vm }: { vm: Vm }) {
             <Disks vm={vm} />
             <Nics vm={vm} />
             <Cdrom vm={vm} />
+            {vm.engine === "qemu" && vm.cdrom !== undefined && <Cdrom vm={vm} second />}
         </>
     );
 }

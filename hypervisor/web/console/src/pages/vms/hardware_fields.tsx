@@ -11,16 +11,43 @@ export const FIRMWARES = [
     ["secure", "UEFI with Secure Boot"],
 ] as const;
 
-export const BUSES = [
-    ["virtio", "VirtIO"],
-    ["ahci", "SATA (needs no driver)"],
+export const ENGINES = [
+    ["compact", "Compact"],
+    ["qemu", "QEMU"],
 ] as const;
 
-export function labelOf(options: readonly (readonly [string, string])[], value: string): string {
+type Choices = readonly (readonly [string, string])[];
+
+const BUSES: Choices = [
+    ["virtio", "VirtIO"],
+    ["ahci", "SATA (needs no driver)"],
+];
+export const QEMU_BUSES: Choices = [
+    ["virtio-scsi", "VirtIO SCSI"],
+    ["pvscsi", "VMware Paravirtual"],
+    ["lsi-sas", "LSI Logic SAS"],
+    ["lsi", "LSI 53C895A (no live migration)"],
+    ["nvme", "NVMe (no live migration)"],
+];
+
+const MODELS: Choices = [
+    ["virtio", "VirtIO"],
+    ["e1000", "Intel e1000 (needs no driver)"],
+];
+const QEMU_MODELS: Choices = [
+    ["e1000e", "Intel e1000e"],
+    ["vmxnet3", "VMware vmxnet3"],
+];
+
+export function busesOf(engine?: string): Choices {
+    return engine === "qemu" ? [...BUSES, ...QEMU_BUSES] : BUSES;
+}
+
+export function labelOf(options: Choices, value: string): string {
     return options.find(([candidate]) => candidate === value)?.[1] ?? value;
 }
 
-export function NicFields({ isOptional }: { isOptional?: boolean }) {
+export function NicFields({ engine, isOptional }: { engine?: string; isOptional?: boolean }) {
     const [network, setNetwork] = useState("bridge");
     const networks = [
         ["bridge", "Bridge"],
@@ -38,10 +65,7 @@ export function NicFields({ isOptional }: { isOptional?: boolean }) {
                 <SelectField
                     name="model"
                     label="NIC model"
-                    options={[
-                        ["virtio", "VirtIO"],
-                        ["e1000", "Intel e1000 (needs no driver)"],
-                    ]}
+                    options={engine === "qemu" ? [...MODELS, ...QEMU_MODELS] : MODELS}
                 />
             )}
         </>

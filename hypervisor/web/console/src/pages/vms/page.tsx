@@ -15,6 +15,7 @@ import { actionsOf } from "./actions";
 import { ScreenTab, SerialTab } from "./consoles";
 import { HaTab } from "./ha";
 import { HardwareTab, networkOf } from "./hardware";
+import { ENGINES, labelOf } from "./hardware_fields";
 import { SnapshotsTab } from "./snapshots";
 import { diskBytesOf, nameOf, routeOf, StatusBadge } from "./state";
 
@@ -41,6 +42,7 @@ function SummaryTab({ vm }: { vm: Vm }) {
                     <Facts
                         rows={[
                             ["Host", vm.node && <a href={link("hosts", vm.node)}>{vm.node}</a>],
+                            ["Engine", labelOf(ENGINES, vm.engine ?? "compact")],
                             ["vCPUs", vm.vcpus],
                             ["Memory", size(vm.memory_bytes)],
                             ["Storage", `${size(diskBytesOf(vm))} on ${count(vm.disks.length, "disk")}`],
@@ -90,6 +92,11 @@ export function VmPage({ id, tab }: { id: string; tab?: string }) {
                 {actions && <Menu label="More" actions={actions.more} />}
             </PageHead>
             {vm?.reason && <Alert tone="warning">{vm.reason}</Alert>}
+            {vm?.emulated && (
+                <Alert tone="warning">
+                    This VM was booted on a host without KVM. Its processors are emulated, so it is slow.
+                </Alert>
+            )}
             {vm && (
                 <Tabs
                     tabs={TABS.map(({ name, label }) => [label, link("vms", id, name)])}

@@ -10,7 +10,7 @@ import { CheckField, SelectField, TextField } from "../../ui/fields";
 import { time } from "../../ui/format";
 import { Card, Loaded } from "../../ui/layout";
 import { Table } from "../../ui/table";
-import { nameOf, routeOf, unlessOff } from "./state";
+import { can, nameOf, routeOf, unlessOff } from "./state";
 
 function SnapshotButtons({ vm, name, earlier }: { vm: Vm; name: string; earlier: Snapshot[] }) {
     const store = useStore();
@@ -86,7 +86,7 @@ export function SnapshotsTab({ vm }: { vm: Vm }) {
                 value={time(Date.now()).replace(" ", "-").replaceAll(":", "")}
                 isRequired
             />
-            {vm.node && (
+            {vm.node && can(vm, "migration") && (
                 <CheckField
                     name="memory"
                     label="Include the memory"

@@ -33,7 +33,15 @@ export function diskBytesOf(vm: VmState): number | undefined {
     return vm.disk_capacity_bytes?.reduce<number>((sum, bytes) => sum + (bytes ?? 0), 0);
 }
 
-// These two are for Action.unless.
+export function can(vm: VmState, ability: "migration" | "compression" | "forced_detach"): boolean {
+    return !vm.lacks?.includes(ability);
+}
+
+// These are for Action.unless.
+
+export function unlessMovable(vm: VmState): string | false {
+    return !can(vm, "migration") && "One of the VM's devices rules out migration and saving";
+}
 
 export function unlessRunning(vm: VmState): string | false {
     return !vm.node && "The VM is not running";

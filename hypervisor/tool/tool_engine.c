@@ -16,8 +16,8 @@
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/manage/host/default_engine.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/hardware/engine_settings.h"
 #include "hypervisor/vm/vm_check.h"
-#include "hypervisor/vm/vm_engine.h"
 
 enum { WHY_BYTES = PATH_MAX + 300 };
 
@@ -194,7 +194,7 @@ bool tool_engine_is_emulated(const struct vm *vm)
 void tool_engine_warn_if_emulated(const struct vm *vm)
 {
     if (tool_engine_is_emulated(vm))
-        tool_warn("warning: %s was booted on a host without KVM, so its processors are emulated "
+        tool_warn("warning: %s was booted on a host without KVM, so its vCPUs are emulated "
                   "and it runs many times slower; enable virtualization in that host's firmware",
                   vm->name);
 }

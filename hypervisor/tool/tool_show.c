@@ -156,7 +156,7 @@ static int show(struct vm *vm, const struct tool_options *options)
     if (!options->json) {
         print(vm, &runner, state.bytes);
         if (is_emulated)
-            printf("warning  its processors are emulated: it was booted on a host without KVM\n");
+            printf("warning  its vCPUs are emulated: it was booted on a host without KVM\n");
         if (*notes.text != '\0')
             escape_printf("notes    %s\n", vm_notes_summarize(&notes));
         if (reason.length > 0)

@@ -7,10 +7,10 @@
 
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/vm/hardware/engine_settings.h"
 #include "hypervisor/vm/hardware/topology.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_drives.h"
-#include "hypervisor/vm/vm_engine.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_settings.h"
 

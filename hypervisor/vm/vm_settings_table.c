@@ -4,7 +4,7 @@
 #include "hypervisor/vm/vm_settings.h"
 
 #include "hypervisor/vm/hardware/cpu_features.h"
-#include "hypervisor/vm/vm_engine.h"
+#include "hypervisor/vm/hardware/engine_settings.h"
 #include "hypervisor/vm/vm_uuid.h"
 
 #define AT(name)     .offset = offsetof(struct hardware, name)

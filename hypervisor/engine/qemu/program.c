@@ -17,8 +17,8 @@
 #include "base/host/child.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/vm/hardware/engine_settings.h"
 #include "hypervisor/vm/vm.h"
-#include "hypervisor/vm/vm_engine.h"
 
 #define PROGRAM "/bin/qemu-system-x86_64" // below /usr
 

@@ -10,7 +10,7 @@
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/vm/vm_engine.h"
+#include "hypervisor/vm/hardware/engine_settings.h"
 #include "hypervisor/vm/vm_settings.h"
 
 #define FOLDER ".lunvm"

@@ -6,8 +6,8 @@
 #include "base/text.h"
 #include "hypervisor/tool/import/import_plan.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/hardware/engine_settings.h"
 #include "hypervisor/vm/vm_drives.h"
-#include "hypervisor/vm/vm_engine.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_uuid.h"
 

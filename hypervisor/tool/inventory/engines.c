@@ -15,9 +15,9 @@
 #include "hypervisor/engine/engine.h"
 #include "hypervisor/manage/host/default_engine.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/hardware/engine_settings.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_drives.h"
-#include "hypervisor/vm/vm_engine.h"
 #include "hypervisor/vm/vm_settings.h"
 
 enum { ENGINES = HARDWARE_ENGINE_QEMU + 1, CELL_BYTES = 300, WHY_BYTES = PATH_MAX + 300 };

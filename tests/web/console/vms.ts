@@ -98,7 +98,7 @@ await browserCase("the engine: what QEMU adds is offered, and what it lacks is n
     await user.click("Start");
     await user.seeState("Running");
     await user.expectDisabled(user.button("Migrate"), "One of the VM's devices rules out migration and saving");
-    if ((await lunvm("show", "fixed")).emulated) await user.see("Its processors are emulated");
+    if ((await lunvm("show", "fixed")).emulated) await user.see("Its vCPUs are emulated");
     await user.click("Remove", user.card("Disks"));
     await user.see("The guest loses the disk", user.dialog);
     assert.equal(await user.dialog.getByRole("checkbox").count(), 0);

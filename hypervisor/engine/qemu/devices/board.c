@@ -13,8 +13,8 @@
 #include "base/host/local_socket.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/vm/hardware/engine_settings.h"
 #include "hypervisor/vm/hardware/machine_clock.h"
-#include "hypervisor/vm/vm_engine.h"
 
 struct board {
     uint8_t generation[HARDWARE_UUID_BYTES];

@@ -94,7 +94,7 @@ export function VmPage({ id, tab }: { id: string; tab?: string }) {
             {vm?.reason && <Alert tone="warning">{vm.reason}</Alert>}
             {vm?.emulated && (
                 <Alert tone="warning">
-                    This VM was booted on a host without KVM. Its processors are emulated, so it is slow.
+                    This VM was booted on a host without KVM. Its vCPUs are emulated, so it is slow.
                 </Alert>
             )}
             {vm && (

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/vm/vm_engine.h"
+#include "hypervisor/vm/hardware/engine_settings.h"
 
 #include <stdlib.h>
 #include <string.h>

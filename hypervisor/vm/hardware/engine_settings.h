@@ -12,7 +12,7 @@ extern const char *const vm_engine_names[];
 // That of the oldest QEMU that lunvm supports, so that a VM can run on every host.
 enum { VM_MACHINE_TYPE_OLDEST = 702 };
 
-// As in vm_settings.h. A VM on QEMU always shows its type, so vm.json pins it.
+// As in hypervisor/vm/vm_settings.h. A VM on QEMU always shows its type, so vm.json pins it.
 bool vm_parse_machine_type(struct hardware *hardware, const char *value, struct text *why);
 void vm_format_machine_type(const struct hardware *hardware, struct text *value);
 // False with one sentence in `why` if the engine has no machine types.

@@ -17,6 +17,7 @@
 #include "hypervisor/engine/channel/nic_orders.h"
 #include "hypervisor/engine/qemu/abilities.h"
 #include "hypervisor/engine/qemu/carrier.h"
+#include "hypervisor/engine/qemu/devices/processors.h"
 #include "hypervisor/engine/qemu/driver_process.h"
 #include "hypervisor/engine/qemu/program.h"
 #include "hypervisor/engine/qemu/transfer.h"
@@ -164,7 +165,8 @@ static bool can_receive(struct arrival *arrival, const struct vm *vm)
         text_fail(&arrival->why, CODE_KVM, "the guest runs with KVM, which this host lacks");
         return false;
     }
-    return check_host(&vm->machine, &arrival->why) && arrival_has_memory(arrival, vm);
+    return (json_flag(facts, "emulated") || processors_can_receive(facts, &arrival->why)) &&
+           check_host(&vm->machine, &arrival->why) && arrival_has_memory(arrival, vm);
 }
 
 // What QEMU has printed explains more than a socket that was closed.

@@ -153,12 +153,18 @@ static bool find_agent(const struct talk *talk)
 
 bool agent_call(int socket, const char *command, struct json_object **result, struct text *why)
 {
+    return agent_call_with(socket, command, NULL, result, why);
+}
+
+bool agent_call_with(int socket, const char *command, struct json_object *arguments,
+                     struct json_object **result, struct text *why)
+{
     const struct talk talk = {socket, fdopen(socket, "r"), NULL, true};
     CHECK(talk.answers != NULL);
     control_limit_wait(socket, AGENT_SYNC_MS);
     bool is_there = find_agent(&talk);
     control_limit_wait(socket, AGENT_WORK_MS);
-    bool is_done = is_there && execute(&talk, command, NULL, result, why);
+    bool is_done = is_there && execute(&talk, command, arguments, result, why);
     fclose(talk.answers);
     if (!is_done && why->length == 0)
         text_fail(why, CODE_GUEST_SILENT,

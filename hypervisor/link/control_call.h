@@ -32,3 +32,5 @@ bool control_follow(int socket, const char *command, struct json_object *argumen
 // The same for QEMU's agent in the guest, at the machine's socket "agent"; waits for a minute at
 // most.
 bool agent_call(int socket, const char *command, struct json_object **result, struct text *why);
+bool agent_call_with(int socket, const char *command, struct json_object *arguments,
+                     struct json_object **result, struct text *why);

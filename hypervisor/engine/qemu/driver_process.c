@@ -231,6 +231,7 @@ static void prepare(struct process *process, const struct machine_options *machi
     *driver = (struct driver){.machine = machine,
                               .facts = arrival != NULL ? arrival->manifest.facts : NULL,
                               .is_rolled_back = arrival != NULL && arrival->is_of_snapshot,
+                              .is_restored = arrival != NULL && !arrival->is_live,
                               .console = STDOUT_FILENO,
                               .channel = channel,
                               .lock = PTHREAD_MUTEX_INITIALIZER};

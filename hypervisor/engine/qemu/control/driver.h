@@ -27,6 +27,7 @@ struct driver {
     // file.
     struct json_object *facts;
     bool is_rolled_back; // the guest has been in this state before
+    bool is_restored;    // from a file
     bool is_emulated;    // it runs without KVM
     int console;
     int channel;

@@ -19,6 +19,7 @@
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_screen.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/keeper/keeper_vcpus.h"
 #include "hypervisor/link/far_line.h"
 #include "hypervisor/link/moving/arrival.h"
 #include "hypervisor/vm/events/vm_event.h"
@@ -178,6 +179,8 @@ static void on_report(int channel, short what, void *context)
             on_watchdog(keeper);
         else if (report.what == REPORT_MEMORY && report.index < VIRTIO_MEM_KINDS)
             keeper->memory[report.index] = report.number;
+        else if (report.what == REPORT_VCPUS)
+            keeper_vcpus_hear(keeper, report.number);
         else if (report.what == REPORT_NVRAM)
             keeper_nvram_hear_change(keeper);
         else if (report.what == REPORT_CLOCK)
@@ -204,6 +207,7 @@ static void live(struct keeper *keeper)
     keeper->state = KEEPER_STARTS;
     keeper->is_held = keeper->is_cut = keeper->begins = false;
     keeper->waited = W_EXITCODE(EXIT_FAILURE, 0);
+    keeper->vcpus_before = 0;
     memset(keeper->memory, 0, sizeof(keeper->memory));
     keeper_devices_begin(keeper);
     keeper_nvram_hear_change(keeper);

@@ -14,6 +14,7 @@
 #include "hypervisor/keeper/keeper_screen.h"
 #include "hypervisor/keeper/keeper_shares.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/keeper/keeper_vcpus.h"
 #include "hypervisor/storage/disk_switch.h"
 #include "hypervisor/vm/vm_parts.h"
 
@@ -273,6 +274,7 @@ static const struct {
     {"quit", quit, NULL},
     {"set-host-shutdown", NULL, set_host_shutdown},
     {"set-disk-shares", NULL, keeper_shares_set},
+    {"set-vcpus", NULL, keeper_vcpus_set},
     {"set-action", NULL, keeper_set_action},
     {"set-stop-cause", NULL, keeper_set_stop_cause},
     {"query-vnc", keeper_screen_query, NULL},

@@ -260,7 +260,7 @@ static bool add_card(struct keeper *keeper, struct json_object *arguments, struc
 const char *keeper_devices_find_hindrance(const struct keeper *keeper)
 {
     return keeper->state == KEEPER_STARTS ? "the VM is still starting; try again shortly"
-           : keeper->change.slot != 0
+           : keeper->change.slot != 0 || keeper->vcpus_before != 0
                ? "another device is being attached or detached; try again shortly"
                : NULL;
 }

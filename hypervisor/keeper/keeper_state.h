@@ -46,6 +46,7 @@ struct keeper {
     unsigned last_card;                    // of these slots, the one that was taken last
     uint32_t unwanted;                     // slots whose device was to go, a bit each
     struct keeper_change change;
+    unsigned vcpus_before;     // while more are being added; else 0
     struct event *clock_pause; // between two writes of the RTC's offset; NULL: none is kept
     struct keeper_move move;
     struct keeper_nvram nvram[NVRAM_KINDS];

@@ -99,31 +99,36 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
     return true;
 }
 
-// Two settings can change while the VM runs, and its supervisor owns vm.json.
+// Three settings can change while the VM runs, and its supervisor owns vm.json.
 static bool is_for_supervisor(const struct vm *vm, const struct cli_call *call)
 {
     struct vm_runner runner;
+    bool has_setting = false;
     for (int i = 0; i < call->given_count; i++) {
         const struct cli_option *option = call->given[i].option;
-        if (option->id != TOOL_OPTION_ON_HOST_SHUTDOWN && option->id != TOOL_OPTION_OUTCOME &&
-            strcmp(option->name, "disk-shares") != 0)
+        if (option->id == TOOL_OPTION_OUTCOME)
+            continue;
+        has_setting = option->id == TOOL_OPTION_ON_HOST_SHUTDOWN ||
+                      strcmp(option->name, "disk-shares") == 0 ||
+                      (strcmp(option->name, "vcpus") == 0 && vm->machine.hardware.vcpus_max != 0);
+        if (!has_setting)
             return false;
     }
     vm_find_runner(vm, &runner);
-    return runner.is_running && (cli_has(call, "on-host-shutdown") || cli_has(call, "disk-shares"));
+    return runner.is_running && has_setting;
 }
 
+// Takes `value`.
 static int tell_supervisor(const struct vm *vm, const char *command, const char *name,
-                           const char *value)
+                           struct json_object *value)
 {
+    CLEANUP_JSON struct json_object *arguments = json_object_new_object();
+    json_object_object_add(arguments, name, value);
     TEXT(why, PATH_MAX + 200);
     int socket = vm_connect(vm, "control", &why);
     if (socket < 0)
         return tool_fail_why(CODE_CHANGE, &why);
-    struct json_object *arguments = json_object_new_object();
-    json_add_text(arguments, name, value);
     bool is_done = control_call(socket, command, arguments, NULL, &why);
-    json_object_put(arguments);
     return is_done ? TOOL_EXIT_OK
                    : tool_fail(code_or(&why, CODE_CHANGE), "%s: %s", vm->name, why.bytes);
 }
@@ -132,11 +137,15 @@ static int set_running(const struct vm *vm, const struct tool_options *options)
 {
     const char *shares = cli_value(options->call, "disk-shares");
     int status = TOOL_EXIT_OK;
-    if (shares != NULL)
-        status = tell_supervisor(vm, "set-disk-shares", "shares", shares);
+    if (cli_has(options->call, "vcpus"))
+        status = tell_supervisor(vm, "set-vcpus", "count",
+                                 json_object_new_int64(options->machine.vcpu_count));
+    if (status == TOOL_EXIT_OK && shares != NULL)
+        status = tell_supervisor(vm, "set-disk-shares", "shares", json_object_new_string(shares));
     if (status == TOOL_EXIT_OK && cli_has(options->call, "on-host-shutdown"))
-        status = tell_supervisor(vm, "set-host-shutdown", "policy",
-                                 vm_host_shutdown_names[options->on_host_shutdown]);
+        status = tell_supervisor(
+            vm, "set-host-shutdown", "policy",
+            json_object_new_string(vm_host_shutdown_names[options->on_host_shutdown]));
     return status;
 }
 
@@ -144,8 +153,12 @@ static int set_stopped(struct vm *vm, const struct tool_options *options,
                        const struct tool_cloud_init *cloud_init)
 {
     TEXT(why, PATH_MAX + 200);
-    if (!vm_take(vm, &why))
+    if (!vm_take(vm, &why)) {
+        if (why.code == CODE_VM_RUNNING && tool_is_given(options, "vcpus"))
+            text_add(&why,
+                     "; only a VM with --engine qemu and --vcpus-max gets vCPUs while it runs");
         return tool_fail_why(CODE_CHANGE, &why);
+    }
     const struct hardware before = vm->machine.hardware;
     if (!alter_memory(vm, options, &why) || !alter_hardware(vm, options, &why))
         return tool_refuse("%s", why.bytes);
@@ -190,7 +203,8 @@ const struct cli_command tool_set_command = {
     .operands = "NAME",
     .summary = "Change the settings of a stopped VM",
     .notes = "Settings that are not given stay as they are; the defaults are those of a new VM. "
-             "--on-host-shutdown and --disk-shares can also be set while the VM runs.",
+             "--on-host-shutdown and --disk-shares can also be set while the VM runs, and "
+             "--vcpus can be raised up to --vcpus-max.",
     .examples = "lunvm set web --memory 4G --vcpus 4\n",
     .options = {tool_hardware_options, tool_setting_options, tool_firmware_reset_options,
                 tool_policy_options, tool_cloud_init_options, tool_outcome_options},

@@ -37,7 +37,7 @@ static unsigned or_else(unsigned count, unsigned other)
 // What the settings leave open stays as it was.
 static bool count_vcpus(struct machine_options *machine, struct topology before, struct text *why)
 {
-    const struct hardware *hardware = &machine->hardware;
+    struct hardware *hardware = &machine->hardware;
     unsigned count = or_else(hardware->sockets, 1) * or_else(hardware->cores, before.cores) *
                      or_else(hardware->threads, 1);
     if (count > MACHINE_VCPUS_MAX) {
@@ -46,7 +46,10 @@ static bool count_vcpus(struct machine_options *machine, struct topology before,
                   MACHINE_VCPUS_MAX);
         return false;
     }
-    machine->vcpu_count = count;
+    if (hardware->vcpus_max != 0)
+        hardware->vcpus_max = count;
+    if (hardware->vcpus_max < machine->vcpu_count)
+        machine->vcpu_count = count;
     return true;
 }
 
@@ -58,11 +61,12 @@ bool tool_apply_processors(const struct cli_call *call, struct machine_options *
         hardware->cpu_features = (struct cpu_features){0};
     if (agrees(machine))
         return true;
-    if (cli_has(call, "vcpus") && !cli_has(call, "cores"))
+    bool has_count = cli_has(call, "vcpus") || cli_has(call, "vcpus-max");
+    if (has_count && !cli_has(call, "cores"))
         hardware->cores = 0;
     bool has_topology =
         cli_has(call, "sockets") || cli_has(call, "cores") || cli_has(call, "threads");
-    return cli_has(call, "vcpus") || !has_topology || count_vcpus(machine, before, why);
+    return has_count || !has_topology || count_vcpus(machine, before, why);
 }
 
 // --- what the nodes offer ------------------------------------------------------------------------

@@ -25,6 +25,10 @@ const struct cli_option tool_setting_options[] = {
     {.name = "sockets", .value = "N", .help = "Processor sockets (default: 1)"},
     {.name = "cores", .value = "N", .help = "Cores in each socket (default: from --vcpus)"},
     {.name = "threads", .value = "1|2", .help = "Threads in each core (default: 1)"},
+    {.name = "vcpus-max",
+     .value = "N|none",
+     .help = "vCPUs that it can get while it runs, with --engine qemu; the topology describes "
+             "these (default: none)"},
     {.name = "nested", .value = "on|off", .help = "Let the guest run VMs (default: off)"},
     {.name = "pmu", .value = "on|off", .help = "Performance counters (default: off)"},
     {.name = "hyperv",

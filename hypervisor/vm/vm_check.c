@@ -75,6 +75,22 @@ bool vm_check_memory(struct vm_memory_sizes now, struct vm_memory_sizes before, 
            check_fits("--reserve", now.reserved_bytes, "--limit", now.limit_bytes, why);
 }
 
+static bool check_vcpus_max(const struct machine_options *machine, struct text *why)
+{
+    unsigned most = machine->hardware.vcpus_max;
+    if (most != 0 && machine->hardware.engine == HARDWARE_ENGINE_COMPACT)
+        text_fail(why, CODE_UNSUPPORTED,
+                  "the compact engine cannot add vCPUs to a running VM; use --engine qemu, or "
+                  "--vcpus-max none");
+    else if (most != 0 && machine->vcpu_count > most)
+        text_fail(why, CODE_SETTING,
+                  "--vcpus (%u) is more than --vcpus-max (%u): change one of them",
+                  machine->vcpu_count, most);
+    else
+        return true;
+    return false;
+}
+
 bool vm_check_hardware(const struct machine_options *machine, struct text *why)
 {
     if (machine->hardware.uefi != HARDWARE_UEFI_OFF && machine->boot.kernel != NULL) {
@@ -92,6 +108,7 @@ bool vm_check_hardware(const struct machine_options *machine, struct text *why)
     }
     return vm_check_machine_type(&machine->hardware, why) &&
            vm_settings_check_level(&machine->hardware, why) && vm_check_drives(machine, why) &&
+           check_vcpus_max(machine, why) &&
            topology_check(&machine->hardware, machine->vcpu_count, why);
 }
 

@@ -63,10 +63,13 @@ static int find_switch(const char *value)
 static bool parse_number(const struct vm_setting *setting, struct hardware *hardware,
                          const char *value, struct text *why)
 {
-    const struct value_rule rule = {.min = 1, .max = setting->max};
-    uint64_t number;
-    if (!value_parse_number(value, &rule, &number, NULL)) {
-        text_add(why, "use a number from 1 to %u", setting->max);
+    const struct value_rule rule = {
+        .min = 1, .max = setting->max, .allows_zero = setting->can_be_none};
+    uint64_t number = 0;
+    bool is_none = setting->can_be_none && strcasecmp(value, "none") == 0;
+    if (!is_none && !value_parse_number(value, &rule, &number, NULL)) {
+        text_add(why, "use a number from 1 to %u%s", setting->max,
+                 setting->can_be_none ? ", or none" : "");
         return false;
     }
     set(setting, hardware, (unsigned)number);

@@ -30,6 +30,7 @@ struct vm_setting {
     bool (*parse)(struct hardware *hardware, const char *value, struct text *why);
     void (*format)(const struct hardware *hardware, struct text *value); // nothing for the default
     unsigned level;         // of the hardware that a value other than the default needs
+    bool can_be_none;       // a number, which "none" and 0 reset
     bool is_free_to_change; // a saved state still fits after it has changed
 };
 

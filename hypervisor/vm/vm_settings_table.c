@@ -31,6 +31,8 @@ const struct vm_setting vm_settings[] = {
     {"sockets", "sockets", VM_SETTING_NUMBER, AT(sockets), .max = 64, .level = 2},
     {"cores", "cores", VM_SETTING_NUMBER, AT(cores), .max = 64, .level = 2},
     {"threads", "threads", VM_SETTING_NUMBER, AT(threads), .max = 2, .level = 2},
+    {"vcpus_max", "vcpus-max", VM_SETTING_NUMBER, AT(vcpus_max), .max = 64, .level = 2,
+     .can_be_none = true},
     {"nested", "nested", VM_SETTING_SWITCH, AT(has_nested), .level = 2},
     {"pmu", "pmu", VM_SETTING_SWITCH, AT(has_pmu), .level = 2},
     {"hyperv", "hyperv", VM_SETTING_SWITCH, AT(has_hyperv), .level = 2},

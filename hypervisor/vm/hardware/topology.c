@@ -28,21 +28,29 @@ static unsigned count_vcpus(struct topology topology)
     return topology.sockets * topology.cores * topology.threads;
 }
 
+static unsigned count_places(const struct hardware *hardware, unsigned vcpu_count)
+{
+    return hardware->vcpus_max > vcpu_count ? hardware->vcpus_max : vcpu_count;
+}
+
 struct topology topology_of(const struct hardware *hardware, unsigned vcpu_count)
 {
+    unsigned places = count_places(hardware, vcpu_count);
     if (!hardware_has_level(hardware, 2))
         return (struct topology){vcpu_count, 1, 1};
-    struct topology topology = derive(hardware, vcpu_count);
-    return count_vcpus(topology) == vcpu_count ? topology : (struct topology){1, vcpu_count, 1};
+    struct topology topology = derive(hardware, places);
+    return count_vcpus(topology) == places ? topology : (struct topology){1, places, 1};
 }
 
 bool topology_check(const struct hardware *hardware, unsigned vcpu_count, struct text *why)
 {
     static const char *const names[] = {"sockets", "cores", "threads"};
     const unsigned counts[] = {hardware->sockets, hardware->cores, hardware->threads};
-    if (count_vcpus(derive(hardware, vcpu_count)) == vcpu_count)
+    unsigned places = count_places(hardware, vcpu_count);
+    if (count_vcpus(derive(hardware, places)) == places)
         return true;
-    text_fail(why, CODE_SETTING, "--vcpus %u does not fit", vcpu_count);
+    text_fail(why, CODE_SETTING, "--vcpus%s %u does not fit", places > vcpu_count ? "-max" : "",
+              places);
     for (unsigned i = 0; i < 3; i++) {
         if (counts[i] > 0)
             text_add(why, " --%s %u", names[i], counts[i]);

@@ -17,8 +17,8 @@ struct topology {
     unsigned threads; // in each core
 };
 
-// At hardware level 1 each vCPU is a socket. The product of the result is always `vcpu_count`:
-// settings that topology_check refuses give one socket.
+// At hardware level 1 each vCPU is a socket. The product of the result is always `vcpu_count`, or
+// the hardware's `vcpus_max` if that is more: settings that topology_check refuses give one socket.
 struct topology topology_of(const struct hardware *hardware, unsigned vcpu_count);
 // Whether the settings agree with `vcpu_count`. False with one sentence in `why`.
 bool topology_check(const struct hardware *hardware, unsigned vcpu_count, struct text *why);

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/keeper/keeper_vcpus.h"
+
+#include <errno.h>
+
+#include "base/json.h"
+#include "base/text.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/keeper/keeper_devices.h"
+#include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/vm/log/vm_log.h"
+
+static bool check_count(const struct machine_options *machine, int64_t count, struct text *why)
+{
+    unsigned most = machine->hardware.vcpus_max;
+    if (machine->hardware.engine == HARDWARE_ENGINE_COMPACT)
+        text_fail(why, CODE_VM_RUNNING,
+                  "the compact engine cannot change the vCPUs of a running VM; stop it first (a VM "
+                  "with --engine qemu and --vcpus-max can get more while it runs)");
+    else if (count < machine->vcpu_count)
+        text_fail(why, CODE_VM_RUNNING,
+                  "vCPUs cannot be removed from a running VM, which has %u; stop it first",
+                  machine->vcpu_count);
+    else if (count > most)
+        text_fail(why, CODE_LIMIT,
+                  "the running VM can have at most %u; stop it and raise --vcpus or --vcpus-max",
+                  most > machine->vcpu_count ? most : machine->vcpu_count);
+    else
+        return true;
+    return false;
+}
+
+static bool store_count(struct vm *vm, unsigned count, struct text *why)
+{
+    vm->machine.vcpu_count = count;
+    return vm_save(vm, vm->directory, why);
+}
+
+int keeper_vcpus_set(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    struct json_object *value = json_object_object_get(arguments, "count");
+    struct vm *vm = keeper->vm;
+    unsigned before = vm->machine.vcpu_count;
+    int64_t count = json_object_is_type(value, json_type_int) ? json_object_get_int64(value) : 0;
+    struct text problem;
+    *why = "expected the argument count: the number of vCPUs";
+    if (count < 1)
+        return -EINVAL;
+    *why = keeper_devices_find_hindrance(keeper);
+    if (*why != NULL)
+        return -CODE_BUSY;
+    if (count == before)
+        return 0;
+    *why = keeper->why;
+    text_init(&problem, keeper->why, sizeof(keeper->why));
+    if (!check_count(&vm->machine, count, &problem) ||
+        !store_count(vm, (unsigned)count, &problem)) {
+        vm->machine.vcpu_count = before;
+        return -code_or(&problem, CODE_CHANGE);
+    }
+    keeper->vcpus_before = before;
+    if (keeper_order(keeper, ORDER_VCPUS, (uint64_t)count))
+        return KEEPER_VCPUS_ANSWER;
+    keeper_vcpus_hear(keeper, before);
+    *why = "the VM process does not respond";
+    return -CODE_VM_SILENT;
+}
+
+void keeper_vcpus_hear(struct keeper *keeper, uint64_t count)
+{
+    unsigned before = keeper->vcpus_before;
+    TEXT(why, PATH_MAX + 200);
+    if (before == 0)
+        return;
+    keeper->vcpus_before = 0;
+    if (count >= keeper->vm->machine.vcpu_count) {
+        control_socket_settle(keeper->control, KEEPER_VCPUS_ANSWER);
+        return;
+    }
+    if (!store_count(keeper->vm, count > before ? (unsigned)count : before, &why))
+        vm_log_failure(&why);
+    control_socket_fail(keeper->control, KEEPER_VCPUS_ANSWER, CODE_CHANGE,
+                        "not all vCPUs could be added; see `lunvm show`, and the VM's log in "
+                        "/run/lunvm on its host");
+}

@@ -40,6 +40,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_metrics_command,
     &tool_hosts_command,
     &tool_engines_command,
+    &tool_passthrough_command,
 
     CLI_HEADING("Change VMs"),
     &tool_set_command,

@@ -113,7 +113,8 @@ extern const struct cli_command tool_host_shutdown_command, tool_host_start_comm
 // CLI_CONTINUE. Any other result is the exit status.
 int tool_import_hand_over(const struct cli_call *call);
 // hypervisor/tool/inventory
-extern const struct cli_command tool_hosts_command, tool_notes_command, tool_users_command;
+extern const struct cli_command tool_hosts_command, tool_notes_command, tool_passthrough_command,
+    tool_users_command;
 // hypervisor/tool/ha
 extern const struct cli_command tool_ha_command, tool_host_remove_command, tool_maintenance_command,
     tool_rebalance_command, tool_volume_command;

@@ -11,6 +11,7 @@
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_uuid.h"
@@ -76,6 +77,8 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
                   vm->name);
         return false;
     }
+    if (tool_is_given(options, "passthrough") && !vm_access_grant_devices(vm, why))
+        return false;
     for (unsigned i = 0; i < MACHINE_CDROMS_MAX; i++) {
         if (tool_is_given(options, vm_cdrom_names[i]) &&
             !tool_insert_medium(vm, i, wanted->cdroms[i].file, why))

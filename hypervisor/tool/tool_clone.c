@@ -126,6 +126,7 @@ static bool fill(void *context, const char *partial, struct text *why)
     vm_remove_file(&clone, VM_STATE);   // it knows the other's disks
     vm_remove_file(&clone, VM_SERIALS); // its disks are new ones
     vm_uuid_renew(&clone.machine.hardware);
+    clone.machine.hardware.passed_count = 0; // a device is for one VM
     if (wish->is_linked)
         fit_for_link(&clone);
     // The copy is checked, because the original may have changed since it was loaded.

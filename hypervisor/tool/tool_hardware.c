@@ -35,6 +35,11 @@ const struct cli_option tool_setting_options[] = {
      .value = "on|off",
      .help = "Hyper-V enlightenments, for Windows (default: off)"},
 
+    {.name = "passthrough",
+     .value = "NAME[,...]|none",
+     .help = "PCI and USB devices of the host, with --engine qemu; see 'lunvm passthrough' "
+             "(default: none)"},
+
     // Board
     {.name = "clock",
      .value = "utc|local",

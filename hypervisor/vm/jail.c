@@ -56,8 +56,8 @@ static bool enter_empty_root(const struct jail *jail)
     const unsigned long read_only = MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NOSUID | MS_NODEV;
     umask(022);
     return mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 &&
-           mount("jail", VM_RUN, "tmpfs", MS_NOSUID | MS_NOEXEC, "size=4m,nr_inodes=64,mode=755") ==
-               0 &&
+           mount("jail", VM_RUN, "tmpfs", MS_NOSUID | MS_NOEXEC,
+                 "size=4m,nr_inodes=512,mode=755") == 0 &&
            chdir(VM_RUN) == 0 && mkdir("usr", 0755) == 0 && symlink("usr/lib", "lib") == 0 &&
            symlink("usr/lib64", "lib64") == 0 &&
            mount(jail->usr, "usr", NULL, MS_BIND, NULL) == 0 &&

@@ -114,10 +114,15 @@ static bool read_shares(struct vm *vm, struct json_object *value)
     return vm->memory.shares >= 1 && vm->memory.shares <= VM_SHARES_MAX;
 }
 
+static bool has_pinned_memory(const struct vm *vm)
+{
+    return vm->machine.pages == GUEST_PAGES_HUGETLB || vm->machine.hardware.passed_count > 0;
+}
+
 uint64_t vm_limit_bytes(const struct vm *vm)
 {
     uint64_t said = vm->memory.limit_bytes, all = vm->machine.memory_bytes;
-    return said != 0 && said < all && vm->machine.pages != GUEST_PAGES_HUGETLB ? said : all;
+    return said != 0 && said < all && !has_pinned_memory(vm) ? said : all;
 }
 
 uint64_t vm_demand_bytes(const struct vm *vm)
@@ -128,7 +133,7 @@ uint64_t vm_demand_bytes(const struct vm *vm)
 uint64_t vm_reserved_bytes(const struct vm *vm)
 {
     uint64_t said = vm->memory.reserved_bytes, limit = vm_limit_bytes(vm);
-    return said < limit && vm->machine.pages != GUEST_PAGES_HUGETLB ? said : limit;
+    return said < limit && !has_pinned_memory(vm) ? said : limit;
 }
 
 static bool read_pages(struct vm *vm, struct json_object *value)

@@ -115,7 +115,7 @@ struct json_object *vm_describe(const struct vm *vm);
 bool vm_save(const struct vm *vm, const char *directory, struct text *why);
 
 // Neither is more than its memory, nor the reservation more than the limit. Huge pages are all
-// reserved.
+// reserved, and so is the memory of a VM with pass-through.
 uint64_t vm_limit_bytes(const struct vm *vm);
 uint64_t vm_reserved_bytes(const struct vm *vm);
 // What a restart needs: the reservation, or without one its limit.

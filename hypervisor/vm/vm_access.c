@@ -58,9 +58,26 @@ static struct network network_of(const struct card_options *card)
     return network;
 }
 
+// The same for a pass-through device. No bridge has a space in its name.
+struct device {
+    char name[HARDWARE_PASSED_NAME_BYTES + 24];
+};
+
+static struct device device_of(const struct vm *vm, unsigned index)
+{
+    struct device device;
+    snprintf(device.name, sizeof(device.name), "pass-through device '%s'",
+             vm->machine.hardware.passed[index]);
+    return device;
+}
+
 static bool names(const struct vm *vm, const char *path)
 {
     struct files files = files_of(vm);
+    for (unsigned i = 0; i < vm->machine.hardware.passed_count; i++) {
+        if (strcmp(device_of(vm, i).name, path) == 0)
+            return true;
+    }
     for (unsigned i = 0; i < files.count; i++) {
         if (strcmp(files.each[i], path) == 0)
             return true;
@@ -131,6 +148,21 @@ bool vm_access_grant_bridge(const struct vm *vm, const struct card_options *card
     return is_trusted(vm) || card->tap != NULL || record_grant(vm, network_of(card).name, why);
 }
 
+static bool grant_new_devices(const struct vm *vm, const struct vm *before, struct text *why)
+{
+    for (unsigned i = 0; i < vm->machine.hardware.passed_count && !is_trusted(vm); i++) {
+        const struct device device = device_of(vm, i);
+        if ((before == NULL || !names(before, device.name)) && !record_grant(vm, device.name, why))
+            return false;
+    }
+    return true;
+}
+
+bool vm_access_grant_devices(const struct vm *vm, struct text *why)
+{
+    return grant_new_devices(vm, NULL, why);
+}
+
 bool vm_access_grant_new(const struct vm *vm, const struct vm *before, struct text *why)
 {
     struct files files = files_of(vm);
@@ -145,7 +177,7 @@ bool vm_access_grant_new(const struct vm *vm, const struct vm *before, struct te
             !vm_access_grant_bridge(vm, card, why))
             return false;
     }
-    return true;
+    return grant_new_devices(vm, before, why);
 }
 
 static void revoke_unused(const struct vm *vm, int directory)
@@ -174,6 +206,8 @@ void vm_access_update(const struct vm *vm, int directory)
         if (vm->machine.cards[i].tap == NULL)
             add_grant(directory, network_of(&vm->machine.cards[i]).name);
     }
+    for (unsigned i = 0; i < vm->machine.hardware.passed_count && is_trusted(vm); i++)
+        add_grant(directory, device_of(vm, i).name);
 }
 
 // --- checks --------------------------------------------------------------------------------------
@@ -237,6 +271,21 @@ bool vm_access_check_bridge(const struct vm *vm, const struct card_options *card
     return false;
 }
 
+static bool check_devices(const struct vm *vm, struct text *why)
+{
+    for (unsigned i = 0; i < vm->machine.hardware.passed_count && !is_trusted(vm); i++) {
+        CLEANUP_CLOSE int directory = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
+        if (has_grant(directory, device_of(vm, i).name))
+            continue;
+        text_fail(why, CODE_ACCESS,
+                  "%s: refused: a user other than root can change this VM; to allow it, name it "
+                  "with `lunvm set --passthrough`",
+                  device_of(vm, i).name);
+        return false;
+    }
+    return true;
+}
+
 bool vm_access_check_all(const struct vm *vm, struct text *why)
 {
     struct files files = files_of(vm);
@@ -248,5 +297,5 @@ bool vm_access_check_all(const struct vm *vm, struct text *why)
         if (!vm_access_check_bridge(vm, &vm->machine.cards[i], why))
             return false;
     }
-    return true;
+    return check_devices(vm, why);
 }

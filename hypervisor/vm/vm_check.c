@@ -93,6 +93,12 @@ static bool check_vcpus_max(const struct machine_options *machine, struct text *
 
 bool vm_check_hardware(const struct machine_options *machine, struct text *why)
 {
+    if (machine->hardware.passed_count > 0 && machine->hardware.engine == HARDWARE_ENGINE_COMPACT) {
+        text_fail(
+            why, CODE_UNSUPPORTED,
+            "the compact engine has no pass-through; use --engine qemu, or --passthrough none");
+        return false;
+    }
     if (machine->hardware.uefi != HARDWARE_UEFI_OFF && machine->boot.kernel != NULL) {
         text_fail(why, CODE_SETTING,
                   "a VM boots either with --uefi or directly into a --kernel, not both");

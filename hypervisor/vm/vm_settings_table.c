@@ -5,6 +5,7 @@
 
 #include "hypervisor/vm/hardware/cpu_features.h"
 #include "hypervisor/vm/hardware/engine_settings.h"
+#include "hypervisor/vm/hardware/passed_names.h"
 #include "hypervisor/vm/vm_uuid.h"
 
 #define AT(name)     .offset = offsetof(struct hardware, name)
@@ -41,6 +42,9 @@ const struct vm_setting vm_settings[] = {
      .is_free_to_change = true},
     {"cpu_features", NULL, VM_SETTING_TEXT, .parse = parse_cpu_features,
      .format = format_cpu_features, .level = 2, .is_free_to_change = true},
+
+    {"passthrough", "passthrough", VM_SETTING_TEXT, .parse = passed_names_parse,
+     .format = passed_names_format, .level = 2},
 
     // Board
     {"clock", "clock", VM_SETTING_CHOICE, AT(clock), CHOICES("utc", "local"), .level = 2},

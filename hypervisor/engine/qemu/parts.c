@@ -6,6 +6,7 @@
 #include "hypervisor/engine/qemu/devices/board.h"
 #include "hypervisor/engine/qemu/devices/memory.h"
 #include "hypervisor/engine/qemu/devices/nics.h"
+#include "hypervisor/engine/qemu/devices/passed_devices.h"
 #include "hypervisor/engine/qemu/devices/processors.h"
 #include "hypervisor/engine/qemu/devices/screen.h"
 #include "hypervisor/engine/qemu/devices/tpm.h"
@@ -16,7 +17,7 @@
 // The board is first, because it has the buses.
 static const struct part *const all[] = {
     &board_part,  &processors_part, &memory_part, &disks_part,      &nics_part,
-    &screen_part, &uefi_part,       &tpm_part,    &wall_clock_part,
+    &screen_part, &uefi_part,       &tpm_part,    &wall_clock_part, &passed_devices_part,
 };
 
 enum { PARTS = sizeof(all) / sizeof(all[0]) };

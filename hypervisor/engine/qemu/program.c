@@ -10,6 +10,7 @@
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -115,22 +116,34 @@ void qemu_program_begin(struct assembly *assembly)
     assembly_allow_device(assembly, "/dev/urandom");
 }
 
-static bool add_device(const struct jail *jail, const char *path)
+// Those above the absolute `path`, in the jail.
+static bool make_folders(const char *path)
 {
     char folder[PATH_MAX];
-    text_copy(folder, sizeof(folder), path + 1);
-    *strrchr(folder, '/') = '\0';
-    return (mkdir(folder, 0755) == 0 || errno == EEXIST) && jail_add_device(jail, path);
+    for (const char *end = strchr(path + 1, '/'); end != NULL; end = strchr(end + 1, '/')) {
+        text_copy(folder, (size_t)(end - path), path + 1);
+        if (mkdir(folder, 0755) != 0 && errno != EEXIST)
+            return false;
+    }
+    return true;
 }
 
 // QEMU finds its own descriptors in /proc, which shows nothing else.
 static bool furnish(const struct jail *jail)
 {
     const struct assembly *assembly = jail->context;
+    const struct rlimit pinned = {assembly->pinned_bytes, assembly->pinned_bytes};
     for (unsigned i = 0; i < assembly->device_count; i++) {
-        if (!add_device(jail, assembly->devices[i]))
+        if (!make_folders(assembly->devices[i]) || !jail_add_device(jail, assembly->devices[i]))
             return false;
     }
+    for (unsigned i = 0; i < assembly->link_count; i++) {
+        if (!make_folders(assembly->links[i].path) ||
+            symlink(assembly->links[i].target, assembly->links[i].path + 1) != 0)
+            return false;
+    }
+    if (pinned.rlim_max != 0 && setrlimit(RLIMIT_MEMLOCK, &pinned) != 0)
+        return false;
     return mkdir("proc", 0755) == 0 &&
            mount("proc", "proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, "subset=pid") == 0;
 }

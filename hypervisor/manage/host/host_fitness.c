@@ -15,6 +15,7 @@
 #include "hypervisor/vm/hardware/bridge.h"
 #include "hypervisor/vm/hardware/cpu_features.h"
 #include "hypervisor/vm/nvram/swtpm_process.h"
+#include "hypervisor/vm/passthrough/passthrough.h"
 
 static bool has_network(const struct card_options *card, struct text *why)
 {
@@ -67,7 +68,8 @@ static bool has_cpu(const struct machine_options *machine, struct text *why)
 bool host_fitness_check_hardware(const struct vm *vm, struct text *why)
 {
     const struct hardware *hardware = &vm->machine.hardware;
-    return (!hardware->has_tpm || swtpm_is_installed(why)) && has_cpu(&vm->machine, why);
+    return (!hardware->has_tpm || swtpm_is_installed(why)) && has_cpu(&vm->machine, why) &&
+           passthrough_check(&vm->machine, why);
 }
 
 bool host_fitness_check(const struct vm *vm, bool is_thorough, struct text *why)

@@ -5,7 +5,8 @@
 
 #include "hypervisor/vm/vm.h"
 
-// Only the TPM emulator and the CPU baseline. False with a phrase in `why`.
+// Only the TPM emulator, the CPU baseline and the pass-through devices. False with a phrase in
+// `why`.
 bool host_fitness_check_hardware(const struct vm *vm, struct text *why);
 // A file on a volume is the same for all hosts, and looking at it takes a lock from the one that
 // uses it. So only `is_thorough` does; otherwise the volume must be mounted. False with a phrase in

@@ -183,6 +183,7 @@ static bool isolate(const struct site *site, struct vm *clone, struct text *why)
             !plan_connect_nic(card, networks[i], why) || !vm_access_grant_bridge(clone, card, why))
             return false;
     }
+    clone->machine.hardware.passed_count = 0; // it may be a NIC, which nothing would isolate
     clone->on_host_shutdown = VM_HOST_SHUTDOWN_POWER_OFF;
     return vm_save(clone, clone->directory, why);
 }

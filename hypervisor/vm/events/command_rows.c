@@ -75,6 +75,7 @@ const struct command_event_row lunvm_command_rows[] = {
     {.name = "list"},
     {.name = "listen"},
     {.name = "metrics"},
+    {.name = "passthrough"},
     {.name = "plan list"},
     {.name = "plan serve"},
     {.name = "plan show"},

@@ -34,6 +34,10 @@ void assembly_deinit(struct assembly *assembly)
         close(assembly->files[--assembly->file_count]);
     while (assembly->device_count > 0)
         free(assembly->devices[--assembly->device_count]);
+    while (assembly->link_count > 0) {
+        free(assembly->links[--assembly->link_count].path);
+        free(assembly->links[assembly->link_count].target);
+    }
 }
 
 void assembly_fail(struct assembly *assembly, int code, const char *format, ...)
@@ -113,6 +117,13 @@ void assembly_allow_device(struct assembly *assembly, const char *path)
     }
     CHECK(assembly->monitor == NULL && assembly->device_count < ASSEMBLY_DEVICES_MAX);
     assembly->devices[assembly->device_count++] = copy_text(path);
+}
+
+void assembly_add_link(struct assembly *assembly, const char *path, const char *target)
+{
+    CHECK(assembly->monitor == NULL && assembly->link_count < ASSEMBLY_DEVICES_MAX);
+    assembly->links[assembly->link_count].path = copy_text(path);
+    assembly->links[assembly->link_count++].target = copy_text(target);
 }
 
 // --- either way ----------------------------------------------------------------------------------

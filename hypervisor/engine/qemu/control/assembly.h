@@ -9,7 +9,7 @@
 #include "hypervisor/engine/qemu/control/monitor.h"
 #include "hypervisor/vm/jail.h"
 
-enum { ASSEMBLY_ARGUMENTS_MAX = 512, ASSEMBLY_DEVICES_MAX = 32 };
+enum { ASSEMBLY_ARGUMENTS_MAX = 512, ASSEMBLY_DEVICES_MAX = 96 };
 
 struct assembly {
     struct monitor *monitor; // NULL: QEMU has not started
@@ -19,7 +19,11 @@ struct assembly {
     char *arguments[ASSEMBLY_ARGUMENTS_MAX + 1];
     int files[JAIL_FILES_MAX];
     char *devices[ASSEMBLY_DEVICES_MAX];
-    unsigned argument_count, file_count, device_count;
+    struct {
+        char *path, *target;
+    } links[ASSEMBLY_DEVICES_MAX];
+    unsigned argument_count, file_count, device_count, link_count;
+    uint64_t pinned_bytes; // of memory that QEMU may lock; 0: the default
     bool has_usb; // devices/usb_controller.h
 };
 
@@ -74,5 +78,7 @@ void assembly_add_argument(struct assembly *assembly, const char *argument);
 struct name assembly_copy_file(struct assembly *assembly, const char *title, const char *path);
 // The same for an option that names a file.
 void assembly_add_copy(struct assembly *assembly, const char *option, const char *path);
-// QEMU may open this character device of the host, which is in /dev or one directory below.
+// QEMU may open this character device of the host.
 void assembly_allow_device(struct assembly *assembly, const char *path);
+// QEMU finds this symbolic link in its jail.
+void assembly_add_link(struct assembly *assembly, const char *path, const char *target);

@@ -45,6 +45,12 @@ static void keep_padding_from_smm(const struct driver *driver, struct assembly *
                             machine->memory_bytes);
 }
 
+// A device that is passed through may write to any page, so all of them are pinned.
+static bool has_balloon(const struct machine_options *machine)
+{
+    return machine->hardware.passed_count == 0;
+}
+
 static void assemble(void *own, struct driver *driver, struct assembly *assembly)
 {
     const struct machine_options *machine = driver->machine;
@@ -55,9 +61,11 @@ static void assemble(void *own, struct driver *driver, struct assembly *assembly
     keep_padding_from_smm(driver, assembly);
     assembly_add_option(assembly, "-m", "size=%" PRIu64 "B,maxmem=%" PRIu64 "B",
                         first_bytes(driver), first_bytes(driver) + spare);
-    assembly_add_to_root(assembly, ROOT_SLOT_BALLOON,
-                         MEMBERS(STRING("driver", "virtio-balloon-pci"), STRING("id", "balloon"),
-                                 FLAG("deflate-on-oom", true), FLAG("free-page-reporting", true)));
+    if (has_balloon(machine))
+        assembly_add_to_root(assembly, ROOT_SLOT_BALLOON,
+                             MEMBERS(STRING("driver", "virtio-balloon-pci"),
+                                     STRING("id", "balloon"), FLAG("deflate-on-oom", true),
+                                     FLAG("free-page-reporting", true)));
     if (spare == 0)
         return;
     add_backend(assembly, "spare-ram", spare, machine->pages);
@@ -110,13 +118,13 @@ static bool obey(void *own, struct driver *driver, const struct message *order,
     const struct machine_options *machine = driver->machine;
     uint64_t steps = (order->number + MACHINE_MEMORY_BYTES_STEP - 1) / MACHINE_MEMORY_BYTES_STEP;
     (void)files;
-    if (order->what == ORDER_LEND)
+    if (order->what == ORDER_LEND && has_balloon(machine))
         driver_command(driver, "balloon",
                        MEMBERS(NUMBER("value", first_bytes(driver) - order->number)));
     if (order->what == ORDER_GROW && machine_spare_memory(machine) > 0)
         set_property(driver, "/machine/peripheral/spare", "requested-size",
                      steps * MACHINE_MEMORY_BYTES_STEP);
-    if (order->what == ORDER_ASK)
+    if (order->what == ORDER_ASK && has_balloon(machine))
         report_statistics(own, driver);
     return order->what == ORDER_LEND || order->what == ORDER_GROW || order->what == ORDER_ASK;
 }

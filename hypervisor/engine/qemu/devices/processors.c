@@ -7,9 +7,10 @@
 #include "hypervisor/vm/hardware/topology.h"
 
 // The levels are spelled out: "max" differs between the versions of QEMU.
+// Without xsaveopt, version 7.2 refuses CR4.OSXSAVE, and Linux hangs.
 #define EMULATED_MODEL "qemu64"
 #define EMULATED_V2    ",+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq"
-#define EMULATED_V3    ",+avx,+avx2,+bmi1,+bmi2,+f16c,+fma,+abm,+movbe,+xsave"
+#define EMULATED_V3    ",+avx,+avx2,+bmi1,+bmi2,+f16c,+fma,+abm,+movbe,+xsave,+xsaveopt"
 
 struct processors {
     struct guest_cpu cpu; // with KVM
@@ -69,12 +70,23 @@ static void add_real(struct processors *processors, const struct driver *driver,
     assembly_add_option(assembly, "-cpu", "%s", option.bytes);
 }
 
+// With QEMU's own APIC, a vCPU behind a gap in the APIC IDs gets no interrupts from the others. So
+// such an emulated guest has one socket.
+static struct topology find_topology(const struct driver *driver)
+{
+    const struct machine_options *machine = driver->machine;
+    const struct topology topology = topology_of(&machine->hardware, machine->vcpu_count);
+    if (!driver->is_emulated || (topology.cores & (topology.cores - 1)) == 0)
+        return topology;
+    return (struct topology){1, topology.sockets * topology.cores, topology.threads};
+}
+
 // vCPUs are added in their order, so a destination starts with those that the source has added.
 static void assemble(void *own, struct driver *driver, struct assembly *assembly)
 {
     struct processors *processors = own;
     const struct machine_options *machine = driver->machine;
-    const struct topology topology = topology_of(&machine->hardware, machine->vcpu_count);
+    const struct topology topology = find_topology(driver);
     processors->count = machine->vcpu_count;
     assembly_add_option(assembly, "-smp", "%u,maxcpus=%u,sockets=%u,cores=%u,threads=%u",
                         machine->vcpu_count, topology.sockets * topology.cores * topology.threads,
@@ -87,8 +99,7 @@ static void assemble(void *own, struct driver *driver, struct assembly *assembly
 
 static bool add_vcpu(const struct processors *processors, struct driver *driver)
 {
-    const struct machine_options *machine = driver->machine;
-    const struct topology topology = topology_of(&machine->hardware, machine->vcpu_count);
+    const struct topology topology = find_topology(driver);
     unsigned index = processors->count, core = index / topology.threads;
     TEXT(type, 64);
     text_add(&type, "%s-x86_64-cpu",

@@ -36,6 +36,7 @@ static const struct field fields_settings[] = {
     {FIELD("limit", TEXT, "Most memory that the VM may keep, or none")},
     {FIELD("shares", NUMBER, "Weight when memory is short")},
     {FIELD("vcpus", NUMBER, "Number of vCPUs, 1 to 64")},
+    {FIELD("vcpus_max", NUMBER, "vCPUs that a VM on QEMU can get while it runs; 0: none")},
     {FIELD("sockets", NUMBER, "Processor sockets")},
     {FIELD("cores", NUMBER, "Cores in each socket")},
     {FIELD("threads", NUMBER, "Threads in each core")},

@@ -742,6 +742,11 @@ tests/unit/test_cpu_SOURCES   := tests/unit/hypervisor/test_cpu.c tests/unit/hyp
 tests/unit/test_cpu_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_cpu_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
 
+UNIT_TESTS += tests/unit/test_qemu_cpu
+tests/unit/test_qemu_cpu_SOURCES   := tests/unit/hypervisor/test_qemu_cpu.c
+tests/unit/test_qemu_cpu_LIBRARIES := hypervisor fs/protocol base
+tests/unit/test_qemu_cpu_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_plan
 tests/unit/test_plan_SOURCES   := tests/unit/hypervisor/test_plan.c
 tests/unit/test_plan_LIBRARIES := hypervisor fs/protocol base

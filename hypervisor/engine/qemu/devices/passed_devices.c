@@ -2,13 +2,13 @@
 #include "hypervisor/engine/qemu/devices/passed_devices.h"
 
 #include "base/text.h"
-#include "hypervisor/errors/codes.h"
+#include "hypervisor/engine/qemu/devices/usb_controller.h"
 #include "hypervisor/vm/passthrough/passthrough.h"
 
 // Besides the guest's memory the kernel pins its ROMs and the like.
 #define PINNED_EXTRA_BYTES (UINT64_C(1) << 30)
 
-enum { USB_SLOT = ROOT_SLOT_FREE + HARDWARE_PASSED_MAX, FIRST_CHASSIS = 100 };
+enum { FIRST_CHASSIS = 100 };
 
 // Of sysfs QEMU needs only the number of the group, which is the end of this link.
 static void allow_function(const char *address, unsigned group, struct assembly *assembly)
@@ -41,30 +41,25 @@ static void add_pci(const struct host_device *device, unsigned index, struct ass
     }
 }
 
-// The controller is not that of the tablet, so it is there without a screen and needs no hub.
-static void add_usb(const struct host_device *device, bool is_first, struct assembly *assembly)
+static void add_usb(const struct host_device *device, unsigned index, struct assembly *assembly)
 {
-    if (is_first)
-        assembly_add_to_root(assembly, (enum root_slot)USB_SLOT,
-                             MEMBERS(STRING("driver", "qemu-xhci"), STRING("id", "passed-usb"),
-                                     NUMBER("p2", HARDWARE_PASSED_MAX + 1),
-                                     NUMBER("p3", HARDWARE_PASSED_MAX + 1)));
+    usb_controller_add(assembly);
     assembly_allow_device(assembly, device->node);
     assembly_add(assembly, ASSEMBLY_DEVICE,
                  MEMBERS(STRING("driver", "usb-host"), STRING("hostdevice", device->node),
-                         STRING("bus", "passed-usb.0")));
+                         STRING("bus", USB_BUS),
+                         STRING("port", name_of("", USB_PORT_FREE + index).text)));
 }
 
 static void assemble(void *own, struct driver *driver, struct assembly *assembly)
 {
     const struct machine_options *machine = driver->machine;
     struct host_device devices[HARDWARE_PASSED_MAX];
-    unsigned usb_count = 0;
     (void)own;
     assembly->has_failed = !passthrough_take(machine, devices, assembly->why);
     for (unsigned i = 0; i < machine->hardware.passed_count && !assembly->has_failed; i++) {
         if (devices[i].mapping.kind == DEVICE_USB) {
-            add_usb(&devices[i], usb_count++ == 0, assembly);
+            add_usb(&devices[i], i, assembly);
         } else {
             add_pci(&devices[i], i, assembly);
             assembly->pinned_bytes = machine_all_memory(machine) + PINNED_EXTRA_BYTES;

@@ -11,7 +11,7 @@
 #include "hypervisor/vm/log/vm_log.h"
 
 // The RTC counts whole seconds, so a shorter stop is left to the guest's time service.
-enum { LONG_STOP_MS = 3000 };
+enum { LONG_STOP_MS = 3000, ATTEMPTS = 4 };
 
 struct wall_clock {
     const char *agent;   // its socket; NULL: there is none
@@ -36,10 +36,9 @@ static bool ask_agent(const struct wall_clock *clock, bool gives_time, struct te
 }
 
 // Without a time the agent reads the RTC, which keeps an offset that the guest has chosen. The
-// agent for Windows refuses that.
-static void *set_time(void *context)
+// agent for Windows refuses that. False: no agent has answered.
+static bool try_to_set_time(struct wall_clock *clock)
 {
-    struct wall_clock *clock = context;
     TEXT(first, 1);
     TEXT(why, 300);
     if (ask_agent(clock, false, &first) ||
@@ -47,6 +46,15 @@ static void *set_time(void *context)
         clock->is_behind = false;
     else if (why.length > 0)
         vm_log("the guest's clock is behind, and its agent cannot set it: %s", why.bytes);
+    return first.code != CODE_GUEST_SILENT;
+}
+
+// A guest that has just been restored may be slow.
+static void *set_time(void *context)
+{
+    struct wall_clock *clock = context;
+    for (unsigned i = 0; i < ATTEMPTS && !try_to_set_time(clock); i++)
+        continue;
     clock->is_being_set = false;
     return NULL;
 }

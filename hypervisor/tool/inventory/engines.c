@@ -106,6 +106,8 @@ static void add_devices(struct json_object *rows)
     machine.card_count = 0;
     machine.cdroms[0].is_present = machine.cdroms[1].is_present = true;
     add_hardware(rows, machine, "give a guest two CD-ROM drives (--second-cdrom)");
+    add_setting(rows, "vcpus-max", "2", "add vCPUs to a running guest (--vcpus-max)");
+    add_setting(rows, "passthrough", "gpu", "pass PCI and USB devices through (--passthrough)");
 }
 
 // No setting asks for these, so nothing is refused.

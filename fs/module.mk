@@ -22,7 +22,7 @@ PURE += $(addprefix fs/lanes/,pass.c pass_map.c)
 PURE += $(addprefix fs/protocol/,mount_options.c mount_options_foreign.c)
 PURE += fs/quota/quota_limits.c
 PURE += fs/structures/quota_charge.c
-PURE += fs/nbd/nbd_negotiate.c fs/nbd/nbd_transmit.c
+PURE += base/nbd/nbd_negotiate.c base/nbd/nbd_transmit.c
 PURE += fs/tree/tree_node.c
 PURE += fs/protocol/node_names.c
 

@@ -15,42 +15,13 @@
 #include <sys/wait.h>
 
 #include "base/cleanup.h"
+#include "base/nbd/nbd_session.h"
+#include "base/nbd/nbd_socket.h"
 #include "fs/client/tool.h"
-#include "fs/nbd/nbd_session.h"
-
-struct connection {
-    struct nbd_peer peer; // first
-    int socket;
-};
-
-static bool receive_all(struct nbd_peer *self, void *bytes, size_t length)
-{
-    for (size_t done = 0; done < length;) {
-        ssize_t count = TEMP_FAILURE_RETRY(
-            recv(((struct connection *)self)->socket, (char *)bytes + done, length - done, 0));
-        if (count <= 0)
-            return false;
-        done += (size_t)count;
-    }
-    return true;
-}
-
-static bool send_all(struct nbd_peer *self, const void *bytes, size_t length)
-{
-    for (size_t done = 0; done < length;) {
-        ssize_t count =
-            TEMP_FAILURE_RETRY(send(((struct connection *)self)->socket, (const char *)bytes + done,
-                                    length - done, MSG_NOSIGNAL));
-        if (count <= 0)
-            return false;
-        done += (size_t)count;
-    }
-    return true;
-}
 
 static void serve(int socket, struct nbd_export *export, pid_t server)
 {
-    struct connection connection = {{receive_all, send_all}, socket};
+    struct nbd_socket connection = nbd_socket_of(socket);
     struct nbd_session session = {.peer = &connection.peer, .export = export};
     const int on = 1;
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != server)

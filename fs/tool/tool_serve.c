@@ -12,11 +12,11 @@
 #include "base/error.h"
 #include "base/host/local_socket.h"
 #include "base/json.h"
+#include "base/nbd/nbd_session.h"
+#include "base/nbd/nbd_wire.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/nbd/nbd_server.h"
-#include "fs/nbd/nbd_session.h"
-#include "fs/nbd/nbd_wire.h"
 #include "fs/nbd/snapshot_disk.h"
 #include "fs/tool/metrics/metrics_server.h"
 

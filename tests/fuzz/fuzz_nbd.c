@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "fs/nbd/nbd_session.h"
-#include "fs/nbd/nbd_wire.h"
+#include "base/nbd/nbd_session.h"
+#include "base/nbd/nbd_wire.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { DISK_BYTES = (1 << 20) + 1, STRIPE_BYTES = 4096, BAD_OFFSET = 1 << 19 };

@@ -62,7 +62,7 @@ FUZZ_TARGETS      += events
 FUZZ_events       := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/event_block.c
 
 FUZZ_TARGETS      += nbd
-FUZZ_nbd          := $(FUZZ_BASE) fs/nbd/nbd_negotiate.c fs/nbd/nbd_transmit.c
+FUZZ_nbd          := $(FUZZ_BASE) base/nbd/nbd_negotiate.c base/nbd/nbd_transmit.c
 
 FUZZ_TARGETS      += web
 FUZZ_web          := $(FUZZ_BASE) base/escape.c base/json.c $(addprefix hypervisor/web/api/,fields.c members.c) \

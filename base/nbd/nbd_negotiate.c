@@ -5,8 +5,8 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "fs/nbd/nbd_session.h"
-#include "fs/nbd/nbd_wire.h"
+#include "base/nbd/nbd_session.h"
+#include "base/nbd/nbd_wire.h"
 
 enum {
     OPTION_BYTES_MAX = 64 << 10,
@@ -72,6 +72,11 @@ static bool names_export(const struct option *option, struct string name)
     return name.length == 0 || equals(option->session->export->name, name);
 }
 
+static be16_t flags_of(const struct nbd_export *export)
+{
+    return be16_make(export->flags != 0 ? export->flags : EXPORT_FLAGS);
+}
+
 // --- replies -------------------------------------------------------------------------------------
 
 // Its data is `length` bytes of `fields`, and then `text`.
@@ -117,7 +122,7 @@ static enum step open_by_name(struct option *option, bool wants_padding)
         be64_t size;
         be16_t flags;
         uint8_t padding[124];
-    } answer = {be64_make(session->export->size), be16_make(EXPORT_FLAGS), {0}};
+    } answer = {be64_make(session->export->size), flags_of(session->export), {0}};
     if (!names_export(option, take(option, option->left)))
         return end_for(session, "it asked for an unknown export");
     size_t length = sizeof(answer) - (wants_padding ? 0 : sizeof(answer.padding));
@@ -135,20 +140,24 @@ static enum step list_exports(const struct option *option)
                : STEP_END;
 }
 
-// The block sizes are the defaults, so they may be sent to a client that has not asked.
+// The default block sizes may be sent to a client that has not asked. Others are only for QEMU,
+// which asks.
 static enum step describe_export(struct option *option)
 {
+    const struct nbd_export *served = option->session->export;
     const struct __attribute__((packed)) {
         be16_t type;
         be64_t size;
         be16_t flags;
-    } export = {be16_make(NBD_INFO_EXPORT), be64_make(option->session->export->size),
-                be16_make(EXPORT_FLAGS)};
+    } export = {be16_make(NBD_INFO_EXPORT), be64_make(served->size), flags_of(served)};
     const struct __attribute__((packed)) {
         be16_t type;
         be32_t minimum, preferred, maximum;
-    } sizes = {be16_make(NBD_INFO_BLOCK_SIZE), be32_make(1), be32_make(PREFERRED_BYTES),
-               be32_make(NBD_PAYLOAD_BYTES_MAX)};
+    } sizes = {be16_make(NBD_INFO_BLOCK_SIZE),
+               be32_make(served->block_bytes != 0 ? served->block_bytes : 1),
+               be32_make(PREFERRED_BYTES),
+               be32_make(served->payload_bytes_max != 0 ? served->payload_bytes_max
+                                                        : NBD_PAYLOAD_BYTES_MAX)};
     struct string name = take_string(option);
     take(option, take_number(option, sizeof(be16_t)) * sizeof(be16_t));
     if (!is_well_formed(option))

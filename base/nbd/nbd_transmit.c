@@ -5,8 +5,8 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "fs/nbd/nbd_session.h"
-#include "fs/nbd/nbd_wire.h"
+#include "base/nbd/nbd_session.h"
+#include "base/nbd/nbd_wire.h"
 
 enum { DESCRIPTORS_MAX = 16384 }; // in a reply; the client asks again for the rest
 

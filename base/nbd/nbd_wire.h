@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The part of the NBD protocol that a read-only server needs, with the names of its specification
+// The part of the NBD protocol that our servers need, with the names of its specification
 // (doc/proto.md of the NetworkBlockDevice project).
 //
 //   server   greeting                      replies to the option        reply, or chunk
@@ -22,6 +22,8 @@ enum { NBD_FLAG_FIXED_NEWSTYLE = 1 << 0, NBD_FLAG_NO_ZEROES = 1 << 1 }; // of th
 enum {
     NBD_FLAG_HAS_FLAGS = 1 << 0,
     NBD_FLAG_READ_ONLY = 1 << 1,
+    NBD_FLAG_SEND_FLUSH = 1 << 2,
+    NBD_FLAG_SEND_TRIM = 1 << 5,
     NBD_FLAG_CAN_MULTI_CONN = 1 << 8,
 };
 
@@ -47,6 +49,7 @@ enum {
     NBD_CMD_READ = 0,
     NBD_CMD_WRITE = 1,
     NBD_CMD_DISC = 2,
+    NBD_CMD_FLUSH = 3,
     NBD_CMD_TRIM = 4,
     NBD_CMD_WRITE_ZEROES = 6,
     NBD_CMD_BLOCK_STATUS = 7,

@@ -16,6 +16,10 @@ enum {
 struct nbd_export {
     const char *name; // the empty name selects it too
     uint64_t size;
+    // For a server that answers the requests itself; nbd_session_transmit needs all three to be 0.
+    uint16_t flags;                         // NBD_FLAG_* of the transmission; 0: read-only
+    uint32_t block_bytes;                   // of which all ranges are multiples; 0: 1
+    uint32_t payload_bytes_max;             // 0: NBD_PAYLOAD_BYTES_MAX
     const char *contexts[NBD_CONTEXTS_MAX]; // "base:allocation"
     unsigned context_count;
     bool (*read)(struct nbd_export *self, uint64_t offset, void *bytes, size_t length);

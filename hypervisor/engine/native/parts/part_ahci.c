@@ -12,9 +12,9 @@
 
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/engine/channel/vhost_user_driver.h"
 #include "hypervisor/engine/native/boot/boot_order.h"
 #include "hypervisor/engine/native/devices/ahci/ahci.h"
-#include "hypervisor/engine/native/devices/vhost/vhost_user_driver.h"
 #include "hypervisor/engine/native/devices/virtio/vhost_ring.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
 #include "hypervisor/engine/native/parts/parts.h"

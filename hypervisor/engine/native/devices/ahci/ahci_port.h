@@ -9,9 +9,9 @@
 // command starts until they have completed, so an abandoned write cannot overtake a later one.
 #pragma once
 
+#include "hypervisor/engine/channel/block_request.h"
 #include "hypervisor/engine/native/devices/ahci/ahci_dma.h"
 #include "hypervisor/engine/native/devices/ahci/ata.h"
-#include "hypervisor/engine/native/devices/block_request.h"
 
 enum { AHCI_SLOTS = BLOCK_TAGS, AHCI_PORT_BYTES = 0x80 };
 

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/engine/native/devices/vhost/vhost_user_driver.h"
+#include "hypervisor/engine/channel/vhost_user_driver.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/virtio_blk.h>
 #include <linux/virtio_config.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -20,10 +22,11 @@
 
 // The region:  │ ring │ an envelope for each tag │ a buffer for each tag │
 enum {
+    PAGE_BYTES = 4096,
     TAG_DESCRIPTORS = 4, // header, data and status, and one unused
     RING_SIZE = BLOCK_TAGS * TAG_DESCRIPTORS,
-    ENVELOPES_AT = 2 * GUEST_RAM_PAGE_BYTES,
-    BUFFERS_AT = ENVELOPES_AT + GUEST_RAM_PAGE_BYTES,
+    ENVELOPES_AT = 2 * PAGE_BYTES,
+    BUFFERS_AT = ENVELOPES_AT + PAGE_BYTES,
     REGION_BYTES = BUFFERS_AT + BLOCK_TAGS * BLOCK_BUFFER_BYTES,
     SECTOR_BYTES = 512,
     CONFIG_BYTES = VHOST_USER_LUNFS_WAITS_AT + 1,
@@ -34,7 +37,7 @@ struct envelope {
     struct virtio_blk_discard_write_zeroes range;
     uint8_t status;
 };
-_Static_assert(BLOCK_TAGS * sizeof(struct envelope) <= GUEST_RAM_PAGE_BYTES, "in one page");
+_Static_assert(BLOCK_TAGS * sizeof(struct envelope) <= PAGE_BYTES, "in one page");
 
 // --- requests ------------------------------------------------------------------------------------
 
@@ -307,6 +310,20 @@ void vhost_user_driver_drop(struct vhost_user_driver *driver)
 
 // --- life ----------------------------------------------------------------------------------------
 
+static bool map_region(struct vhost_user_driver *driver)
+{
+    int file = driver->region.file = memfd_create("lunvm-drive", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    if (file < 0 || ftruncate(file, REGION_BYTES) != 0 ||
+        fcntl(file, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL) != 0)
+        return false;
+    void *bytes = mmap(NULL, REGION_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    if (bytes == MAP_FAILED)
+        return false;
+    driver->region.bytes = bytes;
+    madvise(bytes, REGION_BYTES, MADV_DONTDUMP);
+    return true;
+}
+
 bool vhost_user_driver_init(struct vhost_user_driver *driver,
                             const struct vhost_user_driver_wires *wires)
 {
@@ -316,10 +333,9 @@ bool vhost_user_driver_init(struct vhost_user_driver *driver,
                                          .kick = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
                                          .call = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
                                          .sector_bytes = SECTOR_BYTES};
-    errno = -guest_ram_init(&driver->region, REGION_BYTES, 0, GUEST_PAGES_SMALL);
-    if (errno != 0)
+    if (!map_region(driver))
         return false;
-    vring_init(&driver->ring, RING_SIZE, driver->region.bytes, GUEST_RAM_PAGE_BYTES);
+    vring_init(&driver->ring, RING_SIZE, driver->region.bytes, PAGE_BYTES);
     return driver->kick >= 0 && watch(driver, driver->call, EPOLLIN) &&
            socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, driver->messages) == 0 &&
            watch(driver, driver->messages[0], EPOLLIN);
@@ -332,7 +348,9 @@ void vhost_user_driver_deinit(struct vhost_user_driver *driver)
     close(driver->messages[1]);
     close(driver->kick);
     close(driver->call);
-    guest_ram_deinit(&driver->region);
+    if (driver->region.bytes != NULL)
+        munmap(driver->region.bytes, REGION_BYTES);
+    close(driver->region.file);
 }
 
 struct block_storage vhost_user_driver_storage(struct vhost_user_driver *driver)

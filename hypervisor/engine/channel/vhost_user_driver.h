@@ -4,13 +4,12 @@
 // works with any kind of guest memory, and needs no dirty log.
 //
 // Requests outlive a connection: each new one gets an empty ring and all that are unanswered.
-// The caller holds the lock of the machine's devices.
+// The caller keeps its threads apart.
 #pragma once
 
 #include <linux/virtio_ring.h>
 
-#include "hypervisor/engine/native/devices/block_request.h"
-#include "hypervisor/engine/native/devices/guest_ram.h"
+#include "hypervisor/engine/channel/block_request.h"
 
 struct vhost_user_driver_wires {
     void (*complete)(void *context, unsigned tag, bool is_good);
@@ -23,7 +22,10 @@ struct vhost_user_driver {
     int socket;      // -1: not connected
     int messages[2]; // from the back end: our end, and its end
     int kick, call;
-    struct guest_ram region;
+    struct {
+        int file;
+        uint8_t *bytes;
+    } region;
     struct vring ring;
     uint16_t offered, answered; // indexes of the ring
     uint32_t unanswered;        // tags

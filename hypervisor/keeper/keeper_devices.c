@@ -171,13 +171,6 @@ static void take_back_disk(struct keeper *keeper, unsigned index)
         path_named_unlink(file);
 }
 
-// The compact engine has one AHCI controller, whose ports are fixed.
-static bool is_fixed(const struct keeper *keeper, enum hardware_bus bus)
-{
-    return bus == HARDWARE_BUS_AHCI &&
-           keeper->vm->machine.hardware.engine == HARDWARE_ENGINE_COMPACT;
-}
-
 static bool add_disk(struct keeper *keeper, enum hardware_bus bus, struct json_object *arguments,
                      struct text *why)
 {
@@ -190,7 +183,7 @@ static bool add_disk(struct keeper *keeper, enum hardware_bus bus, struct json_o
                   "a new disk)");
         return false;
     }
-    if (is_fixed(keeper, bus)) {
+    if (bus == HARDWARE_BUS_AHCI) {
         text_fail(why, CODE_VM_RUNNING, "an AHCI disk cannot be attached while the VM runs");
         return false;
     }
@@ -377,8 +370,8 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
     if (slot == 0)
         return -CODE_NO_DEVICE;
     *why = "an AHCI disk cannot be detached while the VM runs; stop the VM first";
-    if (is_disk(slot) && is_fixed(keeper, hardware_disk_bus(&keeper->vm->machine.hardware,
-                                                            (unsigned)find_in_slot(keeper, slot))))
+    if (is_disk(slot) &&
+        hardware_is_ahci_disk(&keeper->vm->machine.hardware, (unsigned)find_in_slot(keeper, slot)))
         return -CODE_VM_RUNNING;
     *why = "the VM is paused and cannot release the device; run `lunvm resume` first, or use "
            "`lunvm detach --force`";

@@ -214,8 +214,7 @@ static int attach(struct vm *vm, const struct tool_options *options)
     if (tool_is_given(options, "disk-bus") &&
         (options->disk_count == 0 || strchr(cli_value(options->call, "disk-bus"), ',') != NULL))
         return tool_refuse("--disk-bus is one bus here, and applies to the disks of --disk");
-    if (options->disk_count > 0 && wanted_bus(vm, options) == HARDWARE_BUS_AHCI &&
-        vm->machine.hardware.engine == HARDWARE_ENGINE_COMPACT && is_running(vm))
+    if (options->disk_count > 0 && wanted_bus(vm, options) == HARDWARE_BUS_AHCI && is_running(vm))
         return tool_fail(CODE_VM_RUNNING,
                          "%s: an AHCI disk cannot be attached while the VM runs; stop the VM, or "
                          "add --disk-bus virtio",
@@ -248,8 +247,8 @@ static int run_detach(const struct cli_call *call)
 static const struct cli_option attach_options[] = {
     {.name = "disk-bus",
      .value = "BUS",
-     .help = "Bus of the disks; on the compact engine, ahci needs a stopped VM (default: the last "
-             "of the VM's --disk-bus)"},
+     .help =
+         "Bus of the disks; ahci needs a stopped VM (default: the last of the VM's --disk-bus)"},
     {0},
 };
 

@@ -108,6 +108,8 @@ static bool grow(struct vm *vm, const char *wish, const char *size, struct text 
         return false;
     if (hardware_is_ahci_disk(&vm->machine.hardware, (unsigned)index))
         tool_say("The guest sees the new size of an AHCI disk at its next boot.");
+    if (hardware_disk_bus(&vm->machine.hardware, (unsigned)index) == HARDWARE_BUS_NVME)
+        tool_say("The guest sees the new size of an NVMe disk at its next boot.");
     return true;
 }
 

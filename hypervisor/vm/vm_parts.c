@@ -93,6 +93,11 @@ void vm_remove_disk(struct vm *vm, unsigned index)
     vm->disk_count--;
     memmove(vm->disks + index, vm->disks + index + 1,
             (vm->disk_count - index) * sizeof(vm->disks[0]));
+    // A bus that no disk has any more must not keep the VM from migrating, or from another engine.
+    struct hardware *hardware = &vm->machine.hardware;
+    if (index == vm->disk_count && index > 0 &&
+        hardware_disk_bus(hardware, index) > HARDWARE_BUS_AHCI)
+        vm_set_disk_bus(hardware, index, hardware_disk_bus(hardware, index - 1));
 }
 
 // --- cards ---------------------------------------------------------------------------------------

@@ -12,12 +12,14 @@
 #include "hypervisor/engine/qemu/devices/tpm.h"
 #include "hypervisor/engine/qemu/devices/uefi.h"
 #include "hypervisor/engine/qemu/devices/wall_clock.h"
+#include "hypervisor/engine/qemu/disks/cdroms.h"
 #include "hypervisor/engine/qemu/disks/disks.h"
 
 // The board is first, because it has the buses.
 static const struct part *const all[] = {
-    &board_part,  &processors_part, &memory_part, &disks_part,      &nics_part,
-    &screen_part, &uefi_part,       &tpm_part,    &wall_clock_part, &passed_devices_part,
+    &board_part,  &processors_part, &memory_part,         &disks_part,
+    &cdroms_part, &nics_part,       &screen_part,         &uefi_part,
+    &tpm_part,    &wall_clock_part, &passed_devices_part,
 };
 
 enum { PARTS = sizeof(all) / sizeof(all[0]) };

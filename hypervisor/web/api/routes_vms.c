@@ -55,6 +55,7 @@ static const struct field fields_settings[] = {
     {FIELD("tpm", SWITCH, "A TPM 2.0")},
     {FIELD("boot", TEXT, "Boot order: disk,cdrom or cdrom,disk")},
     {FIELD("cdrom", CD, "A CD-ROM drive with this image, empty, or none")},
+    {FIELD("second_cdrom", CD, "On QEMU: another such drive")},
     {FIELD("display", TEXT, "vga or none")},
     {FIELD("clock", TEXT, "utc or local")},
     {FIELD("uuid", TEXT, "The UUID in SMBIOS")},
@@ -244,6 +245,7 @@ const struct route routes_vms[] = {
      .title = "Change the CD of {vm}",
      .fields = {ROUTE_FIELDS({FIELD("file", IMAGE, "The CD image")},
                              {FIELD("eject", FLAG, "Leave the drive empty")},
+                             {FIELD("second", FLAG, "Use the second drive")},
                              {FIELD("force", FLAG, "Even if the guest has locked the tray")})}},
 
     {ROUTE("GET", "/vms/{vm}/snapshots", "listSnapshots", VIEWER, QUERY),

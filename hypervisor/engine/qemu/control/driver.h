@@ -19,6 +19,7 @@
 // Orders that the driver gives itself.
 enum {
     ORDER_RELEASE = 192, // QEMU has removed the device in the slot `index`
+    ORDER_GROWN,         // the export of the disk in the slot `index` has grown
 };
 
 struct driver {

@@ -2,16 +2,17 @@
 #include "hypervisor/engine/qemu/disks/disks.h"
 
 #include "base/text.h"
+#include "hypervisor/engine/qemu/disks/controllers.h"
 #include "hypervisor/engine/qemu/disks/relay.h"
 #include "hypervisor/engine/qemu/disks/rings.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/log/vm_log.h"
 
-enum { FIRST_BOOT_INDEX = 100 }; // leaves room for the kernel and the CD-ROM drives before them
-
 struct disks {
     unsigned queue_count; // of each; QEMU's default would follow the number of vCPUs
     struct relay *relays[MACHINE_CARD_SLOT]; // by slot
+    struct drive drives[MACHINE_CARD_SLOT];  // the same for disks on other buses than virtio
+    enum hardware_bus buses[MACHINE_CARD_SLOT];
 };
 
 // `facts` is NULL unless the disk arrives. The relay does not serve yet.
@@ -30,7 +31,27 @@ static void add_device(const struct disks *disks, struct assembly *assembly, uns
                          MEMBERS(STRING("driver", "vhost-user-blk-pci"),
                                  STRING("chardev", name_of("disk", slot).text),
                                  NUMBER("num-queues", disks->queue_count),
-                                 NUMBER("bootindex", FIRST_BOOT_INDEX + slot)));
+                                 NUMBER("bootindex", BOOT_INDEX_DISKS + slot)));
+}
+
+static void add_disk(struct disks *disks, struct driver *driver, struct assembly *assembly,
+                     unsigned slot, struct json_object *facts)
+{
+    struct drive *drive = &disks->drives[slot];
+    const struct bridge_options options = {.driver = driver,
+                                           .number = slot,
+                                           .path = driver->machine->disks[slot - MACHINE_DISK_SLOT],
+                                           .facts = facts};
+    if (disks->buses[slot] != HARDWARE_BUS_VIRTIO) {
+        drive_add(drive, assembly, &options);
+        if (!assembly->has_failed)
+            controller_add(assembly, slot, disks->buses[slot], drive, &driver->machine->hardware);
+        return;
+    }
+    add_back_end(disks, driver, assembly, slot, facts);
+    if (assembly->monitor != NULL && disks->relays[slot] != NULL)
+        relay_serve(disks->relays[slot]);
+    add_device(disks, assembly, slot);
 }
 
 static void assemble(void *own, struct driver *driver, struct assembly *assembly)
@@ -45,9 +66,9 @@ static void assemble(void *own, struct driver *driver, struct assembly *assembly
         unsigned slot = machine_disk_slot(machine, i);
         struct json_object *facts =
             json_object_object_get(driver->facts, name_of("disk", slot).text);
-        add_back_end(disks, driver, assembly, slot,
-                     facts == NULL && driver->facts != NULL ? no_facts : facts);
-        add_device(disks, assembly, slot);
+        disks->buses[slot] = hardware_disk_bus(&machine->hardware, i);
+        add_disk(disks, driver, assembly, slot,
+                 facts == NULL && driver->facts != NULL ? no_facts : facts);
     }
 }
 
@@ -58,6 +79,8 @@ static void serve(void *own, struct driver *driver)
     for (unsigned slot = MACHINE_DISK_SLOT; slot < MACHINE_CARD_SLOT; slot++) {
         if (disks->relays[slot] != NULL)
             relay_serve(disks->relays[slot]);
+        if (disks->drives[slot].bridge != NULL)
+            bridge_serve(disks->drives[slot].bridge);
     }
 }
 
@@ -65,6 +88,7 @@ static void serve(void *own, struct driver *driver)
 
 static void release(struct disks *disks, struct driver *driver, unsigned slot)
 {
+    drive_remove(&disks->drives[slot], driver);
     if (disks->relays[slot] == NULL)
         return;
     driver_command(driver, "chardev-remove", MEMBERS(STRING("id", name_of("disk", slot).text)));
@@ -72,14 +96,12 @@ static void release(struct disks *disks, struct driver *driver, unsigned slot)
     disks->relays[slot] = NULL;
 }
 
-static void plug(struct disks *disks, struct driver *driver, unsigned slot)
+static void plug(struct disks *disks, struct driver *driver, unsigned slot, enum hardware_bus bus)
 {
     TEXT(why, 500);
     struct assembly assembly = {.monitor = &driver->monitor, .why = &why};
-    add_back_end(disks, driver, &assembly, slot, NULL);
-    if (disks->relays[slot] != NULL)
-        relay_serve(disks->relays[slot]);
-    add_device(disks, &assembly, slot);
+    disks->buses[slot] = bus;
+    add_disk(disks, driver, &assembly, slot, NULL);
     if (assembly.has_failed) {
         vm_log_failure(&why);
         release(disks, driver, slot);
@@ -90,16 +112,19 @@ static void plug(struct disks *disks, struct driver *driver, unsigned slot)
 static bool obey(void *own, struct driver *driver, const struct message *order,
                  const int files[MESSAGE_FILES_MAX])
 {
+    struct disks *disks = own;
     (void)files;
     if (order->index < MACHINE_DISK_SLOT || order->index >= MACHINE_CARD_SLOT)
         return false;
     if (order->what == ORDER_PLUG)
-        plug(own, driver, order->index);
+        plug(disks, driver, order->index, order->number % HARDWARE_BUSES);
+    if (order->what == ORDER_GROWN && controller_can_grow(disks->buses[order->index]))
+        drive_grow(&disks->drives[order->index], driver);
     if (order->what == ORDER_RELEASE) {
-        release(own, driver, order->index);
+        release(disks, driver, order->index);
         driver_report(driver, REPORT_LEFT, order->index, 0);
     }
-    return order->what == ORDER_PLUG || order->what == ORDER_RELEASE;
+    return order->what == ORDER_PLUG || order->what == ORDER_GROWN || order->what == ORDER_RELEASE;
 }
 
 // --- moves ---------------------------------------------------------------------------------------
@@ -113,6 +138,10 @@ static bool tell(void *own, struct driver *driver, struct json_object *facts, st
         if (disks->relays[slot] != NULL)
             json_object_object_add(facts, name_of("disk", slot).text,
                                    relay_tell(disks->relays[slot]));
+        if (disks->drives[slot].bridge != NULL)
+            json_object_object_add(
+                facts, name_of("disk", slot).text,
+                bridge_tell(disks->drives[slot].bridge, disks->drives[slot].bytes));
     }
     return true;
 }
@@ -122,7 +151,9 @@ static bool leave(void *own, struct driver *driver, struct text *why)
     struct disks *disks = own;
     (void)driver;
     for (unsigned slot = MACHINE_DISK_SLOT; slot < MACHINE_CARD_SLOT; slot++) {
-        if (disks->relays[slot] == NULL || relay_leave(disks->relays[slot]))
+        struct bridge *bridge = disks->drives[slot].bridge;
+        if (bridge != NULL ? bridge_leave(bridge)
+                           : disks->relays[slot] == NULL || relay_leave(disks->relays[slot]))
             continue;
         text_fail(why, CODE_EXPORT,
                   "a disk has requests that are not answered yet; let the VM run, and try again");
@@ -138,6 +169,8 @@ static void stay(void *own, struct driver *driver)
     for (unsigned slot = MACHINE_DISK_SLOT; slot < MACHINE_CARD_SLOT; slot++) {
         if (disks->relays[slot] != NULL)
             relay_stay(disks->relays[slot]);
+        if (disks->drives[slot].bridge != NULL)
+            bridge_stay(disks->drives[slot].bridge);
     }
 }
 

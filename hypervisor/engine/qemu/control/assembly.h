@@ -24,7 +24,7 @@ struct assembly {
     } links[ASSEMBLY_DEVICES_MAX];
     unsigned argument_count, file_count, device_count, link_count;
     uint64_t pinned_bytes; // of memory that QEMU may lock; 0: the default
-    bool has_usb; // devices/usb_controller.h
+    bool has_usb;          // devices/usb_controller.h
 };
 
 // An ID of QEMU, or the name by which it knows a descriptor.

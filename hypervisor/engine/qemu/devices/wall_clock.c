@@ -11,7 +11,7 @@
 #include "hypervisor/vm/log/vm_log.h"
 
 // The RTC counts whole seconds, so a shorter stop is left to the guest's time service.
-enum { LONG_STOP_MS = 3000, ATTEMPTS = 4 };
+enum { LONG_STOP_MS = 3000, ATTEMPTS = 12 };
 
 struct wall_clock {
     const char *agent;   // its socket; NULL: there is none

@@ -2,6 +2,7 @@
 // Splits the arguments into options and operands with getopt_long(3), and finds the subcommand.
 // Which words are values of options depends on the subcommand, and options may precede it. So each
 // command is tried with its own options.
+#include <limits.h>
 #include <string.h>
 #include <strings.h>
 
@@ -83,29 +84,35 @@ static struct cli_token option_token(const struct cli_scanner *scanner, int code
     return token;
 }
 
-static bool is_released(const struct cli_program *program, const char *name)
+// 0 for the first release; UINT_MAX if none has the option.
+static unsigned find_release(const struct cli_program *program, const char *name)
 {
-    const char *const *released = program->released_options;
-    while (released != NULL && *released != NULL && strcmp(*released, name) != 0)
-        released++;
-    return released != NULL && *released != NULL;
+    unsigned release = 0;
+    for (const char *const *at = program->released_options; at != NULL && *at != NULL; at++) {
+        if (strcmp(*at, name) == 0)
+            return release;
+        release += **at == '\0';
+    }
+    return UINT_MAX;
 }
 
-// If `word` abbreviates exactly one released option, it becomes another name of that option.
+// If `word` abbreviates exactly one option of the earliest release that it fits, it becomes another
+// name of that option.
 // getopt_long() takes the first exact match, so an option that has this very name still wins.
 static void admit_abbreviation(struct cli_scanner *scanner, const char *word)
 {
     struct option *extra = &scanner->long_options[scanner->long_count];
     const struct option *match = NULL;
+    unsigned earliest = UINT_MAX;
     *extra = (struct option){0};
     size_t length = strncmp(word, "--", 2) == 0 ? strcspn(word + 2, "=") : 0;
     for (const struct option *known = scanner->long_options; known < extra && length > 0; known++) {
-        if (strncmp(known->name, word + 2, length) != 0 ||
-            !is_released(scanner->program, known->name))
+        if (strncmp(known->name, word + 2, length) != 0)
             continue;
-        if (match != NULL)
-            return;
-        match = known;
+        unsigned release = find_release(scanner->program, known->name);
+        if (release <= earliest)
+            match = release < earliest ? known : NULL;
+        earliest = release < earliest ? release : earliest;
     }
     if (match == NULL)
         return;

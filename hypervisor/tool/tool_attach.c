@@ -246,7 +246,7 @@ static int run_detach(const struct cli_call *call)
 
 static const struct cli_option attach_options[] = {
     {.name = "disk-bus",
-     .value = "BUS",
+     .value = "virtio|ahci|virtio-scsi|pvscsi|lsi|lsi-sas|nvme",
      .help =
          "Bus of the disks; ahci needs a stopped VM (default: the last of the VM's --disk-bus)"},
     {0},

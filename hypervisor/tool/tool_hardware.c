@@ -48,7 +48,7 @@ const struct cli_option tool_setting_options[] = {
 
     // Drives
     {.name = "disk-bus",
-     .value = "BUS[,...]",
+     .value = "virtio|ahci|virtio-scsi|pvscsi|lsi|lsi-sas|nvme[,...]",
      .help = "Bus of each disk: virtio or ahci, and on QEMU also virtio-scsi, pvscsi, lsi, lsi-sas "
              "or nvme; the last one applies to all further disks (default: virtio)"},
     {.name = "physical-sector",

@@ -114,19 +114,28 @@ static bool send_release(struct screen *screen, const char *type, struct json_ob
                       MEMBERS(OBJECT("events", events)), &ignored);
 }
 
+static bool release_key(struct screen *screen, uint8_t key)
+{
+    if (!screen_key_exists(key) || screen->held[key])
+        return true;
+    struct json_object *number = MEMBERS(STRING("type", "number"), NUMBER("data", key));
+    bool runs = send_release(screen, "key", MEMBERS(OBJECT("key", number)));
+    usleep(KEY_GAP_US);
+    return runs;
+}
+
 // QEMU drops input while the guest is frozen, and a destination does not know which keys the guest
 // takes for held. So all are released, by the monitor: the VNC server would leave out those that it
-// has not seen pressed.
+// has not seen pressed. The modifiers come first, because they fit into the keyboard's buffer
+// however slowly the guest reads it.
 static void release_after_move(struct screen *screen)
 {
+    static const uint8_t modifiers[] = {0x1d, 0x2a, 0x36, 0x38, 0x9d, 0xb8, 0xdb, 0xdc};
     bool runs = send_release(screen, "btn", MEMBERS(STRING("button", "left")));
-    for (unsigned key = 0; key < KEYS && runs; key++) {
-        if (!screen_key_exists((uint8_t)key) || screen->held[key])
-            continue;
-        struct json_object *number = MEMBERS(STRING("type", "number"), NUMBER("data", key));
-        runs = send_release(screen, "key", MEMBERS(OBJECT("key", number)));
-        usleep(KEY_GAP_US / 4);
-    }
+    for (size_t i = 0; i < sizeof(modifiers) && runs; i++)
+        runs = release_key(screen, modifiers[i]);
+    for (unsigned key = 0; key < KEYS && runs; key++)
+        runs = release_key(screen, (uint8_t)key);
 }
 
 // --- the thread ----------------------------------------------------------------------------------

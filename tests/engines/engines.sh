@@ -9,6 +9,7 @@
 #   work_start NODE [DEVICE]       the guest keeps its memory and that disk busy, and checks both (tests/hosts/prover.c)
 #   work_goes_on NODE [FILE]       it still does, and the disk's file has all that the guest has been promised
 #
+# The nodes in $NEWER_QEMU have the QEMU of Debian 13, from a root in $LIBVIRT_ROOTS.
 # $GUEST_OPTIONS are further words for the guest's kernel, such as groups=e1000 (guest-init).
 # shellcheck disable=SC2016 # scripts for a node's shell, and for the guest's
 . "$REPOSITORY/tests/moving/moving.sh"
@@ -18,6 +19,16 @@ ENGINE=${ENGINE:-qemu}
 GUEST=$BUILD/engines-guest
 vm=$MOUNT/vms/guest
 "$REPOSITORY/tests/engines/build-guest" "$GUEST"
+
+NEWER_ROOT=${LIBVIRT_ROOTS:-$BUILD/libvirt}/trixie
+[ -z "${NEWER_QEMU:-}" ] || "$REPOSITORY/tests/libvirt/build-root" trixie "$NEWER_ROOT"
+
+# _with_qemu_of NODE COMMAND...
+_with_qemu_of() {
+    if [[ " ${NEWER_QEMU:-} " == *" $1 "* ]]; then LUNVM_QEMU_USR=$NEWER_ROOT/tree/usr "${@:2}"; else "${@:2}"; fi
+}
+
+on() { _with_qemu_of "$1" node_exec "$@"; }
 
 engines_start() {
     lun_make "${LUN_MIB:-1024}"
@@ -34,7 +45,7 @@ engines_join() {
         lunfs_mount "$node"
         on "$node" sh -c 'ip link add br0 address 02:99:00:00:00:01 type bridge forward_delay 0 &&
             ip address add 10.99.0.1/24 dev br0 && ip link set br0 up'
-        listen_on "$node"
+        _with_qemu_of "$node" listen_on "$node"
     done
     on "$1" mkdir "$MOUNT/vms"
 }
@@ -88,4 +99,4 @@ control() {
     jq -ce 'select(.id == 1) | .return' <<< "$answer" || fail "$2: $answer"
 }
 
-has_event() { on "$1" lunfs events "$MOUNT" --json | grep -qF "\"$2\""; }
+has_event() { on "$1" lunfs events "$MOUNT" --json | grep -F "\"$2\"" > /dev/null; }

@@ -39,6 +39,7 @@ struct process {
     int output; // what QEMU prints
     pthread_t mover;
     bool has_mover;
+    uint32_t unwanted;     // slots whose device the supervisor waits to see go
     atomic_bool is_paused; // as the supervisor wants it
     atomic_bool is_moving; // until ORDER_STAY; the guest's state is not reported meanwhile
     atomic_bool has_shut_down;
@@ -141,6 +142,22 @@ static void begin_move(struct process *process, enum transfer_way way,
     CHECK(pthread_create(&process->mover, NULL, run_transfer, transfer) == 0);
 }
 
+// QEMU obeys every ejection by the guest, also one that nobody has asked for, or not any more. The
+// description still has such a device, so it returns. A move has its thread in the parts, and
+// fails.
+static void settle_removals(struct process *process)
+{
+    for (unsigned slot = 0; slot < MACHINE_SLOTS_END && !process->has_mover; slot++) {
+        uint32_t bit = 1U << slot;
+        uint8_t what = (process->unwanted & bit) != 0 ? ORDER_RELEASE : ORDER_RETURN;
+        if ((atomic_fetch_and(&process->driver.removed, ~bit) & bit) == 0)
+            continue;
+        process->unwanted &= ~bit;
+        parts_obey(&process->parts, &(struct message){what, (uint8_t)slot, 0},
+                   (int[MESSAGE_FILES_MAX]){-1, -1});
+    }
+}
+
 static void stay(struct process *process)
 {
     if (!process->has_mover)
@@ -152,6 +169,7 @@ static void stay(struct process *process)
     apply_state(process);
     process->is_moving = false;
     parts_have_stayed(&process->parts);
+    settle_removals(process);
 }
 
 static void obey(struct process *process, const struct message *order, int files[MESSAGE_FILES_MAX])
@@ -164,9 +182,14 @@ static void obey(struct process *process, const struct message *order, int files
         begin_move(process, order->index, files);
     } else if (order->what == ORDER_STAY) {
         stay(process);
+    } else if (order->what == ORDER_RELEASE) {
+        settle_removals(process);
+    } else if (order->what == ORDER_KEEP) {
+        process->unwanted &= ~(1U << order->index);
     } else if (order->what == ORDER_EXPECT_LOSS) {
         driver_expect_loss(&process->driver, order->number != 0);
     } else {
+        process->unwanted |= order->what == ORDER_EJECT ? 1U << order->index : 0;
         parts_obey(&process->parts, order, files);
     }
 }

@@ -164,6 +164,14 @@ static bool misses_writes(struct run *run)
     return json_number(json_object_object_get(version, "qemu"), "major") < 9;
 }
 
+static bool has_all_devices(const struct run *run)
+{
+    if (run->transfer->parts->driver->removed == 0)
+        return true;
+    text_fail(run->why, CODE_BUSY, "the guest has ejected a device meanwhile; try again");
+    return false;
+}
+
 static bool send_guest(struct run *run)
 {
     const struct departure_wish *wish = &run->wish;
@@ -178,7 +186,7 @@ static bool send_guest(struct run *run)
                wish->downtime_ms < DOWNTIME_MS_MAX ? wish->downtime_ms : DOWNTIME_MS_MAX),
         NUMBER("cpu-throttle-initial", 50), NUMBER("cpu-throttle-increment", 20));
     return begin_migration(run, "migrate", parameters) && await_migration(run, look_at_copy) &&
-           parts_leave(transfer->parts, run->why) &&
+           has_all_devices(run) && parts_leave(transfer->parts, run->why) &&
            section_put_number(&run->peer, "frozen", transfer->is_paused ? 0 : transfer->frozen_ns);
 }
 

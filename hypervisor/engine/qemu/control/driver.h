@@ -19,6 +19,7 @@
 // Orders that the driver gives itself.
 enum {
     ORDER_RELEASE = 192, // QEMU has removed the device in the slot `index`
+    ORDER_RETURN,        // the same, but nobody has asked for that: it is plugged in again
     ORDER_GROWN,         // the export of the disk in the slot `index` has grown
 };
 
@@ -33,6 +34,7 @@ struct driver {
     int console;
     int channel;
     int deferred[2];
+    _Atomic uint32_t removed; // slots whose device is gone from QEMU, and not yet from its part
     struct monitor monitor;
     pthread_mutex_t lock; // of these three
     uint64_t lacking_disks;

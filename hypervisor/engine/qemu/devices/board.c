@@ -128,7 +128,6 @@ static void assemble(void *own, struct driver *driver, struct assembly *assembly
     add_boot_files(&driver->machine->boot, assembly);
 }
 
-// QEMU cannot take back a request to eject, so ORDER_KEEP does nothing.
 static bool obey(void *own, struct driver *driver, const struct message *order,
                  const int files[MESSAGE_FILES_MAX])
 {
@@ -153,11 +152,13 @@ static void note_clock(const struct board *board, const struct driver *driver, i
         driver_report(driver, REPORT_CLOCK, 0, 0);
 }
 
-static void note_removal(const struct driver *driver, const char *id)
+static void note_removal(struct driver *driver, const char *id)
 {
     for (unsigned slot = MACHINE_DISK_SLOT; slot < MACHINE_SLOTS_END; slot++) {
-        if (strcmp(id, name_of("slot", slot).text) == 0)
-            driver_defer(driver, ORDER_RELEASE, slot);
+        if (strcmp(id, name_of("slot", slot).text) != 0)
+            continue;
+        driver->removed |= 1U << slot;
+        driver_defer(driver, ORDER_RELEASE, slot);
     }
 }
 

@@ -45,12 +45,11 @@ static void add_network(struct assembly *assembly, const char *id, const struct 
 }
 
 // There is no boot ROM: its size would have to be the same on all hosts.
-static void add_nic(struct assembly *assembly, unsigned slot, const struct nic_order *nic)
+static void add_device(struct assembly *assembly, unsigned slot, const struct nic_order *nic)
 {
     const struct name network = name_of("network", slot);
     TEXT(mac, 20);
     card_add_mac(&mac, nic->card.mac);
-    add_network(assembly, network.text, &nic->files);
     struct json_object *device =
         MEMBERS(STRING("driver", card_model_driver(nic->card.model)),
                 STRING("netdev", network.text), STRING("mac", mac.bytes), STRING("romfile", ""));
@@ -61,6 +60,12 @@ static void add_nic(struct assembly *assembly, unsigned slot, const struct nic_o
         json_add_number(device, "vectors", 2 * nic->files.count + 2);
     }
     assembly_add_in_slot(assembly, slot, device);
+}
+
+static void add_nic(struct assembly *assembly, unsigned slot, const struct nic_order *nic)
+{
+    add_network(assembly, name_of("network", slot).text, &nic->files);
+    add_device(assembly, slot, nic);
 }
 
 // An arriving guest keeps the MTU that it was told.
@@ -131,6 +136,18 @@ static void plug(struct nics *nics, struct driver *driver, const struct message 
     driver_report(driver, assembly.has_failed ? REPORT_REFUSED : REPORT_PLUGGED, order->index, 0);
 }
 
+// Its network has stayed.
+static void plug_again(struct driver *driver, unsigned slot, const struct nic_order *nic)
+{
+    TEXT(why, 500);
+    struct assembly assembly = {.monitor = &driver->monitor, .why = &why};
+    add_device(&assembly, slot, nic);
+    if (assembly.has_failed)
+        vm_log_failure(&why);
+    else
+        set_link(driver, slot, nic);
+}
+
 static bool obey(void *own, struct driver *driver, const struct message *order,
                  const int files[MESSAGE_FILES_MAX])
 {
@@ -152,8 +169,10 @@ static bool obey(void *own, struct driver *driver, const struct message *order,
         release(driver, order->index, nic);
         driver_report(driver, REPORT_LEFT, order->index, 0);
     }
-    return order->what == ORDER_PLUG || order->what == ORDER_NIC_LINK ||
-           order->what == ORDER_RELEASE;
+    if (order->what == ORDER_RETURN && nic->files.count > 0)
+        plug_again(driver, order->index, nic);
+    return order->what == ORDER_PLUG || order->what == ORDER_RETURN ||
+           order->what == ORDER_NIC_LINK || order->what == ORDER_RELEASE;
 }
 
 // --- moves ---------------------------------------------------------------------------------------

@@ -124,7 +124,12 @@ static bool obey(void *own, struct driver *driver, const struct message *order,
         release(disks, driver, order->index);
         driver_report(driver, REPORT_LEFT, order->index, 0);
     }
-    return order->what == ORDER_PLUG || order->what == ORDER_GROWN || order->what == ORDER_RELEASE;
+    if (order->what == ORDER_RETURN) {
+        release(disks, driver, order->index);
+        plug(disks, driver, order->index, disks->buses[order->index]);
+    }
+    return order->what == ORDER_PLUG || order->what == ORDER_GROWN || order->what == ORDER_RETURN ||
+           order->what == ORDER_RELEASE;
 }
 
 // --- moves ---------------------------------------------------------------------------------------

@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/local_socket.h"
 #include "base/host/socket_files.h"
 #include "base/memory.h"
@@ -22,7 +23,7 @@
 
 #define BIT(feature) (UINT64_C(1) << (feature))
 
-enum { CONFIG_BYTES = 60, RETRY_MS = 50, PATIENCE_S = 10 };
+enum { CONFIG_BYTES = 60, RETRY_MS = 50, PATIENCE_S = 10, SPACE_PROBE_MS = 5000 };
 
 static const uint64_t protocol_features =
     BIT(VHOST_USER_PROTOCOL_F_MQ) | BIT(VHOST_USER_PROTOCOL_F_LOG_SHMFD) |
@@ -43,6 +44,7 @@ struct relay {
     bool has_left;         // `back` was shut down for that
     bool is_missed;        // the log says so
     bool waits_for_space;
+    uint64_t probe_ms; // when that is no longer assumed of stopped rings; 0: the export has said it
     uint32_t unanswered; // rings that have stopped with requests in the inflight region
     uint64_t features;   // 0: not known yet, as the next
     uint8_t config[CONFIG_BYTES];
@@ -78,6 +80,15 @@ static void make_sectors_small(uint8_t *config)
            sizeof(min_io_size));
 }
 
+// QEMU stops the rings of a paused guest, and the export then forgets what waited. Only running the
+// guest shows whether there is space again, so that is tried now and then.
+static void note_space(struct relay *relay, bool waits)
+{
+    bool is_forgotten = relay->waits_for_space && !waits && relay->unanswered != 0;
+    relay->probe_ms = is_forgotten ? clock_now_ms(CLOCK_MONOTONIC) + SPACE_PROBE_MS : 0;
+    relay->waits_for_space = waits || is_forgotten;
+}
+
 // QEMU is told if the disk has grown.
 static bool read_config(struct relay *relay, int back)
 {
@@ -91,7 +102,7 @@ static bool read_config(struct relay *relay, int back)
                                                          .answer = &config,
                                                          .answer_size = size}))
         return false;
-    relay->waits_for_space = config.bytes[VHOST_USER_LUNFS_WAITS_AT] != 0;
+    note_space(relay, config.bytes[VHOST_USER_LUNFS_WAITS_AT] != 0);
     config.bytes[VHOST_USER_LUNFS_WAITS_AT] = 0;
     if (relay->driver->machine->hardware.has_small_sectors)
         make_sectors_small(config.bytes);
@@ -226,6 +237,9 @@ static bool set_up(struct relay *relay, struct rings_message *message, struct ri
     message->files[0] = -1;
     if (request == VHOST_USER_SET_VRING_KICK)
         relay->unanswered &= ~(1U << (message->number & VHOST_USER_RING_MASK));
+    // The ring's stop follows. On this message the export would fail what waits for space.
+    if (request == VHOST_USER_SET_VRING_ENABLE && place->state.num == 0)
+        return true;
     if (relay->back >= 0 && !rings_message_pass(place, relay->back))
         hang_up(relay);
     return request != VHOST_USER_SET_LOG_BASE || answer_number(relay, message, 0);
@@ -282,6 +296,11 @@ static void keep_connected(struct relay *relay)
         hang_up(relay);
     if (relay->back < 0 && !relay->is_away)
         connect_export(relay);
+    if (relay->probe_ms != 0 &&
+        (relay->unanswered == 0 || clock_now_ms(CLOCK_MONOTONIC) >= relay->probe_ms)) {
+        relay->waits_for_space = false;
+        relay->probe_ms = 0;
+    }
     driver_note_disk(relay->driver, relay->slot,
                      !relay->is_away && (relay->back < 0 || relay->waits_for_space));
 }

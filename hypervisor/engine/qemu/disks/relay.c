@@ -42,6 +42,7 @@ struct relay {
     int back;              // to the export; -1: there is none
     bool is_away;          // the disk is, or may become, another host's
     bool has_left;         // `back` was shut down for that
+    bool is_size_untold;   // QEMU has not read the configuration since the disk has grown
     bool is_missed;        // the log says so
     bool waits_for_space;
     uint64_t probe_ms; // when that is no longer assumed of stopped rings; 0: the export has said it
@@ -89,11 +90,17 @@ static void note_space(struct relay *relay, bool waits)
     relay->waits_for_space = waits || is_forgotten;
 }
 
-// QEMU is told if the disk has grown.
-static bool read_config(struct relay *relay, int back)
+// QEMU ignores this while the device is stopped, so it is repeated when that starts.
+static void tell_size(const struct relay *relay)
 {
     const struct vhost_user_header change = {VHOST_USER_BACKEND_CONFIG_CHANGE_MSG,
                                              VHOST_USER_VERSION, 0};
+    if (relay->is_size_untold && relay->front_news >= 0)
+        send(relay->front_news, &change, sizeof(change), MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+static bool read_config(struct relay *relay, int back)
+{
     const uint32_t size = offsetof(struct vhost_user_config, bytes) + CONFIG_BYTES;
     struct vhost_user_config config = {.size = CONFIG_BYTES};
     if (!vhost_user_call(back, &(struct vhost_user_call){.request = VHOST_USER_GET_CONFIG,
@@ -106,8 +113,8 @@ static bool read_config(struct relay *relay, int back)
     config.bytes[VHOST_USER_LUNFS_WAITS_AT] = 0;
     if (relay->driver->machine->hardware.has_small_sectors)
         make_sectors_small(config.bytes);
-    if (relay->front_news >= 0 && memcmp(relay->config, config.bytes, sizeof(uint64_t)) != 0)
-        send(relay->front_news, &change, sizeof(change), MSG_DONTWAIT | MSG_NOSIGNAL);
+    relay->is_size_untold |= memcmp(relay->config, config.bytes, sizeof(uint64_t)) != 0;
+    tell_size(relay);
     memcpy(relay->config, config.bytes, CONFIG_BYTES);
     return true;
 }
@@ -183,9 +190,10 @@ static bool answer_number(const struct relay *relay, const struct rings_message 
     return answer(relay, message, &number, sizeof(number), -1);
 }
 
-static bool answer_config(const struct relay *relay, struct rings_message *message)
+static bool answer_config(struct relay *relay, struct rings_message *message)
 {
     struct vhost_user_config *config = &message->config;
+    relay->is_size_untold = false;
     memset(config->bytes, 0, sizeof(config->bytes));
     memcpy(config->bytes, relay->config, CONFIG_BYTES);
     return config->offset == 0 && answer(relay, message, config, message->header.size, -1);
@@ -237,6 +245,8 @@ static bool set_up(struct relay *relay, struct rings_message *message, struct ri
     message->files[0] = -1;
     if (request == VHOST_USER_SET_VRING_KICK)
         relay->unanswered &= ~(1U << (message->number & VHOST_USER_RING_MASK));
+    if (request == VHOST_USER_SET_VRING_KICK && (message->number & VHOST_USER_RING_MASK) == 0)
+        tell_size(relay);
     // The ring's stop follows. On this message the export would fail what waits for space.
     if (request == VHOST_USER_SET_VRING_ENABLE && place->state.num == 0)
         return true;

@@ -151,6 +151,8 @@ static void connect_export(struct relay *relay)
     }
     if (relay->is_missed)
         vm_log("%s: the disk's back end reconnected", relay->path);
+    // From now on the export may wait for its LUN, however long. One that dies hangs up.
+    setsockopt(back, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){0}, sizeof(struct timeval));
     relay->is_missed = false;
     relay->back = back;
 }

@@ -24,6 +24,7 @@
 #define BIT(feature) (UINT64_C(1) << (feature))
 
 enum { CONFIG_BYTES = 60, RETRY_MS = 50, PATIENCE_S = 10, SPACE_PROBE_MS = 5000 };
+enum { SHORT_MS = 1000, REST_MS_MAX = 30000 };
 
 static const uint64_t protocol_features =
     BIT(VHOST_USER_PROTOCOL_F_MQ) | BIT(VHOST_USER_PROTOCOL_F_LOG_SHMFD) |
@@ -43,6 +44,8 @@ struct relay {
     bool is_away;          // the disk is, or may become, another host's
     bool has_left;         // `back` was shut down for that
     bool is_size_untold;   // QEMU has not read the configuration since the disk has grown
+    uint64_t changed_ms;   // when `back` last came or went
+    uint64_t rest_ms;      // from then until the next attempt
     bool is_missed;        // the log says so
     bool waits_for_space;
     uint64_t probe_ms; // when that is no longer assumed of stopped rings; 0: the export has said it
@@ -54,8 +57,20 @@ struct relay {
 
 // --- the export ----------------------------------------------------------------------------------
 
+// An export cuts off a guest whose ring is invalid, each time. The rest grows, so that this does
+// not fill the logs.
+static void note_loss(struct relay *relay)
+{
+    uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC), longer_ms = 2 * relay->rest_ms + RETRY_MS;
+    bool was_short = !relay->has_left && now_ms - relay->changed_ms < SHORT_MS;
+    relay->rest_ms = !was_short ? 0 : longer_ms < REST_MS_MAX ? longer_ms : REST_MS_MAX;
+    relay->changed_ms = now_ms;
+}
+
 static void hang_up(struct relay *relay)
 {
+    if (relay->back >= 0)
+        note_loss(relay);
     if (relay->back >= 0 && !relay->has_left && !relay->is_missed) {
         vm_log("%s: the disk's back end disconnected; guest I/O waits until it returns",
                relay->path);
@@ -154,6 +169,7 @@ static void connect_export(struct relay *relay)
     // From now on the export may wait for its LUN, however long. One that dies hangs up.
     setsockopt(back, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){0}, sizeof(struct timeval));
     relay->is_missed = false;
+    relay->changed_ms = clock_now_ms(CLOCK_MONOTONIC);
     relay->back = back;
 }
 
@@ -306,7 +322,8 @@ static void keep_connected(struct relay *relay)
 {
     if (relay->has_left)
         hang_up(relay);
-    if (relay->back < 0 && !relay->is_away)
+    if (relay->back < 0 && !relay->is_away &&
+        clock_now_ms(CLOCK_MONOTONIC) >= relay->changed_ms + relay->rest_ms)
         connect_export(relay);
     if (relay->probe_ms != 0 &&
         (relay->unanswered == 0 || clock_now_ms(CLOCK_MONOTONIC) >= relay->probe_ms)) {

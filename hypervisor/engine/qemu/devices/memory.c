@@ -51,6 +51,12 @@ static bool has_balloon(const struct machine_options *machine)
     return machine->hardware.passed_count == 0;
 }
 
+// A huge page that is released loses its reservation, and may be gone when the guest needs it.
+static bool can_release(const struct machine_options *machine)
+{
+    return machine->pages != GUEST_PAGES_HUGETLB;
+}
+
 static void assemble(void *own, struct driver *driver, struct assembly *assembly)
 {
     const struct machine_options *machine = driver->machine;
@@ -65,7 +71,7 @@ static void assemble(void *own, struct driver *driver, struct assembly *assembly
         assembly_add_to_root(assembly, ROOT_SLOT_BALLOON,
                              MEMBERS(STRING("driver", "virtio-balloon-pci"),
                                      STRING("id", "balloon"), FLAG("deflate-on-oom", true),
-                                     FLAG("free-page-reporting", true)));
+                                     FLAG("free-page-reporting", can_release(machine))));
     if (spare == 0)
         return;
     add_backend(assembly, "spare-ram", spare, machine->pages);
@@ -118,7 +124,7 @@ static bool obey(void *own, struct driver *driver, const struct message *order,
     const struct machine_options *machine = driver->machine;
     uint64_t steps = (order->number + MACHINE_MEMORY_BYTES_STEP - 1) / MACHINE_MEMORY_BYTES_STEP;
     (void)files;
-    if (order->what == ORDER_LEND && has_balloon(machine))
+    if (order->what == ORDER_LEND && has_balloon(machine) && can_release(machine))
         driver_command(driver, "balloon",
                        MEMBERS(NUMBER("value", first_bytes(driver) - order->number)));
     if (order->what == ORDER_GROW && machine_spare_memory(machine) > 0)

@@ -18,15 +18,14 @@ enum { PIECE_BYTES = 1 << 20, PATIENCE_S = 60 };
 
 // --- sending -------------------------------------------------------------------------------------
 
-// QEMU reads every page, and the destination gets them all.
+// QEMU reads every page on both sides, which allocates it, also if it is in the balloon.
 static bool meet(struct mover *mover)
 {
     struct manifest *manifest = &mover->departure->manifest;
     if (!section_expect(&mover->machine, "facts"))
         return false;
     manifest->facts = json_tokener_parse((const char *)mover->machine.bytes);
-    manifest->resident_bytes =
-        mover->exports->vm->machine.memory_bytes + manifest->plugged_bytes - manifest->lent_bytes;
+    manifest->resident_bytes = mover->exports->vm->machine.memory_bytes + manifest->plugged_bytes;
     return true;
 }
 

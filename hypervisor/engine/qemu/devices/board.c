@@ -33,6 +33,9 @@ static void add_chipset(const struct hardware *hardware, struct assembly *assemb
     assembly_add_option(assembly, "-uuid", "%s", uuid.bytes);
     assembly_add_option(assembly, "-global", "ICH9-LPC.disable_s3=1");
     assembly_add_option(assembly, "-global", "ICH9-LPC.disable_s4=1");
+    // QEMU offers this only if the kernel's vhost has it, so a guest could not go back to
+    // Linux 6.1.
+    assembly_add_option(assembly, "-global", "virtio-device.queue_reset=off");
     // A reset ends the life, and the supervisor decides what follows a panic.
     assembly_add_option(assembly, "-action", "reboot=shutdown,panic=none,watchdog=reset");
     // One bridge has all slots. A root port for each would exhaust the I/O ports, and slow the

@@ -44,12 +44,15 @@ void driver_note_disk(struct driver *driver, unsigned number, bool is_lacking)
     report_disks_and_unlock(driver);
 }
 
-// Nothing is reported here: a drive that lacks its export says so again after each attempt.
+// No loss is reported here: a drive that lacks its export says so again after each attempt.
 void driver_expect_loss(struct driver *driver, bool expects_loss)
 {
     pthread_mutex_lock(&driver->lock);
     driver->expects_loss = expects_loss;
-    pthread_mutex_unlock(&driver->lock);
+    if (driver->lacking_disks == 0)
+        report_disks_and_unlock(driver);
+    else
+        pthread_mutex_unlock(&driver->lock);
 }
 
 void driver_start_thread(void *(*run)(void *context), void *context)

@@ -2,10 +2,12 @@
 #include "hypervisor/engine/qemu/qemu_engine.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -25,7 +27,7 @@
 #include "hypervisor/link/moving/mover.h"
 #include "hypervisor/vm/vm.h"
 
-enum { LAST_WORDS_MS = 3000, STREAM_BUFFER_BYTES = 512 << 10 };
+enum { WAITING_BYTES_MAX = 32 << 10, LAST_WORDS_MS = 3000, STREAM_BUFFER_BYTES = 512 << 10 };
 
 // In memory that is shared with the driver. The life's process is QEMU itself.
 struct qemu_life {
@@ -87,10 +89,20 @@ static void end(struct life *life, const struct vm *vm)
     munmap(life->own, sizeof(struct qemu_life));
 }
 
+// The driver takes no orders while QEMU waits for a disk. Those that come at intervals must not
+// take the room of the one that resumes the guest afterwards.
+static bool has_room(const struct life *life, const struct message *order)
+{
+    int waiting = 0;
+    bool recurs =
+        order->what == ORDER_ASK || order->what == ORDER_LEND || order->what == ORDER_GROW;
+    return !recurs || ioctl(life->channel, SIOCOUTQ, &waiting) != 0 || waiting < WAITING_BYTES_MAX;
+}
+
 static bool give_order(const struct life *life, const struct message *order, const int *files,
                        unsigned file_count)
 {
-    return message_send_files(life->channel, order, files, file_count);
+    return has_room(life, order) && message_send_files(life->channel, order, files, file_count);
 }
 
 static bool plug_card(const struct life *life, unsigned slot, const struct card_options *card,

@@ -14,6 +14,7 @@
 #include "hypervisor/link/moving/departure.h"
 
 enum { LOOK_MS = 100, DOWNTIME_MS_MAX = 2000000, THROTTLE_MAX = 99, THROTTLED_MS_MAX = 5000 };
+enum { EMULATED_DOWNTIME_MS = 300 }; // an emulator copies too slowly for lunvm's default
 enum { SNAPSHOT_ROUNDS = 2, PAGE_BYTES = 4096 };
 #define NO_BANDWIDTH_LIMIT (UINT64_C(1) << 40)
 
@@ -103,6 +104,8 @@ static bool get_wish(struct run *run)
     if (!section_expect(&run->peer, "wish") || run->peer.length != sizeof(run->wish))
         return false;
     memcpy(&run->wish, run->peer.bytes, sizeof(run->wish));
+    if (run->transfer->parts->driver->is_emulated && run->wish.downtime_ms == DEPARTURE_DOWNTIME_MS)
+        run->wish.downtime_ms = EMULATED_DOWNTIME_MS;
     return true;
 }
 

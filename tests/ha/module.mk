@@ -13,18 +13,20 @@ tests/unit/test_placement_SOURCES   := tests/ha/test_placement.c
 tests/unit/test_placement_LIBRARIES := hypervisor/manage/placement base
 tests/unit/test_placement_LDLIBS    := -lcmocka
 
-LEDGER_SOURCES := tests/payload/start.S tests/payload/processor.c tests/payload/virtio.c tests/ha/guest/ledger_guest.c
+ROM_SOURCES := tests/payload/start.S tests/payload/processor.c tests/payload/virtio.c tests/ha/guest/board.c
+ROMS        := $(addprefix $(BUILD)/tests/,ledger.rom ledger-slow.rom idle.rom)
 
-tests: $(BUILD)/tests/ledger.rom
-# Under emulation, two entries a second take a third of a CPU.
-tests: $(BUILD)/tests/ledger-slow.rom
-$(BUILD)/tests/ledger-slow.rom: LEDGER_FLAGS := -DPAUSE_MS=2000
-$(BUILD)/tests/ledger.rom $(BUILD)/tests/ledger-slow.rom: $(LEDGER_SOURCES) tests/ha/guest/ledger.h tests/payload/payload.h tests/payload/rom.ld
+tests: $(ROMS)
+$(BUILD)/tests/idle.rom: tests/ha/guest/idle_rom.c
+$(BUILD)/tests/ledger.rom $(BUILD)/tests/ledger-slow.rom: tests/ha/guest/ledger_rom.c tests/ha/guest/writer.c
+# In an emulated host, two entries a second take a third of a CPU.
+$(BUILD)/tests/ledger-slow.rom: ROM_FLAGS := -DPAUSE_MS=2000
+$(ROMS): $(ROM_SOURCES) $(wildcard tests/ha/guest/*.h) tests/payload/payload.h tests/payload/rom.ld
 	@mkdir -p $(@D)
 	@echo "  CC      $@"
-	@gcc -std=gnu11 -O1 $(WARNINGS) $(LEDGER_FLAGS) -I. -ffreestanding -nostdlib -static -fno-pie -no-pie -mno-red-zone \
+	@gcc -std=gnu11 -O1 $(WARNINGS) $(ROM_FLAGS) -I. -ffreestanding -nostdlib -static -fno-pie -no-pie -mno-red-zone \
 	    -mgeneral-regs-only -fno-stack-protector -fcf-protection=none -fno-strict-aliasing \
-	    -Wl,-T,tests/payload/rom.ld,--build-id=none -o $@ $(LEDGER_SOURCES)
+	    -Wl,-T,tests/payload/rom.ld,--build-id=none -o $@ $(filter %.c %.S,$^)
 
 # SCENARIO=name or file; TIME=10m, SEED=n.
 .PHONY: check-ha torture-ha

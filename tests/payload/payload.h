@@ -88,6 +88,7 @@ struct device {
 };
 
 extern struct device devices[SLOTS];
+extern unsigned pci_bus; // of all slots here
 
 uint32_t config_read(unsigned slot, unsigned offset);
 void config_write(unsigned slot, unsigned offset, uint32_t value);

@@ -10,11 +10,15 @@
 
 enum { VENDOR = 0x1af4, DEVICE_BASE = 0x1040, WINDOW = 0xf0000000, WINDOW_BYTES = 0x10000 };
 
+enum { TRANSITIONAL_DISK = 0x10011af4, BAR_BYTES = 0x2000 };
+
 struct device devices[SLOTS];
+unsigned pci_bus;
 
 static void select_word(unsigned slot, unsigned offset)
 {
-    __asm__ volatile("outl %0, %w1" : : "a"(1u << 31 | slot << 11 | offset), "d"(0xcf8));
+    uint32_t address = 1u << 31 | pci_bus << 16 | slot << 11 | offset;
+    __asm__ volatile("outl %0, %w1" : : "a"(address), "d"(0xcf8));
 }
 
 uint32_t config_read(unsigned slot, unsigned offset)
@@ -44,21 +48,32 @@ static unsigned find_capability(unsigned slot, uint8_t id, uint8_t type)
     return at;
 }
 
-static uint8_t *memory_of(unsigned slot)
+// The compact engine's devices have only BAR 0. QEMU's have 4 KiB in BAR 1 and 16 KiB in BAR 4.
+static uint8_t *memory_of(unsigned slot, unsigned bar)
 {
-    return (uint8_t *)(uintptr_t)(WINDOW + slot * WINDOW_BYTES);
+    return (uint8_t *)(uintptr_t)(WINDOW + slot * WINDOW_BYTES + bar * BAR_BYTES);
+}
+
+static uint8_t *map(unsigned slot, unsigned bar)
+{
+    if (bar > 0) // the callers have mapped the first
+        config_write(slot, PCI_BASE_ADDRESS_0 + 4 * bar, (uint32_t)(uintptr_t)memory_of(slot, bar));
+    return memory_of(slot, bar);
 }
 
 static void *find_part(unsigned slot, uint8_t type)
 {
     unsigned at = find_capability(slot, PCI_CAP_ID_VNDR, type);
-    return memory_of(slot) + config_read(slot, at + VIRTIO_PCI_CAP_OFFSET);
+    return map(slot, config_read(slot, at + VIRTIO_PCI_CAP_BAR) & 0xff) +
+           config_read(slot, at + VIRTIO_PCI_CAP_OFFSET);
 }
 
 static void enable_interrupt(unsigned slot)
 {
     unsigned at = find_capability(slot, PCI_CAP_ID_MSIX, 0);
-    volatile uint32_t *entry = (void *)(memory_of(slot) + config_read(slot, at + PCI_MSIX_TABLE));
+    uint32_t table = config_read(slot, at + PCI_MSIX_TABLE);
+    volatile uint32_t *entry =
+        (void *)(map(slot, table & PCI_MSIX_TABLE_BIR) + (table & PCI_MSIX_TABLE_OFFSET));
     entry[0] = LOCAL_APIC;
     entry[2] = VECTOR_DEVICE;
     entry[3] = 0; // not masked
@@ -86,7 +101,7 @@ static void enable_queue(unsigned slot, uint16_t index)
 uint32_t virtio_offered(unsigned slot, uint32_t index)
 {
     config_write(slot, PCI_COMMAND, 0);
-    config_write(slot, PCI_BASE_ADDRESS_0, (uint32_t)(uintptr_t)memory_of(slot));
+    config_write(slot, PCI_BASE_ADDRESS_0, (uint32_t)(uintptr_t)memory_of(slot, 0));
     config_write(slot, PCI_COMMAND, PCI_COMMAND_MEMORY);
     volatile struct virtio_pci_common_cfg *common = find_part(slot, VIRTIO_PCI_CAP_COMMON_CFG);
     common->device_feature_select = index;
@@ -97,7 +112,7 @@ static void drive(unsigned slot, uint16_t queue_count, uint32_t features)
 {
     struct device *device = &devices[slot];
     config_write(slot, PCI_COMMAND, 0);
-    config_write(slot, PCI_BASE_ADDRESS_0, (uint32_t)(uintptr_t)memory_of(slot));
+    config_write(slot, PCI_BASE_ADDRESS_0, (uint32_t)(uintptr_t)memory_of(slot, 0));
     config_write(slot, PCI_COMMAND, PCI_COMMAND_MEMORY | PCI_COMMAND_MASTER);
     device->common = find_part(slot, VIRTIO_PCI_CAP_COMMON_CFG);
     device->config = find_part(slot, VIRTIO_PCI_CAP_DEVICE_CFG);
@@ -122,7 +137,7 @@ void virtio_scan(void)
         uint32_t identity = config_read(slot, PCI_VENDOR_ID);
         uint16_t id = (uint16_t)((identity >> 16) - DEVICE_BASE);
         if ((identity & 0xffff) != VENDOR || id >= sizeof(queue_counts))
-            id = 0;
+            id = identity == TRANSITIONAL_DISK ? VIRTIO_ID_BLOCK : 0;
         // It never flushes. Without this feature each write would be flushed for it.
         if (id != 0 && devices[slot].id == 0)
             drive(slot, queue_counts[id], id == VIRTIO_ID_BLOCK ? 1 << VIRTIO_BLK_F_FLUSH : 0);

@@ -8,7 +8,7 @@ tests/unit/test_web_requests_LDLIBS    := -lcmocka
 
 # What tests/web/cluster.sh needs besides the programs.
 .PHONY: web-cluster
-web-cluster: $(BUILD)/tests/lun_proxy $(BUILD)/tests/ledger.rom $(BUILD)/tests/mock-kvm/lunvm
+web-cluster: $(BUILD)/tests/lun_proxy $(BUILD)/tests/ledger.rom $(BUILD)/tests/idle.rom $(BUILD)/tests/mock-kvm/lunvm
 
 TEST_PROGRAMS += tests/mock-kvm/lunvm
 tests/mock-kvm/lunvm_SOURCES   := $(lunvm_SOURCES) $(wildcard tests/web/mock_kvm/*.c)

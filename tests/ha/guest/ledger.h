@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The disk of the ledger guest (ledger_guest.c), from which ledger.c proves that the VM never ran
+// The disk of the ledger guest (writer.h), from which ledger.c proves that the VM never ran
 // twice. Each boot takes the next empty region, and appends to it one sector at a time:
 //
 //   region 0   │ 1 │ 2 │ 3 │ ... │ 57 │          every entry names its boot, and says how many

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What ledger_guest.c does, as a guest of the KVM mock (tests/web/mock_kvm), for hosts without KVM.
+// What ledger_rom.c does, as a guest of the KVM mock (tests/web/mock_kvm), for hosts without KVM.
 // It is a coroutine that hands each port and register access to lunvm's real devices. All that must
 // outlast a migration is in the guest's memory; on the other side it repeats the current entry.
 #include <linux/pci_regs.h>

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/runtime/environment.h"
+#include "base/text.h"
 
 enum {
     THREADS_MAX = 4, // that may hang
@@ -18,6 +19,7 @@ enum {
     FILE_BYTES_MAX = 32 << 10,
     // Fields of /proc/PID/stat, as proc(5) numbers them.
     FIELD_STATE = 3,
+    FIELD_PARENT = 4,
     FIELD_USER_TIME = 14,
     FIELD_SYSTEM_TIME = 15,
     FIELD_RESIDENT = 24,
@@ -52,6 +54,7 @@ bool process_usage_parse_stat(struct process_usage *process, const char *stat)
             return false;
         fields[i] = strtoull(space + 1, NULL, 10);
     }
+    process->parent = (uint32_t)fields[FIELD_PARENT];
     process->cpu_ms = (fields[FIELD_USER_TIME] + fields[FIELD_SYSTEM_TIME]) * 1000 /
                       (uint64_t)sysconf(_SC_CLK_TCK);
     process->memory_bytes = fields[FIELD_RESIDENT] * (uint64_t)sysconf(_SC_PAGESIZE);
@@ -103,6 +106,22 @@ static bool is_qemu(const char *command)
            strcmp(command, "qemu-kvm") == 0 || strcmp(command, "kvm") == 0;
 }
 
+// On lunvm's QEMU engine the client of an export is a relay, and the guest runs in its sibling.
+static void add_sibling_qemu(struct process_usage *relay, char buffer[FILE_BYTES_MAX])
+{
+    char name[32], children[256], *rest = children;
+    snprintf(name, sizeof(name), "task/%u/children", relay->parent);
+    read_file(relay->parent, name, buffer);
+    text_copy(children, sizeof(children), buffer);
+    for (struct process_usage qemu; (qemu.pid = (uint32_t)strtoul(rest, &rest, 10)) != 0;) {
+        read_file(qemu.pid, "stat", buffer);
+        if (!process_usage_parse_stat(&qemu, buffer) || !is_qemu(qemu.command))
+            continue;
+        relay->cpu_ms += qemu.cpu_ms;
+        relay->memory_bytes += qemu.memory_bytes;
+    }
+}
+
 static void job_release(struct job *job)
 {
     if (atomic_fetch_sub(&job->user_count, 1) == 1)
@@ -119,6 +138,8 @@ static void *run_job(void *argument)
         if (process->is_known && is_qemu(process->command))
             process_usage_parse_guest(process, job->buffer,
                                       read_file(process->pid, "cmdline", job->buffer));
+        if (process->is_known && strcmp(process->command, "lunvm-qemu") == 0)
+            add_sibling_qemu(process, job->buffer);
         atomic_store(&job->done_count, i + 1);
     }
     process_reader_free(job->reader);

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
 # VMs with the ledger guest (guest/ledger.h). The caller defines `on HOST COMMAND...`, and `witness HOST`, which prints the name of
-# the file with that host's output of `ledger follow`. LEDGER and LEDGER_ROM are paths on the hosts.
+# the file with that host's output of `ledger follow`. LEDGER and LEDGER_ROM are paths on the hosts. LEDGER_ENGINE may name an engine.
 
 # ledger_create HOST NAME [OPTION...]
 ledger_create() {
-    on "$1" lunvm create "$2" --firmware "$LEDGER_ROM" --memory 64M --disk 4G "${@:3}"
+    on "$1" lunvm create "$2" --firmware "$LEDGER_ROM" ${LEDGER_ENGINE:+--engine "$LEDGER_ENGINE"} --memory 64M --disk 4G "${@:3}"
 }
 
 # acknowledged NAME [HOST...]: "REGION BOOT COUNT" for each boot that they have seen. A power cut can leave half a line.

@@ -8,6 +8,13 @@
 LEDGER=$TESTS/ledger LEDGER_ROM=$TESTS/ledger.rom
 VMS=$MOUNT/vms
 
+# Without KVM the ledger guest runs on QEMU, or with LEDGER_ON_MOCK=1 on a mock of KVM.
+if ! has_kvm && [ -n "${LEDGER_ON_MOCK:-}" ]; then
+    mount --bind "$TESTS/mock-ledger/lunvm" "$BUILD/lunvm"
+elif ! has_kvm; then
+    LEDGER_ENGINE=qemu
+fi
+
 on() { node_exec "$@"; }
 witness() { echo "$RUN_DIR/$1/log/ledger"; }
 
@@ -122,9 +129,6 @@ step() {
     test_case "$@"
     [ "$TEST_STATUS" -eq 0 ] || exit 1
 }
-
-# Without KVM the ledger guest runs on a mock of it, unless the test has VMs of another kind.
-has_kvm || [ "${NEEDS_KVM:-}" = no ] || mount --bind "$TESTS/mock-ledger/lunvm" "$BUILD/lunvm"
 
 # ha_field NAME MEMBER: from `lunvm ha status` of n1.
 ha_field() { on n1 lunvm ha status --json | jq -r --arg name "$1" ".vms[] | select(.name == \$name) | .$2"; }

@@ -3,22 +3,26 @@
 # The cluster for tests of lunvm-web and the web console: source this file inside tests/lib/contain.
 # It needs the programs and `make web-cluster`. tests/web/serve keeps such a cluster for a developer.
 #
-#   web_cluster_start            nodes n1, n2 and n3, the volume $MOUNT, `lunvm listen`, and the accounts
+#   web_cluster_start            nodes n1, n2 and n3, the volume $MOUNT, `lunvm listen`, and the accounts; without KVM, the
+#                                volume's default engine is QEMU
 #   web_start NODE [OPTION...]   starts lunvm-web and waits until it listens; its log is $RUN_DIR/NODE/log/web
 #   web_stop NODE [SIGNAL]       stops its main process and waits for the end
 #   web_restart NODE [OPTION...]
 #   web_url NODE                 https://127.0.0.1:PORT, relayed to 127.0.0.1:7443 of the node
 #   web_password USER            for viewer, operator, admin, and guest, which has no role
-#   web_vm_create NODE NAME [OPTION...]   a VM in $VMS with a screen and a serial console
+#   web_vm_create NODE NAME [OPTION...]   a VM in $VMS with a screen, which runs tests/ha/guest/idle_rom.c
 #   web_vm_start NODE NAME
 #   web_lun_stall NODE           the node's requests to the LUN hang, until web_lun_resume NODE
 #   web_host_return NODE         boots the node after node_kill, without lunvm-web
 #   web_functions_save           writes $RUN_DIR/functions, which gives another shell these functions
+#   web_mount_plainly            before web_cluster_start: the volume is /mnt/vm, which only this mount namespace sees
 #   on NODE COMMAND...           runs a command on a node
+#
+# The functions of tests/linux/linux.sh give a real guest. A caller may define web_node_prepare NODE, which runs at each boot.
 #
 # Settings, made before this file is sourced:
 #   WEB_PACEMAKER=1   also start Pacemaker, and offer the functions of tests/ha/pacemaker.sh; HA is not enabled
-#   WEB_MOCK_KVM=1    lunvm is the one with the KVM mock and its guest (mock_kvm/guest.h), as on a host without KVM;
+#   WEB_MOCK_KVM=1    lunvm is the one with the mock of KVM (mock_kvm/guest.h), and VMs run on the compact engine;
 #                     this ends if $BUILD/lunvm is built again meanwhile
 #   WEB_STALLABLE     the nodes that web_lun_stall works on (default: n3); their I/O is slower
 #   WEB_PORT          n1's port, followed by those of n2 and n3 (default: free ports)
@@ -28,17 +32,18 @@
 # Each node has its own /run and /var/lib/lunvm-web; the latter survives node_kill.
 # shellcheck disable=SC2016 # scripts for a node's shell
 if [ -n "${WEB_PACEMAKER:-}" ]; then
-    NEEDS_KVM=no . "$REPOSITORY/tests/ha/pacemaker.sh"
+    . "$REPOSITORY/tests/ha/pacemaker.sh"
 else
     . "$REPOSITORY/tests/cluster/prologue.sh"
     . "$REPOSITORY/tests/payload/payload.sh"
 fi
+. "$REPOSITORY/tests/linux/linux.sh"
 
 HOSTS=(n1 n2 n3)
 VMS=$MOUNT/vms
 WEB_STALLABLE=${WEB_STALLABLE-n3}
-WEB_ROM=$TESTS/ledger.rom
-has_kvm || WEB_MOCK_KVM=1
+WEB_ROM=$TESTS/idle.rom
+[ -z "${WEB_MOCK_KVM:-}" ] || WEB_ROM=$TESTS/ledger.rom # any file will do
 
 on() { node_exec "$@"; }
 
@@ -98,6 +103,7 @@ _web_node_start() {
     ln -sfn "/proc/$(node_pid "$node")/ns/net" "$RUN_DIR/$node/network"
     [[ " $WEB_STALLABLE " != *" $node "* ]] || lun_path_watch "$node"
     lunfs_mount "$node"
+    ! declare -F web_node_prepare > /dev/null || web_node_prepare "$node"
     [ -z "${WEB_PACEMAKER:-}" ] || node_prepare "$node"
     _web_daemon "$node" listen lunvm listen
     wait_until 30 "lunvm listen on $node" _web_listens "$node" 7712
@@ -120,6 +126,13 @@ _web_relay_start() {
 
 web_url() { cat "$RUN_DIR/$1/url"; }
 
+web_mount_plainly() {
+    [[ $REPOSITORY != /mnt/* && $BUILD != /mnt/* ]] || return 0
+    mount -t tmpfs lunfs-test /mnt
+    MOUNT=/mnt/vm VMS=/mnt/vm/vms
+    mkdir "$MOUNT"
+}
+
 web_cluster_start() {
     local node
     _web_private_files
@@ -133,6 +146,7 @@ web_cluster_start() {
         _web_node_start "$node"
         _web_relay_start "$node"
     done
+    [ -n "${WEB_MOCK_KVM:-}" ] || has_kvm || on n1 lunvm engines "$MOUNT" --default qemu > /dev/null
     [ -n "${WEB_PACEMAKER:-}" ] || return 0
     wait_until 60 "Pacemaker's configuration" _hurry n1
     for node in "${HOSTS[@]}"; do pacemaker_await "$node" n1; done
@@ -147,7 +161,7 @@ web_host_return() {
 web_functions_save() {
     {
         declare -p REPOSITORY BUILD RUN_DIR PATH TESTS LUN MOUNT MOUNT_OPTIONS VMS HOSTS "${!WEB_@}" "${!NODE_@}" \
-            "${!COROSYNC_@}" SWITCH_PID CLUSTER_NODES
+            "${!COROSYNC_@}" SWITCH_PID CLUSTER_NODES LINUX QUICK_BOOT
         declare -f
     } > "$RUN_DIR/functions"
 }

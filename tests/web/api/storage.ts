@@ -38,9 +38,9 @@ async function testVolumes(admin: Client): Promise<void> {
         await admin.run("PUT", `${volume}/label`, { label: "--help" });
         await admin.run("PUT", `${volume}/io-control`, { latency: "30ms" });
         await admin.run("PUT", `${volume}/io-control`, { latency: false });
-        await admin.run("PUT", `${volume}/cpus`, { default: "x86-64-v2" });
-        assert.equal((await admin.get(`${volume}/cpus`)).default, "x86-64-v2");
+        await admin.fails(/CPU features of .dev.kvm/, "PUT", `${volume}/cpus`, { default: "x86-64-v2" }); // these nodes have no KVM
         await admin.run("PUT", `${volume}/cpus`, { default: "host" });
+        assert.equal((await admin.get(`${volume}/cpus`)).default, "host");
         await admin.run("POST", `${volume}/scrub`, { rate: "1G" });
         await admin.run("POST", `${volume}/trim`);
         await admin.run("POST", `${volume}/slots`, { count: 1 });

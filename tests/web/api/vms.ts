@@ -3,9 +3,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { testCase, waitFor } from "../lib/tap.ts";
-import { interfaces, mockAgent } from "./lib/agent.ts";
 import { Client, withPath } from "./lib/client.ts";
-import { fileOn, mount, on, rom } from "./lib/cluster.ts";
+import { fileOn, mount, on, rom, shell } from "./lib/cluster.ts";
 import type { Json } from "./lib/document.ts";
 import { PING, PONG, WebSocketClient, handshake } from "./lib/streams.ts";
 
@@ -76,42 +75,59 @@ async function testStopped(operator: Client, admin: Client): Promise<void> {
 }
 
 async function testRunning(operator: Client, admin: Client): Promise<void> {
-    const where = () => operator.get("/vms/web").then((vm) => `${vm.status} ${vm.node}`);
+    const where = (name: string) => operator.get(`/vms/${name}`).then((vm) => `${vm.status} ${vm.node}`);
 
     await testCase("a VM starts on another host, pauses, is saved and restored, and resets", async () => {
-        await operator.createVm("web");
+        await operator.createVm("small");
         const steps: [string, Json, string][] = [
             ["start", { host: "n2" }, "running n2"],
             ["pause", {}, "paused n2"],
             ["resume", {}, "running n2"],
             ["reset", {}, "running n2"],
-            ["save", { compress: true }, "saved null"],
+            ["save", {}, "saved null"],
             ["restore", { eager: true }, "running n1"],
         ];
         for (const [action, body, expected] of steps) {
-            await operator.run("POST", `/vms/web/${action}`, body);
-            assert.equal(await where(), expected, action);
+            await operator.run("POST", `/vms/small/${action}`, body);
+            if (action === "reset") await waitFor("the next boot", async () => (await where("small")) !== "starting n2");
+            assert.equal(await where("small"), expected, action);
         }
-        assert.ok((await operator.get("/vm-usage")).find((vm: Json) => vm.name === "web").resident_bytes > 0);
-    });
-
-    await testCase("the guest agent reports addresses, freezes and thaws", async () => {
-        const commands = await mockAgent("n1", "web");
-        assert.deepEqual(await operator.get("/vms/web/addresses"), interfaces);
-        await operator.run("POST", "/vms/web/freeze");
-        await operator.run("POST", "/vms/web/thaw");
-        assert.deepEqual(commands.slice(1), ["guest-fsfreeze-freeze", "guest-fsfreeze-thaw"]);
+        assert.ok((await operator.get("/vm-usage")).find((vm: Json) => vm.name === "small").resident_bytes > 0);
+        await operator.fails(/cannot compress/, "POST", "/vms/small/save", { compress: true });
+        await operator.run("POST", "/vms/small/stop");
+        await admin.run("DELETE", "/vms/small");
     });
 
     // From n2, while the VM runs on n1.
     const remote = await Client.login("n2", "operator");
 
+    await testCase("Linux boots, and its guest agent reports addresses, freezes and thaws", async () => {
+        await shell("linux_create n1 web --disk 16M --display vga");
+        await operator.run("POST", "/vms/web/start");
+        const serial = await WebSocketClient.open(remote, "/vms/web/serial");
+        await serial.expect("login: ", 120);
+        serial.send("root\r");
+        await serial.expect("# ");
+        serial.send("mke2fs /dev/vda > /dev/null && mount -t ext4 /dev/vda /disk; echo mounted=$?\r");
+        await serial.expect("mounted=0", 60);
+        const interfaces = await waitFor("the agent", () => operator.get("/vms/web/addresses"), 60);
+        assert.deepEqual([interfaces[0].name, interfaces[0]["ip-addresses"][0]["ip-address"]], ["lo", "127.0.0.1"]);
+        for (const [action, count] of [["freeze", 1], ["thaw", 0]]) {
+            await operator.run("POST", `/vms/web/${action}`);
+            serial.send("echo frozen=$(ls /run | grep -c isfrozen)\r");
+            await serial.expect(`frozen=${count}`);
+        }
+        await serial.close();
+    });
+
     await testCase("the serial console and the screen are WebSockets, and keys reach the guest", async () => {
         const serial = await WebSocketClient.open(remote, "/vms/web/serial");
-        serial.send("héllo");
-        await serial.expect("héllo");
+        const expectOnScreen = (text: string) => {
+            serial.send(`until grep -q '${text}' /dev/vcs1; do sleep 1; done; echo séen '${text}'\r`);
+            return serial.expect(`séen ${text}`);
+        };
         await remote.run("POST", "/vms/web/keys", { keys: ["a"] });
-        await serial.expect("key 1e");
+        await expectOnScreen("login: a");
         serial.send("", PING);
         await waitFor("a pong", () => serial.opcodes.includes(PONG));
 
@@ -122,8 +138,8 @@ async function testRunning(operator: Client, admin: Client): Promise<void> {
         assert.equal((await screen.read(4)).readUInt32BE(), 0);
         screen.send(Buffer.of(1));
         const size = await screen.read(4);
-        screen.send(Buffer.of(4, 1, 0, 0, 0, 0, 0, "b".charCodeAt(0)));
-        await serial.expect("key 30");
+        for (const isDown of [1, 0]) screen.send(Buffer.of(4, isDown, 0, 0, 0, 0, 0, "b".charCodeAt(0)));
+        await expectOnScreen("login: ab");
         const png = (await remote.expect(200, "GET", "/vms/web/screenshot")).bytes;
         assert.deepEqual([png.toString("latin1", 1, 4), png.readUInt32BE(16)], ["PNG", size.readUInt16BE()]);
         await screen.close();
@@ -153,7 +169,7 @@ async function testRunning(operator: Client, admin: Client): Promise<void> {
         for (const [client, path] of [[operator, "/rebalance/proposal"], [admin, "/rebalance"]] as const)
             assert.ok((await client.run("POST", path, { measure: "1s" })).result, path);
         await operator.run("POST", "/vms/web/stop");
-        assert.equal(await where(), "stopped null");
+        assert.equal(await where("web"), "stopped null");
     });
 }
 

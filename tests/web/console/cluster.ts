@@ -33,6 +33,12 @@ export async function makeVm(name: string, host?: string, ...options: string[]):
     if (host) await shell("web_vm_start", host, name);
 }
 
+/** With the small Linux of tests/linux, which is still booting. */
+export async function makeLinuxVm(name: string, host: string): Promise<void> {
+    await shell("linux_create", host, name, "--disk", "4G", "--display", "vga");
+    await shell("web_vm_start", host, name);
+}
+
 /** Waits until `lunvm show` has these members. */
 export async function expectVm(name: string, wanted: Record<string, unknown>): Promise<void> {
     await waitFor(`${name} to have ${JSON.stringify(wanted)}`, async () => {
@@ -46,5 +52,5 @@ export async function expectVm(name: string, wanted: Record<string, unknown>): P
 /** Waits until the guest has written this to its serial port. `lunvm console` replays the recent output. */
 export async function expectSerial(name: string, text: string): Promise<void> {
     const replay = () => script('timeout 1 lunvm console "$1" < /dev/null || true', name);
-    await waitFor(`the guest to say ${JSON.stringify(text)}`, async () => (await replay()).includes(text), 30);
+    await waitFor(`the guest to say ${JSON.stringify(text)}`, async () => (await replay()).includes(text), 120);
 }

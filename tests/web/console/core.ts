@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 
 import { waitFor } from "../lib/tap";
 import { browserCase, closeBrowser } from "./browser";
-import { expectSerial, expectVm, lunvm, makeVm, MOUNT, script, shell, vmNames } from "./cluster";
+import { expectSerial, expectVm, lunvm, makeLinuxVm, makeVm, MOUNT, script, shell, vmNames } from "./cluster";
 
-await makeVm("web", "n2");
+await makeLinuxVm("web", "n2");
 
 await browserCase(
     "login, the overview, a viewer's limits, and logout",
@@ -37,6 +37,7 @@ await browserCase("a VM is created, started, migrated, shut down and deleted", a
     await user.see("lots", user.dialog.getByRole("alert"));
     await user.submit("Create", { Memory: "64M" });
     await expectVm("db", { vcpus: 3, memory_bytes: 64 << 20, disk_capacity_bytes: [3 * 2 ** 30], status: "stopped" });
+    await shell("eval", 'on n1 lunvm set db --firmware "$WEB_ROM"'); // in place of an installation
 
     await user.choose("Start on a host");
     await user.submit("Start", { Host: "n3" });
@@ -71,20 +72,28 @@ await browserCase("a VM is created, started, migrated, shut down and deleted", a
 
 await browserCase("the screen and the serial console of a VM on another host", async (user) => {
     await user.open("vms", "web", "screen");
+    await expectSerial("web", "login:");
+    await user.see(/^Connected$/);
     const pixel = () => user.page.locator(".viewer canvas").evaluate((canvas: HTMLCanvasElement) => canvas.getContext("2d")?.getImageData(9, 9, 1, 1).data.join());
-    await waitFor("the guest's blue", async () => (await pixel()) === "37,99,217,255");
     await user.click("Grab keyboard");
-    await user.page.keyboard.press("a");
+    // login discards what is typed before it has started the shell, so this is repeated. The command makes the screen blue.
+    await waitFor("a blue screen", async () => {
+        await user.page.keyboard.type("root\nprintf '\\e[44m';clear\n", { delay: 20 });
+        return waitFor("the blue", async () => (await pixel()) === "0,0,168,255", 3);
+    }, 60);
     await user.click("Send Ctrl+Alt+Del");
-    await expectSerial("web", "key 1e\r\nkey 9e\r\nkey 1d\r\nkey 38\r\nkey e0\r\nkey 53");
+    await expectSerial("web", "Ctrl+Alt+Del is ignored");
 
     await user.follow("Serial console");
-    await user.see("key 53", user.page.locator(".xterm-rows"));
+    await user.see("Ctrl+Alt+Del is ignored", user.page.locator(".xterm-rows"));
     await user.click("Grab keyboard");
-    // The guest echoes this; true color is what makes xterm.js set a style attribute.
-    await user.page.keyboard.insertText("\x1b[38;2;1;2;3mgrüß\x1b[m");
-    const colored = user.page.locator(".xterm-rows span", { hasText: "gr" });
-    await waitFor("the colored echo", async () => (await colored.evaluate((span) => getComputedStyle(span).color)) === "rgb(1, 2, 3)");
+    await user.page.keyboard.type("root\n");
+    await user.see("/root #", user.page.locator(".xterm-rows"));
+    // True color is what makes xterm.js set a style attribute.
+    await user.page.keyboard.insertText("clear; printf '\\e[38;2;1;2;3mgr%s\\e[m' üß");
+    await user.page.keyboard.press("Enter");
+    const colored = user.page.locator(".xterm-rows span", { hasText: /^gr/ });
+    await waitFor("the colored text", async () => (await colored.evaluate((span) => getComputedStyle(span).color)) === "rgb(1, 2, 3)");
     await expectSerial("web", "grüß");
 });
 

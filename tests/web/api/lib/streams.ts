@@ -107,8 +107,8 @@ export class WebSocketClient {
     }
 
     /** Reads up to the end of this text. */
-    async expect(text: string): Promise<void> {
-        await waitFor(`the text "${text}"`, () => this.data.includes(text), 20);
+    async expect(text: string, seconds = 20): Promise<void> {
+        await waitFor(`the text "${text}"`, () => this.data.includes(text), seconds);
         await this.read(this.data.indexOf(text) + text.length);
     }
 

@@ -98,7 +98,7 @@ demo:
 
 demo-web:
 	@tests/lib/install-packages build console demo-web
-	@$(MAKE) --no-print-directory -j2 all web-cluster console
+	@$(MAKE) --no-print-directory -j2 all console
 	@BUILD=$(BUILD) exec tests/demo/demo-web
 
 # PARTS="NAME..." runs those parts of tests/parts.table instead, and RECORD=1 writes the measured times to it.

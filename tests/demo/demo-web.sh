@@ -32,7 +32,18 @@ demo_web_works() {
     _demo_web_get /console.js --output /dev/null
     _demo_web_get /api/v1/session --json "{\"user\": \"admin\", \"password\": \"$password\"}"
     expect_equal "the VMs" "$(_demo_web_get /api/v1/vms | jq -r '.[] | .name, .node // .status' | xargs)" \
-        "db n3 template stopped web1 n1 web2 n2"
+        "db n3 template stopped web n2"
+    wait_until 120 "web's address" demo_web_address web
+}
+
+# demo_web_address VM: as its guest agent tells it.
+demo_web_address() { _demo_web_get "/api/v1/vms/$1/addresses" | grep -o '10\.78\.0\.[0-9]*'; }
+
+# demo_web_task PATH JSON
+demo_web_task() {
+    local token
+    token=$(_demo_web_get /api/v1/session | jq -r .csrf_token)
+    _demo_web_get "/api/v1$1?wait=60" --header "X-CSRF-Token: $token" --json "$2" | jq -e 'select(.state == "succeeded") // halt_error | .title'
 }
 
 # Returns the command's exit status.

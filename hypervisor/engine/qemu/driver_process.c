@@ -112,6 +112,15 @@ static void *read_monitor(void *context)
 
 // --- orders --------------------------------------------------------------------------------------
 
+// QEMU aborts if a disk is resized while it is inactive, which that of a stopped guest may be. So
+// ORDER_GROWN waits until the guest runs. It does nothing for a disk that has not grown.
+static void grow_disks(struct process *process)
+{
+    for (unsigned slot = MACHINE_DISK_SLOT; slot < MACHINE_CARD_SLOT; slot++)
+        parts_obey(&process->parts, &(struct message){ORDER_GROWN, (uint8_t)slot, 0},
+                   (int[MESSAGE_FILES_MAX]){-1, -1});
+}
+
 // A guest that is not in the state that the supervisor believes must not go on.
 static void apply_state(struct process *process)
 {
@@ -120,6 +129,8 @@ static void apply_state(struct process *process)
         driver_report(&process->driver, is_paused ? REPORT_PAUSED : REPORT_RUNS, 0, 0);
     else if (!process->has_shut_down)
         kill_qemu(process);
+    if (!is_paused)
+        grow_disks(process);
 }
 
 static void *run_transfer(void *context)
@@ -184,6 +195,9 @@ static void obey(struct process *process, const struct message *order, int files
         stay(process);
     } else if (order->what == ORDER_RELEASE) {
         settle_removals(process);
+    } else if (order->what == ORDER_GROWN) {
+        if (!process->is_paused && !process->is_moving)
+            grow_disks(process);
     } else if (order->what == ORDER_KEEP) {
         process->unwanted &= ~(1U << order->index);
     } else if (order->what == ORDER_EXPECT_LOSS) {

@@ -56,6 +56,7 @@ enum root_slot {
     ROOT_SLOT_VSOCK,
     ROOT_SLOT_MEMORY,
     ROOT_SLOT_USB,
+    ROOT_SLOT_AHCI, // and the next, with a controller in each function
     ROOT_SLOT_FREE = 16,
 };
 void assembly_add_to_root(struct assembly *assembly, enum root_slot slot,

@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 
-enum { SECTOR_BYTES = 512, PHYSICAL_SECTOR_BYTES = 4096 };
+enum { SECTOR_BYTES = 512, PHYSICAL_SECTOR_BYTES = 4096, PCI_FUNCTIONS = 8 };
 enum { HEADS = 16, TRACK_SECTORS = 63, CYLINDERS_MIN = 2, CYLINDERS_MAX = 16383 };
 
 static const struct {
@@ -45,9 +45,22 @@ static uint64_t make_sas_address(const char *serial)
     return UINT64_C(3) << 60 | crc32c(0, serial, strlen(serial));
 }
 
+// QEMU could not plug its disk in again, so it is on the root bus, where the guest cannot eject it.
+static void add_ahci(struct assembly *assembly, const char *id, unsigned rank,
+                     struct json_object *controller)
+{
+    TEXT(address, 16);
+    text_add(&address, "0x%x.%u", ROOT_SLOT_AHCI + rank / PCI_FUNCTIONS, rank % PCI_FUNCTIONS);
+    json_add_text(controller, "id", id);
+    json_add_text(controller, "bus", "pcie.0");
+    json_add_text(controller, "addr", address.bytes);
+    json_add_flag(controller, "multifunction", true);
+    assembly_add(assembly, ASSEMBLY_DEVICE, controller);
+}
+
 // By default the number of queues would follow that of the vCPUs.
 static void add_with_disk(struct assembly *assembly, unsigned slot, enum hardware_bus bus,
-                          struct json_object *disk)
+                          unsigned rank, struct json_object *disk)
 {
     const struct name id = name_of("slot", slot);
     struct json_object *controller = MEMBERS(STRING("driver", models[bus].controller));
@@ -55,7 +68,10 @@ static void add_with_disk(struct assembly *assembly, unsigned slot, enum hardwar
     TEXT(ignored, 1);
     if (bus == HARDWARE_BUS_VIRTIO_SCSI)
         json_add_number(controller, "num_queues", 1);
-    assembly_add_in_slot(assembly, slot, controller);
+    if (bus == HARDWARE_BUS_AHCI)
+        add_ahci(assembly, id.text, rank, controller);
+    else
+        assembly_add_in_slot(assembly, slot, controller);
     bool has_controller = !assembly->has_failed;
     text_add(&place, "%s.0", id.text);
     json_add_text(disk, "bus", place.bytes);
@@ -64,7 +80,7 @@ static void add_with_disk(struct assembly *assembly, unsigned slot, enum hardwar
         monitor_do(assembly->monitor, "device_del", MEMBERS(STRING("id", id.text)), &ignored);
 }
 
-void controller_add(struct assembly *assembly, unsigned slot, enum hardware_bus bus,
+void controller_add(struct assembly *assembly, unsigned slot, enum hardware_bus bus, unsigned rank,
                     const struct drive *drive, const struct hardware *hardware)
 {
     const struct bridge_disk disk = bridge_get_disk(drive->bridge);
@@ -88,5 +104,5 @@ void controller_add(struct assembly *assembly, unsigned slot, enum hardware_bus 
     if (bus == HARDWARE_BUS_LSI_SAS)
         json_add_number(device, "wwn", make_sas_address(disk.serial));
     add_geometry(device, disk.bytes);
-    add_with_disk(assembly, slot, bus, device);
+    add_with_disk(assembly, slot, bus, rank, device);
 }

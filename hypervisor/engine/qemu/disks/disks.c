@@ -13,6 +13,8 @@ struct disks {
     struct relay *relays[MACHINE_CARD_SLOT]; // by slot
     struct drive drives[MACHINE_CARD_SLOT];  // the same for disks on other buses than virtio
     enum hardware_bus buses[MACHINE_CARD_SLOT];
+    unsigned ahci_count;
+    bool has_lost_one; // that the guest had ejected, and that could not be returned
 };
 
 // `facts` is NULL unless the disk arrives. The relay does not serve yet.
@@ -45,7 +47,9 @@ static void add_disk(struct disks *disks, struct driver *driver, struct assembly
     if (disks->buses[slot] != HARDWARE_BUS_VIRTIO) {
         drive_add(drive, assembly, &options);
         if (!assembly->has_failed)
-            controller_add(assembly, slot, disks->buses[slot], drive, &driver->machine->hardware);
+            controller_add(assembly, slot, disks->buses[slot], disks->ahci_count, drive,
+                           &driver->machine->hardware);
+        disks->ahci_count += disks->buses[slot] == HARDWARE_BUS_AHCI;
         return;
     }
     add_back_end(disks, driver, assembly, slot, facts);
@@ -96,7 +100,7 @@ static void release(struct disks *disks, struct driver *driver, unsigned slot)
     disks->relays[slot] = NULL;
 }
 
-static void plug(struct disks *disks, struct driver *driver, unsigned slot, enum hardware_bus bus)
+static bool plug(struct disks *disks, struct driver *driver, unsigned slot, enum hardware_bus bus)
 {
     TEXT(why, 500);
     struct assembly assembly = {.monitor = &driver->monitor, .why = &why};
@@ -107,6 +111,12 @@ static void plug(struct disks *disks, struct driver *driver, unsigned slot, enum
         release(disks, driver, slot);
     }
     driver_report(driver, assembly.has_failed ? REPORT_REFUSED : REPORT_PLUGGED, slot, 0);
+    return !assembly.has_failed;
+}
+
+static bool has_disk(const struct disks *disks, unsigned slot)
+{
+    return disks->relays[slot] != NULL || disks->drives[slot].bridge != NULL;
 }
 
 static bool obey(void *own, struct driver *driver, const struct message *order,
@@ -124,9 +134,9 @@ static bool obey(void *own, struct driver *driver, const struct message *order,
         release(disks, driver, order->index);
         driver_report(driver, REPORT_LEFT, order->index, 0);
     }
-    if (order->what == ORDER_RETURN) {
+    if (order->what == ORDER_RETURN && has_disk(disks, order->index)) {
         release(disks, driver, order->index);
-        plug(disks, driver, order->index, disks->buses[order->index]);
+        disks->has_lost_one |= !plug(disks, driver, order->index, disks->buses[order->index]);
     }
     return order->what == ORDER_PLUG || order->what == ORDER_GROWN || order->what == ORDER_RETURN ||
            order->what == ORDER_RELEASE;
@@ -137,7 +147,12 @@ static bool obey(void *own, struct driver *driver, const struct message *order,
 static bool tell(void *own, struct driver *driver, struct json_object *facts, struct text *why)
 {
     struct disks *disks = own;
-    (void)driver, (void)why;
+    (void)driver;
+    if (disks->has_lost_one) {
+        text_fail(why, CODE_NO_DEVICE,
+                  "the guest has ejected a disk, which it gets back at its next reset");
+        return false;
+    }
     json_add_number(facts, "disk_queues", disks->queue_count);
     for (unsigned slot = MACHINE_DISK_SLOT; slot < MACHINE_CARD_SLOT; slot++) {
         if (disks->relays[slot] != NULL)

@@ -196,7 +196,7 @@ static int find_hindrance(const struct keeper *keeper, unsigned number,
         return -CODE_BUSY;
     if (keeper->cdrom.trays[number] != TRAY_LOCKED || json_object_get_boolean(force))
         return 0;
-    keeper_order(keeper, ORDER_OPEN_TRAY, number);
+    engine_order(&keeper->life, ORDER_OPEN_TRAY, number, 0);
     *why = "the guest has locked the tray, and was asked to open it; unmount the CD in the guest, "
            "or use --force";
     return -CODE_REFUSED;

@@ -129,6 +129,7 @@ static bool decode(const struct nbd_request_wire *wire, struct block_request *bl
                                     .bytes = be32_get(wire->length)};
     return be32_get(wire->magic) == NBD_REQUEST_MAGIC && be16_get(wire->flags) == 0 &&
            (block->operation != BLOCK_FLUSH || type == NBD_CMD_FLUSH) &&
+           (block->bytes > 0 || block->operation == BLOCK_FLUSH) &&
            (block->offset | block->bytes) % SECTOR_BYTES == 0 &&
            (block->operation == BLOCK_DISCARD || block->bytes <= BLOCK_BUFFER_BYTES);
 }

@@ -148,6 +148,24 @@ static void command(const struct cdroms *cdroms, const char *name, unsigned numb
     driver_command(cdroms->driver, name, MEMBERS(STRING("id", id_of(number).text)));
 }
 
+// A guest that waits for a disc closes the tray, at any moment. Takes `arguments`.
+static bool do_with_open_tray(struct cdroms *cdroms, unsigned number, const char *name,
+                              struct json_object *arguments)
+{
+    enum { TRIES = 10 };
+    CLEANUP_JSON struct json_object *kept = arguments;
+    TEXT(why, 500);
+    for (int i = 0; i < TRIES; i++) {
+        text_init(&why, why.bytes, why.capacity);
+        driver_command(cdroms->driver, "blockdev-open-tray",
+                       MEMBERS(STRING("id", id_of(number).text), FLAG("force", true)));
+        if (monitor_do(&cdroms->driver->monitor, name, json_object_get(kept), &why))
+            return true;
+    }
+    vm_log_failure(&why);
+    return false;
+}
+
 static void insert(struct cdroms *cdroms, unsigned number, unsigned socket)
 {
     TEXT(why, 500);
@@ -156,18 +174,18 @@ static void insert(struct cdroms *cdroms, unsigned number, unsigned socket)
     if (assembly.has_failed)
         vm_log_failure(&why);
     else
-        driver_command(cdroms->driver, "blockdev-insert-medium",
-                       MEMBERS(STRING("id", id_of(number).text),
-                               STRING("node-name", cdroms->each[number].drive.node.text)));
+        do_with_open_tray(cdroms, number, "blockdev-insert-medium",
+                          MEMBERS(STRING("id", id_of(number).text),
+                                  STRING("node-name", cdroms->each[number].drive.node.text)));
 }
 
 // The supervisor has looked at the lock.
 static void change_medium(struct cdroms *cdroms, unsigned number, uint64_t medium, unsigned socket)
 {
     struct cdrom *cdrom = &cdroms->each[number];
-    driver_command(cdroms->driver, "blockdev-open-tray",
-                   MEMBERS(STRING("id", id_of(number).text), FLAG("force", true)));
-    command(cdroms, "blockdev-remove-medium", number);
+    if (!do_with_open_tray(cdroms, number, "blockdev-remove-medium",
+                           MEMBERS(STRING("id", id_of(number).text))))
+        return;
     drive_remove(&cdrom->drive, cdroms->driver);
     cdrom->medium = medium;
     if (medium != 0)

@@ -108,9 +108,10 @@ static int stop(struct keeper *keeper, struct json_object **result, const char *
 static int go_on(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
+    bool was_held = keeper->is_held; // then that pause may still be to come
     keeper->is_held = keeper->is_stopped = false;
     if (keeper->state == KEEPER_RUNS)
-        return 0;
+        return was_held ? give(keeper, ORDER_RESUME, why) : 0;
     int error = give(keeper, ORDER_RESUME, why);
     return error != 0 ? error : REPORT_RUNS;
 }

@@ -248,6 +248,13 @@ static bool receive(struct keeper *keeper, struct arrival *arrival)
     return is_there;
 }
 
+// The source can still go on as long as the disks are not taken.
+static bool is_alive(pid_t process)
+{
+    siginfo_t end = {.si_pid = 0};
+    return waitid(P_PID, (id_t)process, &end, WEXITED | WNOHANG | WNOWAIT) != 0 || end.si_pid == 0;
+}
+
 void keeper_move_receive(struct keeper *keeper)
 {
     struct arrival *arrival = keeper->move.arrival;
@@ -256,7 +263,7 @@ void keeper_move_receive(struct keeper *keeper)
     begin(keeper);
     hand_over_init(&keeper->move.hand_over, &keeper->exports, arrival->manifest.generations,
                    keeper->move.ticket);
-    if (receive(keeper, arrival))
+    if (receive(keeper, arrival) && is_alive(keeper->life.process))
         take_disks(keeper, &keeper->move.hand_over);
     else
         keeper_cut(keeper);

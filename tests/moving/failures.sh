@@ -88,7 +88,7 @@ may_lose_machine() { # fault step
     source-lunvm | source-power) [ "${number_of[$2]}" -lt "${number_of[told_to_go]}" ] ;;
     destination-lunvm | destination-power) [ "${number_of[$2]}" -gt "${number_of[told_to_go]}" ] ;;
     source-qemu) [ "${number_of[$2]}" -lt "${number_of[said_go]}" ] ;;
-    destination-qemu) [ "${number_of[$2]}" -ge "${number_of[loaded]}" ] ;; # it takes the disks before it notices
+    destination-qemu) [ "${number_of[$2]}" -ge "${number_of[has_first_disk]}" ] ;;
     *) false ;;
     esac
 }

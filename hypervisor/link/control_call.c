@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/json.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/errors/uncoded.h"
@@ -30,9 +31,9 @@ struct talk {
 static struct json_object *receive(const struct talk *talk, const char *good, const char *bad,
                                    bool *is_good)
 {
-    CLEANUP_FREE char *line = NULL;
-    size_t capacity = 0;
-    while (getline(&line, &capacity, talk->answers) > 0) {
+    enum { LINE_BYTES_MAX = 4 << 20 }; // a guest may never end one; the rest is then no JSON
+    CLEANUP_FREE char *line = memory_resize(NULL, LINE_BYTES_MAX, 1);
+    while (fgets(line, LINE_BYTES_MAX, talk->answers) != NULL) {
         const char *mark = strrchr(line, AGENT_MARK);
         struct json_object *message = json_tokener_parse(mark != NULL ? mark + 1 : line),
                            *found = NULL;

@@ -177,6 +177,15 @@ bool backup_check_unpacked(const char *directory, enum backup_place place, struc
                   "the backup does not contain %s; its other files are unpacked, and `lunvm define "
                   "%s %s/%s` makes a VM that uses this path",
                   missing, vm.directory, vm.directory, description);
+    // The unpacked description is root's, so it would have the devices without a grant.
+    if (is_complete && vm.machine.hardware.passed_count > 0) {
+        is_complete = false;
+        text_fail(
+            why, CODE_ACCESS,
+            "the VM in the backup has pass-through devices, which a backup cannot grant; `lunvm "
+            "unpack --in-place` unpacks its files, and `lunvm define %s %s/%s` then makes the VM",
+            vm.directory, vm.directory, BACKUP_NEXT_DESCRIPTION);
+    }
     vm_unload(&vm);
     return is_complete;
 }

@@ -68,7 +68,9 @@ static bool has_cpu(const struct machine_options *machine, struct text *why)
 bool host_fitness_check_hardware(const struct vm *vm, struct text *why)
 {
     const struct hardware *hardware = &vm->machine.hardware;
-    return (!hardware->has_tpm || swtpm_is_installed(why)) && has_cpu(&vm->machine, why) &&
+    return (hardware->engine == HARDWARE_ENGINE_COMPACT ||
+            engine_of(&vm->machine)->check_host(&vm->machine, why)) &&
+           (!hardware->has_tpm || swtpm_is_installed(why)) && has_cpu(&vm->machine, why) &&
            passthrough_check(&vm->machine, why);
 }
 

@@ -71,6 +71,8 @@ static void prefer_qemu(struct machine_options *machine, const char *cause, stru
     trial.hardware.engine = HARDWARE_ENGINE_QEMU;
     if (!hardware_has_level(&trial.hardware, 2))
         text_add(&obstacle, "QEMU needs hardware level 2");
+    else if (trial.boot.firmware != NULL) // QEMU's Secure Boot would refuse a build without SMM
+        text_add(&obstacle, "--firmware may not suit QEMU; --engine qemu tries it");
     else if (tool_engine_check(&trial, &obstacle) &&
              engine_of(&trial)->check_host(&trial, &obstacle))
         machine->hardware.engine = HARDWARE_ENGINE_QEMU;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/ha/ha_update.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/host/clock.h"
@@ -8,8 +9,24 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/members.h"
 #include "hypervisor/manage/ha/ha_plan.h"
+#include "hypervisor/vm/vm.h"
 
 enum { PATIENCE_MS = 60000, BACK_OFF_US = 20000, BACK_OFF_STEPS = 16, WHY_BYTES = 600 };
+
+// Several processes ask, so a file tells since when this host has seen the fence pending.
+bool ha_update_yields(const struct cib *cib)
+{
+    enum { YIELD_S = 60 };
+    static const char marker[] = VM_RUN "/.fence-awaited";
+    struct stat found;
+    if (!cib_awaits_fence(cib)) {
+        unlink(marker);
+        return false;
+    }
+    mknod(marker, S_IFREG | 0600, 0);
+    return stat(marker, &found) == 0 &&
+           clock_now_s(CLOCK_REALTIME) - (uint64_t)found.st_mtime < YIELD_S;
+}
 
 static bool update(ha_change *change, void *context, bool yields_to_fence, struct text *why)
 {
@@ -22,7 +39,7 @@ static bool update(ha_change *change, void *context, bool yields_to_fence, struc
             return false;
         if (change != NULL)
             change(&cib, context);
-        if (yields_to_fence && cib_awaits_fence(&cib))
+        if (yields_to_fence && ha_update_yields(&cib))
             return true;
         ha_plan_renew(&cib);
         members_read(&members);

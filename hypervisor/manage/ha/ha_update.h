@@ -11,11 +11,13 @@ typedef void ha_change(struct cib *cib, void *context);
 // `change` may be NULL. False with a sentence in `why`, also without quorum: when the hosts join
 // again, Pacemaker keeps the configuration that has had more changes.
 bool ha_update(ha_change *change, void *context, struct text *why);
-// The same for periodic work, but while cib_awaits_fence it commits nothing and returns true. A
+// The same for periodic work, but while ha_update_yields it commits nothing and returns true. A
 // change would make Pacemaker drop the starts that it has scheduled after the fence, and schedule
 // them again, which takes a second or more. The agent of the first start renews the plan.
 bool ha_update_unless_fencing(ha_change *change, void *context, struct text *why);
 
+// In the first minute of a fence. One that fails can stay pending until an administrator acts.
+bool ha_update_yields(const struct cib *cib);
 // resources_set_running and resources_set_off for the VM in `directory`, if it has a resource.
 bool ha_update_running(const char *directory, const char *host, struct text *why);
 bool ha_update_off(const char *directory, const char *cause, struct text *why);

@@ -140,7 +140,7 @@ static void record(struct cib *cib, void *context)
     if (facts->node == NULL || !resources_are_enabled(cib))
         return;
     record_closure(cib, facts->host);
-    if (cib_awaits_fence(cib) || is_pacemaker_busy(cib))
+    if (ha_update_yields(cib) || is_pacemaker_busy(cib))
         return;
     record_own_vms(cib, facts);
     record_other_vms(cib, facts);

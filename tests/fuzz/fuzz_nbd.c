@@ -71,8 +71,12 @@ static bool status(struct nbd_export *self, unsigned context, uint64_t offset, u
 static uint64_t run(const uint8_t *bytes, size_t length)
 {
     struct client client = {{receive, send}, {bytes, length}, 0};
-    struct disk disk = {
-        {"disk", DISK_BYTES, {"base:allocation", "qemu:dirty-bitmap:a"}, 2, read_disk, status}, 0};
+    struct disk disk = {.export = {.name = "disk",
+                                   .size = DISK_BYTES,
+                                   .contexts = {"base:allocation", "qemu:dirty-bitmap:a"},
+                                   .context_count = 2,
+                                   .read = read_disk,
+                                   .status = status}};
     struct nbd_session session = {.peer = &client.peer, .export = &disk.export};
     if (nbd_session_negotiate(&session)) {
         disk.reached |= 1u << MARK_OPEN;

@@ -91,12 +91,13 @@ static void expect_round_trip(const struct vm_setting *setting, const char *valu
     TEXT(shown, VM_SETTING_TEXT_BYTES);
     assert_true(vm_setting_parse(setting, &written, value, &why));
     vm_settings_describe(&written, description);
-    assert_int_equal(json_object_object_length(description), 1);
+    bool is_qemu = written.engine == HARDWARE_ENGINE_QEMU; // which pins its machine type too
+    assert_int_equal(json_object_object_length(description), is_qemu ? 2 : 1);
     assert_true(vm_setting_read(setting, &read,
                                 json_object_object_get(description, setting->member), &why));
     vm_setting_format(setting, &read, &shown);
     assert_string_equal(shown.bytes, value);
-    assert_int_equal(version_of(read), 2);
+    assert_int_equal(version_of(read), is_qemu ? 3 : 2);
     json_object_put(description);
 }
 

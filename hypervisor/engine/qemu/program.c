@@ -101,7 +101,6 @@ bool qemu_has_kvm(void)
 void qemu_program_begin(struct assembly *assembly)
 {
     static const char *const words[] = {
-        "/usr" PROGRAM,
         "-nodefaults",
         "-no-user-config",
         "-S",
@@ -110,6 +109,7 @@ void qemu_program_begin(struct assembly *assembly)
         "-sandbox",
         "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny"};
     assembly->has_failed = !qemu_is_installed(assembly->why);
+    assembly_add_argument(assembly, "/usr" PROGRAM);
     for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
         assembly_add_argument(assembly, words[i]);
     assembly_allow_device(assembly, "/dev/null");

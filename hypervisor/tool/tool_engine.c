@@ -64,15 +64,19 @@ static bool read_default(const char *target, enum hardware_engine *engine, struc
 }
 
 // A default never makes a command fail that works on the compact engine.
-static void prefer_qemu(struct machine_options *machine, const char *cause, struct text *notes)
+static void prefer_qemu(struct machine_options *machine, bool is_windows, struct text *notes)
 {
+    const char *cause = is_windows ? "its guest is Windows" : "qemu is the volume's default";
+    bool may_need_smm = is_windows || machine->hardware.uefi == HARDWARE_UEFI_SECURE;
     struct machine_options trial = *machine;
     TEXT(obstacle, WHY_BYTES);
     trial.hardware.engine = HARDWARE_ENGINE_QEMU;
     if (!hardware_has_level(&trial.hardware, 2))
         text_add(&obstacle, "QEMU needs hardware level 2");
-    else if (trial.boot.firmware != NULL) // QEMU's Secure Boot would refuse a build without SMM
-        text_add(&obstacle, "--firmware may not suit QEMU; --engine qemu tries it");
+    else if (may_need_smm && trial.boot.firmware != NULL)
+        text_add(
+            &obstacle,
+            "--firmware may lack the SMM that QEMU's Secure Boot needs; --engine qemu tries it");
     else if (tool_engine_check(&trial, &obstacle) &&
              engine_of(&trial)->check_host(&trial, &obstacle))
         machine->hardware.engine = HARDWARE_ENGINE_QEMU;
@@ -104,8 +108,7 @@ bool tool_engine_choose(struct tool_options *options, bool is_windows, struct te
         (is_open && !read_default(options->target, &standard, why)))
         return false;
     if (is_open && (is_windows || standard == HARDWARE_ENGINE_QEMU))
-        prefer_qemu(machine, is_windows ? "its guest is Windows" : "qemu is the volume's default",
-                    notes);
+        prefer_qemu(machine, is_windows, notes);
     // A guess leaves a compact VM as earlier releases made it.
     if (is_windows && hardware_has_level(&machine->hardware, 2) &&
         (tool_is_given(options, "os") || machine->hardware.engine == HARDWARE_ENGINE_QEMU))

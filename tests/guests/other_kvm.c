@@ -52,18 +52,32 @@ static void change_leaves(struct kvm_cpuid2 *leaves)
     }
 }
 
-// lunvm reads one MSR in each call.
-static int change_msr(int file, struct kvm_msr_entry *entry, int result)
+static bool get_msr(int file, struct kvm_msr_entry *entry)
 {
     uint64_t numbers[NUMBERS_MAX];
+    struct {
+        struct kvm_msrs head;
+        struct kvm_msr_entry entry;
+    } one = {{.nmsrs = 1}, *entry};
+    bool is_read = syscall(SYS_ioctl, file, KVM_GET_MSRS, &one) == 1;
+    entry->data = one.entry.data;
     if (get_numbers("KVM_EXTRA_MSR", numbers) && entry->index == numbers[0]) {
         entry->data = numbers[1];
-        return 1;
+        return true;
     }
     if (get_numbers("KVM_NO_ARCH_BITS", numbers) && entry->index == MSR_ARCH_CAPABILITIES &&
         file == system_file)
         entry->data &= ~numbers[0];
-    return get_numbers("KVM_NO_MSR", numbers) && entry->index == numbers[0] ? 0 : result;
+    return is_read && !(get_numbers("KVM_NO_MSR", numbers) && entry->index == numbers[0]);
+}
+
+// KVM stops at the first that it refuses.
+static int get_msrs(int file, struct kvm_msrs *msrs)
+{
+    uint32_t count = 0;
+    while (count < msrs->nmsrs && get_msr(file, &msrs->entries[count]))
+        count++;
+    return (int)count;
 }
 
 static int fail_entry(int vcpu, uint64_t reason)
@@ -84,6 +98,8 @@ static int answer(int file, uint32_t request, void *argument)
     if (request == KVM_CHECK_EXTENSION && get_numbers("KVM_NO_CAPABILITY", numbers) &&
         (uint32_t)(uintptr_t)argument == numbers[0])
         return 0;
+    if (request == KVM_GET_MSRS)
+        return get_msrs(file, argument);
     int result = (int)syscall(SYS_ioctl, file, request, argument);
     if (result < 0)
         return result;
@@ -93,8 +109,6 @@ static int answer(int file, uint32_t request, void *argument)
     }
     if (request == KVM_GET_MSR_INDEX_LIST)
         change_list(argument);
-    if (request == KVM_GET_MSRS)
-        return change_msr(file, ((struct kvm_msrs *)argument)->entries, result);
     if (request == KVM_GET_TSC_KHZ && get_numbers("KVM_TSC_PERCENT", numbers))
         return (int)((uint64_t)result * numbers[0] / 100);
     return result;

@@ -28,6 +28,22 @@ bool processor_get_msr(int vcpu, uint32_t index, uint64_t *value)
     return is_read;
 }
 
+// KVM takes fewer than 256 in a call, and stops at the first that it refuses.
+uint32_t processor_get_msrs(int vcpu, const uint32_t *indices, uint32_t count, uint64_t *values)
+{
+    enum { AT_ONCE = 255 };
+    struct {
+        struct kvm_msrs head;
+        struct kvm_msr_entry each[AT_ONCE];
+    } msrs = {{.nmsrs = count < AT_ONCE ? count : AT_ONCE}, {{0}}};
+    for (uint32_t i = 0; i < msrs.head.nmsrs; i++)
+        msrs.each[i].index = indices[i];
+    int read_count = ioctl(vcpu, KVM_GET_MSRS, &msrs);
+    for (int i = 0; i < read_count; i++)
+        values[i] = msrs.each[i].data;
+    return read_count > 0 ? (uint32_t)read_count : 0;
+}
+
 bool processor_set_msr(int vcpu, uint32_t index, uint64_t value)
 {
     struct one_msr msr = {{.nmsrs = 1}, {.index = index, .data = value}};

@@ -48,5 +48,7 @@ void processor_model_state(struct processor_model *model, struct device_state *s
 // One model-specific register. False: KVM refuses.
 bool processor_get_msr(int vcpu, uint32_t index, uint64_t *value);
 bool processor_set_msr(int vcpu, uint32_t index, uint64_t value);
+// Reads the first few of them with one call, and returns how many. 0: KVM refuses the first.
+uint32_t processor_get_msrs(int vcpu, const uint32_t *indices, uint32_t count, uint64_t *values);
 
 enum { MSR_TSC = 0x10, MSR_ARCH_CAPABILITIES = 0x10a, MSR_TSC_DEADLINE = 0x6e0 };

@@ -51,7 +51,7 @@ static void pass_at(const struct passing *p, struct part part, void *bytes)
 
 static void pass(const struct passing *p, struct part part)
 {
-    CLEANUP_FREE void *bytes = memory_new(PART_BYTES_MAX);
+    CLEANUP_FREE void *bytes = memory_new(part.bytes);
     pass_at(p, part, bytes);
 }
 
@@ -97,30 +97,51 @@ static void load_msr(const struct passing *p, uint32_t index, uint64_t value)
         refuse_msr(p, index);
 }
 
-// The state has a value for each MSR of the model, but one that the guest cannot see is not loaded.
-static void pass_msr(const struct passing *p, const struct cpu_features *guest, uint32_t index)
+static void read_msrs(const struct passing *p, const struct cpu_features *guest,
+                      const uint32_t *indices, uint32_t count, uint64_t *values)
 {
-    uint64_t value = 0;
-    if (p->state->is_cut)
-        return;
-    if (!p->state->loads && !processor_get_msr(p->file, index, &value) &&
-        !cpu_msr_is_hidden(guest, index))
-        refuse_msr(p, index);
-    device_state_u64(p->state, &value);
-    if (p->state->loads && !p->state->is_cut && !cpu_msr_is_hidden(guest, index))
-        load_msr(p, index, value);
+    for (uint32_t i = 0; i < count && !p->state->is_cut;) {
+        uint32_t read_count = processor_get_msrs(p->file, indices + i, count - i, values + i);
+        if (read_count == 0 && !cpu_msr_is_hidden(guest, indices[i]))
+            refuse_msr(p, indices[i]);
+        i += read_count > 0 ? read_count : 1;
+    }
+}
+
+// The state has a value for each MSR of the model, but one that the guest cannot see is not loaded.
+static void pass_listed_msrs(const struct passing *p, const struct cpu_features *guest,
+                             const uint32_t *indices, uint32_t count)
+{
+    uint64_t values[PROCESSOR_MSRS_MAX];
+    memset(values, 0, count * sizeof(values[0]));
+    if (!p->state->loads)
+        read_msrs(p, guest, indices, count, values);
+    for (uint32_t i = 0; i < count; i++) {
+        device_state_u64(p->state, &values[i]);
+        if (p->state->loads && !p->state->is_cut && !cpu_msr_is_hidden(guest, indices[i]))
+            load_msr(p, indices[i], values[i]);
+    }
+}
+
+// KVM ignores a value within a second of the last one written, to keep the vCPUs in step. Linux 6.1
+// counts their creation as a write of 0, and a standby's can be created within a second of the
+// guest's boot. So the first vCPU gets a distant value first.
+static bool load_counter(const struct passing *p)
+{
+    const uint64_t counter = p->kvm->counter, distant = counter + (UINT64_C(1) << 40);
+    bool is_first = p->file == p->kvm->vcpus->each[0].file;
+    return (!is_first || processor_set_msr(p->file, MSR_TSC, distant)) &&
+           processor_set_msr(p->file, MSR_TSC, counter);
 }
 
 // The deadline comes behind the APIC, or KVM drops it, and behind the counter that it is about.
 static void pass_msrs(const struct passing *p, const struct processor_model *model)
 {
     struct cpu_features features = cpu_features_of(model);
-    if (p->state->loads && !p->state->is_cut &&
-        !processor_set_msr(p->file, MSR_TSC, p->kvm->counter))
+    if (p->state->loads && !p->state->is_cut && !load_counter(p))
         refuse_msr(p, MSR_TSC);
-    for (uint32_t i = 0; i < model->msr_count; i++)
-        pass_msr(p, &features, model->msrs[i]);
-    pass_msr(p, &features, MSR_TSC_DEADLINE);
+    pass_listed_msrs(p, &features, model->msrs, model->msr_count);
+    pass_listed_msrs(p, &features, &(uint32_t){MSR_TSC_DEADLINE}, 1);
 }
 
 // A host without XSAVE has no such registers, and refuses even an empty list.

@@ -332,7 +332,7 @@ static void serve_devices(struct machine *machine, struct typed *typed,
         end(machine, MACHINE_LEFT);
     port_bus_lock(&machine->ports);
     typed_give(typed, &machine->serial);
-    serve_watchdog(machine, !machine->is_paused);
+    serve_watchdog(machine, !machine->is_paused && machine->epochs.phase != EPOCHS_STALLED);
     virtio_devices_work(&machine->devices, &files[DEVICES]);
     machine_parts_work(&machine->parts, &files[PARTS]);
     port_bus_unlock(&machine->ports);

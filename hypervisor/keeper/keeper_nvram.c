@@ -201,6 +201,12 @@ void keeper_nvram_hear_child(struct keeper *keeper)
         reap_writer(&keeper->nvram[kind], WNOHANG);
 }
 
+void keeper_nvram_await_writers(struct keeper *keeper)
+{
+    for (unsigned kind = 0; kind < NVRAM_KINDS; kind++)
+        reap_writer(&keeper->nvram[kind], 0);
+}
+
 int keeper_nvram_flush(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result, (void)why;

@@ -42,6 +42,8 @@ void keeper_nvram_hear_change(struct keeper *keeper);
 // The files may differ from the memory, although that has not changed. The guest is frozen.
 void keeper_nvram_save_again(struct keeper *keeper);
 void keeper_nvram_hear_child(struct keeper *keeper); // SIGCHLD
+// Before a standby may run: a write that is under way could replace a later one of its own.
+void keeper_nvram_await_writers(struct keeper *keeper);
 
 // NULL, or why a migration, save or snapshot would only freeze the guest in vain.
 const char *keeper_nvram_find_hindrance(struct keeper *keeper);

@@ -98,6 +98,7 @@ static void leave_to_standby(struct keeper *keeper)
     keeper->move.has_left = keeper->primary.fails_over = true;
     keeper->begins = false;
     keeper_cut(keeper);
+    keeper_nvram_await_writers(keeper);
     hand_over_offer(&keeper->primary.renewal, &ignored);
     vm_log("the VM is left to its standby on %s", keeper->primary.departure->wish.name);
     turn_off(keeper);

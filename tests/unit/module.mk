@@ -830,3 +830,8 @@ UNIT_TESTS += tests/unit/test_tar
 tests/unit/test_tar_SOURCES   := tests/unit/hypervisor/test_tar.c hypervisor/storage/export/tar.c
 tests/unit/test_tar_LIBRARIES := base
 tests/unit/test_tar_LDLIBS    := -lcmocka -larchive -lcrypto
+
+UNIT_TESTS += tests/unit/test_page_changes
+tests/unit/test_page_changes_SOURCES   := tests/unit/hypervisor/test_page_changes.c
+tests/unit/test_page_changes_LIBRARIES := hypervisor fs/protocol base
+tests/unit/test_page_changes_LDLIBS    := -lcmocka

@@ -22,7 +22,9 @@
 #include "hypervisor/engine/native/devices/virtio/virtio_rng.h"
 #include "hypervisor/engine/native/machine/checkpoint.h"
 #include "hypervisor/engine/native/machine/epoch_pace.h"
+#include "hypervisor/engine/native/machine/hot_pages.h"
 #include "hypervisor/engine/native/moving/following.h"
+#include "hypervisor/engine/native/moving/page_changes.h"
 #include "tests/unit/hypervisor/guest_driver.h"
 
 enum { PAGE = GUEST_RAM_PAGE_BYTES, HEADER = FRAME_PORT_HEADER_BYTES, BUFFER = 0x100000 };
@@ -65,6 +67,27 @@ static void epochs_lengthen_until_output_waits(void **state)
     assert_int_equal(epoch_pace_due_ns(&pace, false), 25 * ms);
     epoch_pace_begin(&pace, 0, 900 * ms, true);
     assert_int_equal(epoch_pace_due_ns(&pace, false), epoch_pace_limit_ns(&pace));
+}
+
+// KVM's log, of which a bit that is not cleared is there again in the next epoch.
+static void only_pages_that_are_written_again_stay_writable(void **state)
+{
+    enum { BUSY = 1, ONCE = 2, EPOCHS_BUSY = 4 * HOT_PAGES_EPOCHS };
+    uint64_t were_dirty = 0, log = ONCE;
+    struct hot_pages hot = {&were_dirty, 1};
+    unsigned exit_count = 0;
+    (void)state;
+    for (; hot.epoch <= EPOCHS_BUSY; hot.epoch++) {
+        exit_count += (log & BUSY) == 0;
+        log |= BUSY;
+        log &= ~hot_pages_sift(&hot, 0, log);
+        assert_int_equal(log & ONCE, 0);
+    }
+    assert_int_equal(exit_count, 1 + EPOCHS_BUSY / HOT_PAGES_EPOCHS);
+    for (log = BUSY; log != 0; hot.epoch++) {
+        assert_true(hot.epoch <= EPOCHS_BUSY + HOT_PAGES_EPOCHS);
+        log &= ~hot_pages_sift(&hot, 0, log);
+    }
 }
 
 // --- frames --------------------------------------------------------------------------------------
@@ -229,40 +252,38 @@ static void a_drives_write_is_held_and_then_flushed(void **state)
 enum { MEMORY_PAGES = 512, EPOCHS = 3 };
 
 // Page 0 and the state have the epoch's number, and so has the page with that number.
-static bool read_epoch(const void *epoch, uint64_t page, size_t count, void *bytes)
+static void send_epoch(struct change_sender *sender, uint8_t epoch)
 {
+    static uint8_t bytes[PAGE];
     struct section_stream stream;
     struct checkpoint state = {.state = bytes, .state_end = PAGE};
+    const struct checkpoint_wire wire = {.epoch = le64_make(epoch), .state_bytes = le64_make(PAGE)};
     TEXT(why, 100);
-    memset(bytes, *(const uint8_t *)epoch, count * PAGE);
-    if (page < MEMORY_PAGES)
-        return true;
+    memset(bytes, epoch, PAGE);
+    assert_true(change_sender_add(sender, 0, bytes, NULL) && change_sender_flush(sender));
+    assert_true(change_sender_add(sender, epoch, bytes, NULL) && change_sender_flush(sender));
     checkpoint_open_state(&state, &stream, &why);
-    assert_true(section_put(&stream, "state", epoch, 1) && section_say(&stream, "end"));
+    assert_true(section_put(&stream, "state", &epoch, 1) && section_say(&stream, "end"));
     section_stream_close(&stream);
-    return true;
+    assert_true(change_sender_add(sender, MEMORY_PAGES, bytes, NULL) &&
+                change_sender_flush(sender));
+    assert_true(section_put(sender->to, "epoch", &wire, sizeof(wire)));
 }
 
 // Returns a file with all that a primary sends, and where each epoch ends in it.
 static int record_primary(off_t ends[EPOCHS])
 {
     struct section_stream to;
+    struct change_sender sender;
     TEXT(why, 100);
     section_stream_open(&to, memfd_create("link", 0), "", &why);
     assert_true(section_say(&to, "cards"));
-    for (unsigned number = 1; number <= EPOCHS; number++) {
-        const uint8_t epoch = (uint8_t)number;
-        const struct checkpoint_wire wire = {.epoch = le64_make(epoch),
-                                             .state_bytes = le64_make(PAGE)};
-        const uint64_t pages[] = {0, MEMORY_PAGES, epoch};
-        struct page_sender sender;
-        page_sender_init(&sender, read_epoch, &epoch, false);
-        for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++)
-            assert_true(page_sender_send(&sender, &(struct page_list){1, false, {pages[i]}}, &to));
-        assert_true(section_put(&to, "epoch", &wire, sizeof(wire)));
-        page_sender_deinit(&sender);
+    change_sender_init(&sender, &to, false);
+    for (unsigned epoch = 1; epoch <= EPOCHS; epoch++) {
+        send_epoch(&sender, (uint8_t)epoch);
         ends[epoch - 1] = lseek(to.file, 0, SEEK_CUR);
     }
+    change_sender_deinit(&sender);
     int file = dup(to.file);
     section_stream_close(&to);
     return file;
@@ -331,6 +352,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_last_sealed_epoch_is_confirmed),
         cmocka_unit_test(epochs_lengthen_until_output_waits),
+        cmocka_unit_test(only_pages_that_are_written_again_stay_writable),
         cmocka_unit_test(frames_wait_with_their_offloads_and_in_order),
         cmocka_unit_test(a_large_frame_waits_for_all_its_buffers),
         cmocka_unit_test(a_relay_holds_packets_and_logs_the_buffers_that_were_used),

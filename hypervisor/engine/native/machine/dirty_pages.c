@@ -59,7 +59,24 @@ static uint64_t take_word(uint64_t *word)
                : 0;
 }
 
-bool dirty_pages_harvest(struct dirty_pages *pages, int machine, const struct guest_ram *ram)
+static bool protect_cold(struct hot_pages *hot, int machine, const struct kvm_machine_slot *slot,
+                         uint64_t *of_kvm)
+{
+    const struct guest_ram_region *region = &slot->memory;
+    struct kvm_clear_dirty_log wish = {.slot = slot->number,
+                                       .num_pages =
+                                           (uint32_t)(region->length / GUEST_RAM_PAGE_BYTES),
+                                       .dirty_bitmap = of_kvm};
+    uint64_t any = 0;
+    for (uint64_t i = 0; i * WORD_COVERS < region->length; i++) {
+        of_kvm[i] = hot_pages_sift(hot, region->offset / WORD_COVERS + i, of_kvm[i]);
+        any |= of_kvm[i];
+    }
+    return any == 0 || ioctl(machine, KVM_CLEAR_DIRTY_LOG, &wish) == 0;
+}
+
+bool dirty_pages_harvest(struct dirty_pages *pages, int machine, const struct guest_ram *ram,
+                         struct hot_pages *hot)
 {
     CLEANUP_FREE uint64_t *of_kvm = memory_resize(NULL, pages->word_count, sizeof(uint64_t));
     struct kvm_machine_slot slots[KVM_MACHINE_SLOTS_MAX];
@@ -73,7 +90,10 @@ bool dirty_pages_harvest(struct dirty_pages *pages, int machine, const struct gu
             return false;
         for (uint64_t i = 0; i * WORD_COVERS < region->length; i++)
             dirty[i] |= of_kvm[i] | take_word(&logged[i]);
+        if (hot->were_dirty != NULL && !protect_cold(hot, machine, slot, of_kvm))
+            return false;
     }
+    hot->epoch++;
     for (uint64_t i = 0; i < ram->video.length / WORD_COVERS; i++) {
         pages->words[ram->video.offset / WORD_COVERS + i] |= ram->video_written[i];
         ram->video_written[i] = 0;

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "hypervisor/engine/native/devices/guest_ram.h"
+#include "hypervisor/engine/native/machine/hot_pages.h"
 
 struct dirty_pages {
     struct guest_ram_log log;
@@ -25,8 +26,10 @@ int dirty_pages_make(uint64_t memory_bytes);
 bool dirty_pages_map(struct dirty_pages *pages, int file, uint64_t memory_bytes);
 void dirty_pages_unmap(struct dirty_pages *pages); // of zeroes: nothing
 
-// Adds what was written since the last one; `ram` has the log. False with errno.
-bool dirty_pages_harvest(struct dirty_pages *pages, int machine, const struct guest_ram *ram);
+// Adds what was written since the last one, and the hot pages if `hot` is in use; `ram` has the
+// log. False with errno.
+bool dirty_pages_harvest(struct dirty_pages *pages, int machine, const struct guest_ram *ram,
+                         struct hot_pages *hot);
 void dirty_pages_add(struct dirty_pages *pages, uint64_t page);
 uint64_t dirty_pages_bytes(const struct dirty_pages *pages);
 // Moves `*page` on to the next dirty one, which is clean from now on. False: there is none.

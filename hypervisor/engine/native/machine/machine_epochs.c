@@ -2,6 +2,7 @@
 #include "hypervisor/engine/native/machine/machine_epochs.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -66,7 +67,7 @@ static bool capture(struct machine *machine, struct checkpoint_wire *wire)
     checkpoint_rewind(&epochs->checkpoint, CHECKPOINT_STATE_BYTES);
     if (!machine_pass_state(machine, &epochs->state, false))
         return false;
-    if (!dirty_pages_harvest(&machine->move.dirty, machine->file, &machine->ram))
+    if (!dirty_pages_harvest(&machine->move.dirty, machine->file, &machine->ram, &epochs->hot))
         return section_stream_fail(&machine->move.mover,
                                    "cannot read the dirty page log from KVM: %s", strerror(errno));
     wire->state_bytes = le64_make(epochs->checkpoint.state_at);
@@ -179,6 +180,7 @@ static bool hold(struct machine *machine)
         return section_stream_fail(mover, "cannot map the checkpoint: %s", strerror(errno));
     checkpoint_open_state(&epochs->checkpoint, &epochs->state, mover->why);
     machine->move.throttle_percent = 0;
+    hot_pages_begin(&epochs->hot, machine->file, machine->move.dirty.word_count);
     return close_gate(machine) && section_say(mover, "holds");
 }
 
@@ -223,6 +225,7 @@ void machine_epochs_stop(struct machine *machine)
     if (epochs->phase != EPOCHS_NONE)
         resume(machine);
     epochs->phase = EPOCHS_NONE;
+    hot_pages_end(&epochs->hot, machine->file);
     section_stream_close(&epochs->state);
     checkpoint_unmap(&epochs->checkpoint);
 }
@@ -243,4 +246,5 @@ void machine_epochs_deinit(struct machine_epochs *epochs)
     section_stream_close(&epochs->state);
     checkpoint_unmap(&epochs->checkpoint);
     held_output_deinit(&epochs->console);
+    free(epochs->hot.were_dirty);
 }

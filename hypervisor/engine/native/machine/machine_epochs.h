@@ -16,6 +16,7 @@
 #include "hypervisor/engine/native/devices/held_output.h"
 #include "hypervisor/engine/native/machine/checkpoint.h"
 #include "hypervisor/engine/native/machine/epoch_pace.h"
+#include "hypervisor/engine/native/machine/hot_pages.h"
 
 struct machine;
 
@@ -25,6 +26,7 @@ struct machine_epochs {
     struct checkpoint checkpoint;
     struct section_stream state;
     struct epoch_pace pace;
+    struct hot_pages hot;
     enum {
         EPOCHS_NONE,    // not yet, or no longer
         EPOCHS_READY,   // for the next checkpoint

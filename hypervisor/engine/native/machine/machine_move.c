@@ -97,7 +97,8 @@ void machine_move_begin(struct machine *machine, int socket, int dirty_pages)
 static bool harvest(struct machine *machine)
 {
     port_bus_lock(&machine->ports);
-    bool is_done = dirty_pages_harvest(&machine->move.dirty, machine->file, &machine->ram);
+    bool is_done = dirty_pages_harvest(&machine->move.dirty, machine->file, &machine->ram,
+                                       &machine->epochs.hot);
     port_bus_unlock(&machine->ports);
     return is_done ? section_say(&machine->move.mover, "harvested")
                    : fail(machine, "cannot read the dirty page log from KVM");

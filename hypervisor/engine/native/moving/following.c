@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "hypervisor/engine/native/machine/checkpoint.h"
 #include "hypervisor/engine/native/machine/epoch_pace.h"
+#include "hypervisor/engine/native/moving/page_changes.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/vm/log/vm_log.h"
 
@@ -20,15 +21,23 @@ struct following {
     struct checkpoint_wire wire;  // of the last one
 };
 
+static bool read_in_place(const void *context, uint64_t page, size_t count, void *bytes)
+{
+    const struct following *f = context;
+    uint64_t memory_pages = f->ram->length / PAGE;
+    if (page < memory_pages)
+        return remote_ram_read(f->ram, page, count, bytes);
+    memcpy(bytes, f->checkpoint.state + (page - memory_pages) * PAGE, count * PAGE);
+    return true;
+}
+
 static bool put_in_place(void *context, uint64_t page, const void *bytes)
 {
-    static const uint8_t zeroes[PAGE];
     const struct following *f = context;
     uint64_t memory_pages = f->ram->length / PAGE;
     if (page < memory_pages)
         return remote_ram_write(f->ram, page, bytes);
-    memcpy(f->checkpoint.state + (page - memory_pages) * PAGE, bytes != NULL ? bytes : zeroes,
-           PAGE);
+    memcpy(f->checkpoint.state + (page - memory_pages) * PAGE, bytes, PAGE);
     return true;
 }
 
@@ -38,12 +47,8 @@ static bool put_aside(void *context, uint64_t page, const void *bytes)
     errno = EOVERFLOW;
     if (f->count == f->checkpoint.capacity)
         return false;
-    uint8_t *copy = checkpoint_copy(&f->checkpoint, f->count);
+    memcpy(checkpoint_copy(&f->checkpoint, f->count), bytes, PAGE);
     f->checkpoint.numbers[f->count++] = page;
-    if (bytes != NULL)
-        memcpy(copy, bytes, PAGE);
-    else
-        memset(copy, 0, PAGE);
     return true;
 }
 
@@ -55,7 +60,7 @@ static bool receive(struct following *f, bool (*put)(void *, uint64_t, const voi
     do {
         if (!section_get(f->from))
             return false;
-    } while (section_is(f->from, "pages") && pages_unpack(f->from, &store));
+    } while (section_is(f->from, "changes") && page_changes_unpack(f->from, read_in_place, &store));
     if (!checkpoint_take_wire(&f->checkpoint, f->from, &wire))
         return false;
     f->wire = wire;

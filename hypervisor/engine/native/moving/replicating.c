@@ -11,6 +11,8 @@
 #include "base/host/socket_files.h"
 #include "base/memory.h"
 #include "hypervisor/engine/native/machine/checkpoint.h"
+#include "hypervisor/engine/native/moving/page_changes.h"
+#include "hypervisor/engine/native/moving/sent_pages.h"
 #include "hypervisor/link/link.h"
 
 enum { PAGE = GUEST_RAM_PAGE_BYTES };
@@ -20,59 +22,41 @@ struct replicating {
     struct checkpoint checkpoint;
     uint64_t memory_pages;
     uint8_t *sent_state; // as the standby has it; it begins with zeroes
-    struct page_sender sender;
-    struct page_list list;
-    uint64_t *next_copy; // the sender reads each page of the list once, in order
+    struct sent_pages sent_pages;
+    struct change_sender sender;
 };
 
-static bool read_pages(const void *memory, uint64_t page, size_t count, void *bytes)
+static bool send_page(struct replicating *r, uint64_t page, const uint8_t *bytes,
+                      const uint8_t *theirs)
 {
-    const struct replicating *r = memory;
-    bool is_state = r->next_copy == NULL;
-    const uint8_t *from = is_state ? r->sent_state + (page - r->memory_pages) * PAGE
-                                   : checkpoint_copy(&r->checkpoint, *r->next_copy);
-    memcpy(bytes, from, count * PAGE);
-    if (!is_state)
-        *r->next_copy += count;
-    return true;
-}
-
-static bool send_list(struct replicating *r)
-{
-    bool is_sent = r->list.count == 0 || page_sender_send(&r->sender, &r->list, &r->mover->to);
-    r->list.count = 0;
+    bool is_sent = change_sender_add(&r->sender, page, bytes, theirs);
     r->mover->departure->epochs.sent_bytes = r->sender.sent_bytes;
     return is_sent;
 }
 
-static bool add_page(struct replicating *r, uint64_t page)
-{
-    r->list.pages[r->list.count++] = page;
-    return r->list.count < PAGES_MAX || send_list(r);
-}
-
 static bool send_memory(struct replicating *r, uint64_t count)
 {
-    uint64_t next_copy = 0;
-    bool is_sent = true;
-    r->next_copy = &next_copy;
-    for (uint64_t i = 0; i < count && is_sent; i++)
-        is_sent = add_page(r, r->checkpoint.numbers[i]);
-    is_sent = is_sent && send_list(r);
-    r->next_copy = NULL;
-    return is_sent;
+    for (uint64_t i = 0; i < count; i++) {
+        uint64_t page = r->checkpoint.numbers[i];
+        const uint8_t *bytes = checkpoint_copy(&r->checkpoint, i);
+        if (page >= r->memory_pages)
+            return section_stream_fail(&r->mover->machine, "a checkpoint does not match this VM");
+        if (!send_page(r, page, bytes, sent_pages_find(&r->sent_pages, page)))
+            return false;
+        sent_pages_keep(&r->sent_pages, page, bytes);
+    }
+    return true;
 }
 
 static bool send_state(struct replicating *r, uint64_t bytes)
 {
     for (uint64_t at = 0; at < bytes; at += PAGE) {
-        if (memcmp(r->sent_state + at, r->checkpoint.state + at, PAGE) == 0)
-            continue;
-        memcpy(r->sent_state + at, r->checkpoint.state + at, PAGE);
-        if (!add_page(r, r->memory_pages + at / PAGE))
+        if (!send_page(r, r->memory_pages + at / PAGE, r->checkpoint.state + at,
+                       r->sent_state + at))
             return false;
+        memcpy(r->sent_state + at, r->checkpoint.state + at, PAGE);
     }
-    return send_list(r);
+    return change_sender_flush(&r->sender);
 }
 
 static bool send_epoch(struct replicating *r)
@@ -133,7 +117,8 @@ void replicating_run(struct mover *mover, struct precopy *copy)
     struct replicating r = {.mover = mover,
                             .memory_pages = copy->ram.length / PAGE,
                             .sent_state = memory_new(CHECKPOINT_STATE_BYTES)};
-    page_sender_init(&r.sender, read_pages, &r, wish->compresses);
+    sent_pages_init(&r.sent_pages, r.memory_pages);
+    change_sender_init(&r.sender, &mover->to, wish->compresses);
     if (precopy_converge(copy) && check_cards(mover) && hold_output(&r) && mover_renew(mover) &&
         section_say(&mover->machine, "begin") && send_epoch(&r)) {
         link_set_patience(&mover->to, wish->timeout_ms);
@@ -141,7 +126,8 @@ void replicating_run(struct mover *mover, struct precopy *copy)
             continue;
     }
     hear_last_word(mover);
-    page_sender_deinit(&r.sender);
+    change_sender_deinit(&r.sender);
+    sent_pages_deinit(&r.sent_pages);
     checkpoint_unmap(&r.checkpoint);
     free(r.sent_state);
 }

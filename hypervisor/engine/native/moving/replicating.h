@@ -2,8 +2,8 @@
 // The primary's mover after the pre-copy: it sends a checkpoint for each epoch, and tells the VM
 // process when the standby has it.
 //
-//   "pages" ... "epoch" ─►        the state counts as pages behind the memory, so that only those
-//                       ◄─ "safe"     parts of it are sent that have changed
+//   "changes" ... "epoch" ─►        the state counts as pages behind the memory, so that only those
+//                         ◄─ "safe"     parts of it are sent that have changed
 #pragma once
 
 #include "hypervisor/engine/native/moving/precopy.h"

@@ -15,6 +15,7 @@
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/tolerance/standby.h"
+#include "hypervisor/manage/tolerance/standby_host.h"
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/program.h"
@@ -98,12 +99,13 @@ static bool is_other_node(const struct vm *vm, const char *name, struct text *wh
 static bool follow_alone(struct watch *watch, struct json_object *arguments, struct text *why)
 {
     enum { TRIES = 5 };
+    const char *node = json_text(arguments, "name");
     for (int tries = 1; !follow(watch, "migrate", arguments, why); tries++) {
         if (why->code != CODE_HAS_STANDBY || tries == TRIES)
             return false;
         text_init(why, why->bytes, why->capacity);
-        if (!is_other_node(watch->vm, json_text(arguments, "name"), why) ||
-            !standby_stop(watch->vm, why))
+        if (!is_other_node(watch->vm, node, why) ||
+            !standby_host_check_destination(watch->vm, node, why) || !standby_stop(watch->vm, why))
             return false;
     }
     return true;

@@ -207,3 +207,36 @@ int standby_host_choose(const struct standby_search *search, struct text *why)
         text_fail(why, host_request_code_of(result), "%s", json_text(result, "error"));
     return (int)json_signed(result, "host");
 }
+
+// --- the destination of a migration --------------------------------------------------------------
+
+static struct json_object *judge_destination(const void *context)
+{
+    const struct standby_search *search = context;
+    const struct inventory_wish wish = {.directory = search->vm->directory, .report_ms = REPORT_MS};
+    struct json_object *result = json_object_new_object();
+    struct layout layout;
+    TEXT(why, WHY_BYTES);
+    CLEANUP_INVENTORY struct inventory *inventory =
+        inventory_read(&(struct cib){.root = NULL}, &wish, &why);
+    int host =
+        inventory != NULL ? inventory_find_host(inventory, search->preferred, &why) : MODEL_NOWHERE;
+    if (host == MODEL_NOWHERE)
+        return result;
+    layout_init(&layout, &inventory->model);
+    if (!layout_suits(&layout, inventory_find_vm(inventory, search->vm->directory), host, &why))
+        json_add_text(result, "objection", why.bytes);
+    layout_deinit(&layout);
+    return result;
+}
+
+bool standby_host_check_destination(const struct vm *vm, const char *host, struct text *why)
+{
+    const struct standby_search search = {vm, host, .excluded = 0};
+    CLEANUP_JSON struct json_object *result =
+        are_volumes_usable() ? background_run(judge_destination, &search, INVENTORY_MS) : NULL;
+    const char *objection = json_text_or(result, "objection", NULL);
+    if (objection != NULL)
+        text_fail(why, CODE_RULE, "cannot migrate %s: %s", vm->name, objection);
+    return objection == NULL;
+}

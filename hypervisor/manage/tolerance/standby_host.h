@@ -21,3 +21,7 @@ struct standby_search {
 // MODEL_NOWHERE with a sentence in `why`. If another volume keeps the cluster's VMs from being
 // read, only HA's rules count, and the host itself checks the rest when the standby arrives.
 int standby_host_choose(const struct standby_search *search, struct text *why);
+
+// For a migration, which ends the standby first: false with a sentence in `why` if that host is
+// known to refuse the VM. HA's rules are the caller's business.
+bool standby_host_check_destination(const struct vm *vm, const char *host, struct text *why);

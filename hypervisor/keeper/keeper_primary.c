@@ -328,7 +328,7 @@ int keeper_primary_start(struct keeper *keeper, struct json_object *arguments, c
 int keeper_primary_stop(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result, (void)why;
-    stop_mover(&keeper->primary, CODE_CANCELLED, "fault tolerance was turned off");
+    stop_mover(&keeper->primary, CODE_CANCELLED, "a command has ended the standby");
     return keeper->primary.state == PRIMARY_OFF ? 0 : KEEPER_PRIMARY_OFF;
 }
 

@@ -93,8 +93,7 @@ static bool try_hosts(struct charge *charge, const struct vm *vm, const struct v
         }
         if (start_if_wished(charge, vm, wish, nodes.each[host].name, &problem))
             return true;
-        text_fail(why, problem.code, "%s%s: %s", why->length > 0 ? "; " : "", nodes.each[host].name,
-                  problem.bytes);
+        text_fail(why, problem.code, "%s%s", why->length > 0 ? "; " : "", problem.bytes);
         if (!standby_failure_is_of_host(&problem))
             return false;
         charge->avoided |= model_host_bit(host);
@@ -124,7 +123,9 @@ static void note_failure(struct charge *charge, const struct text *why)
     char directory[PATH_MAX];
     uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
     bool is_passing = why->code == CODE_MOVE_IN_PROGRESS || why->code == CODE_CANCELLED;
-    local_tolerance_set_problem(charge->folder, why->bytes);
+    TEXT(problem, WHY_BYTES);
+    text_add(&problem, "the last attempt failed: %s", why->bytes);
+    local_tolerance_set_problem(charge->folder, problem.bytes);
     charge->pause_ms =
         MIN(MAX(2 * charge->pause_ms, PAUSE_MS_MIN), is_passing ? 2 * PAUSE_MS_MIN : PAUSE_MS_MAX);
     charge->due_ms = now_ms + charge->pause_ms;

@@ -83,7 +83,11 @@ speaks() {
     await_word "$@"
 }
 
-signal_standby() { on "$1" sh -c 'kill -s "$1" $(pgrep lunvm | grep -vx "$(cat /run/listener)")' sh "$2"; }
+# The listener's other children come and go.
+signal_standby() {
+    on "$1" sh -c 'for pid in $(pgrep lunvm | grep -vx "$(cat /run/listener)"); do
+        kill -s "$1" "$pid" 2> /dev/null || [ ! -e "/proc/$pid" ] || exit; done' sh "$2"
+}
 
 # The guest stops soon after its standby, so it usually reads the word only afterwards.
 waits_for_the_standby() {

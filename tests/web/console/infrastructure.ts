@@ -167,7 +167,7 @@ await browserCase("hidden tabs give up their connections, and catch up later", a
 });
 
 await browserCase("a server that hangs is reported, and the console recovers", async (user) => {
-    const signal = (name: string) => shell("on", "n1", "sh", "-c", 'kill "-$0" $(pgrep --parent "$(cat /run/test-web.pid)")', name);
+    const signal = (name: string) => shell("on", "n1", "sh", "-c", 'pkill "-$0" --parent "$(cat /run/test-web.pid)"', name);
     await user.open("vms", "tenant");
     await user.seeState("Running");
     await signal("STOP");

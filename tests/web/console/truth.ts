@@ -160,7 +160,7 @@ await browserCase("a killed supervisor and a fenced host show without a reload",
     await makeVm("killed", "n2");
     const list = await openWindow(user, "vms");
     await list.see("Running", list.row("killed"));
-    await script('kill -KILL $(pgrep --full "^lunvm start killed")');
+    await script('pkill -KILL --full "^lunvm start killed"');
     await list.see("Crashed", list.row("killed"));
 
     await user.see("3 of 3");

@@ -11,8 +11,8 @@ import table
 import work
 
 # On two cores. CI has 55 minutes, of which the packages, the build and `make check` take about 17.
-# Its host can be a sixth slower than the table's.
-MINUTES_MAX = {"check": 10, "ci": 36}
+# Its host can be a fifth slower than the table's.
+MINUTES_MAX = {"check": 10, "ci": 32}
 
 
 def scripts_in_no_part(parts):

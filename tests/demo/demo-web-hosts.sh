@@ -8,7 +8,7 @@
 
 web_node_prepare() {
     _switch_exec main sh -ec '
-        ip link show guests > /dev/null 2>&1 || ip link add name guests up type bridge forward_delay 0
+        ip link show guests > /dev/null 2>&1 || ip link add name guests address 02:00:00:00:00:fe up type bridge forward_delay 0
         ip link delete "guests-$1" 2> /dev/null || true # that of its last boot may linger
         ip link add name "guests-$1" master guests up type veth peer name eth1 netns "$2"' sh "$1" "$(node_pid "$1")"
     on "$1" sh -ec '

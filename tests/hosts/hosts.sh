@@ -71,6 +71,8 @@ hosts_start() {
     cp --sparse=always "$GUEST/root.raw" "$MOUNT/"
     umount "$MOUNT"
     wait_until 20 "the volume to be free" lunfs_fsck
+    # A bridge otherwise has the lowest address of its ports, and a guest's answers are lost for a minute when that changes.
+    _switch_exec main ip link set br0 address 02:00:00:00:00:fe
     _switch_exec main ip address add 10.77.1.254/24 dev br0
     for host in "${HOSTS[@]}"; do _host_boot "$host"; done
     for host in "${HOSTS[@]}"; do

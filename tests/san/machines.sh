@@ -180,6 +180,7 @@ machines_define() {
     wait "$root"
     cluster_define main "${HOSTS[@]}"
     for bridge in commands fabric-{a,b,c}; do _net ip link add "$bridge" up type bridge forward_delay 0; done
+    _net ip link set commands address 02:00:00:00:00:fe
     _net ip address add 10.78.0.254/24 dev commands
     _common_files
     guests_define

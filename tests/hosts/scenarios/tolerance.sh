@@ -38,7 +38,8 @@ primary_continues() {
     client_advances 600
     wait_until 120 "the primary to continue alone" event_ms "$PRIMARY" ft.lost "$since_ms"
     ALONE_MS=$(($(event_ms "$PRIMARY" ft.lost "$since_ms") - since_ms))
-    runs_on "$PRIMARY"
+    # The VM's state is read from a file, whose lock the lost host may have until its fence.
+    wait_until 120 "the VM to be shown on $PRIMARY" runs_on "$PRIMARY"
 }
 
 has_members() { [ "$(on "$1" lunfs nodes "$VOLUME" --json | jq 'select(.running) | .nodes | length')" = "$2" ]; }

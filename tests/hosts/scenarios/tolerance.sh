@@ -33,12 +33,15 @@ standby_takes_over() {
     FENCE_MS=$(fence_to_guest_ms "$STANDBY" "$PRIMARY")
 }
 
+_read_alone_ms() {
+    local since_ms=$((FAULT_MS + OFFSET_MS)) lost_ms
+    lost_ms=$(event_ms "$PRIMARY" ft.lost "$since_ms") && ALONE_MS=$((lost_ms - since_ms))
+}
+
 primary_continues() {
-    local since_ms=$((FAULT_MS + OFFSET_MS))
     client_advances 600
-    wait_until 120 "the primary to continue alone" event_ms "$PRIMARY" ft.lost "$since_ms"
-    ALONE_MS=$(($(event_ms "$PRIMARY" ft.lost "$since_ms") - since_ms))
-    # The VM's state is read from a file, whose lock the lost host may have until its fence.
+    # Both read files whose locks the lost host may have until its fence.
+    wait_until 120 "the primary to continue alone" _read_alone_ms
     wait_until 120 "the VM to be shown on $PRIMARY" runs_on "$PRIMARY"
 }
 

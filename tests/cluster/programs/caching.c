@@ -365,7 +365,8 @@ static void fight(const int nodes[2], long amount)
     }
     for (int i = 0; i < 2 * THREADS; i++)
         pthread_join(threads[i], NULL);
-    printf("%ld operations, the longest %ld ms\n", fight_operations(), fight_longest_ms());
+    // A starved thread waits for the whole fight, at least 5 s. A busy host stretches 0.4 s to 2.
+    printf("%ld operations, the longest %ld ms\n", fight_operations(), fight_longest_ms(4000));
     expect(count_names(nodes[0]) == FIGHT_NAMES, "names were lost or doubled", amount);
     expect(count_names(nodes[1]) == FIGHT_NAMES, "names were lost or doubled", amount);
 }

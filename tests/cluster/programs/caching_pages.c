@@ -335,7 +335,7 @@ static void fight(const int nodes[2], long amount)
         pthread_join(threads[i], NULL);
     must(unlinkat(nodes[0], "data", 0), "unlink");
     printf("%ld operations, %ld hand-overs a second, the longest %ld ms\n", fight_operations(),
-           atomic_load(&hand_overs) / amount, fight_longest_ms());
+           atomic_load(&hand_overs) / amount, fight_longest_ms(2000));
     expect(atomic_load(&hand_overs) > 0, "no hand-over", amount);
 }
 

@@ -65,8 +65,8 @@ long fight_operations(void)
     return atomic_load(&operations);
 }
 
-long fight_longest_ms(void)
+long fight_longest_ms(long limit_ms)
 {
-    expect(atomic_load(&longest_ms) <= FIGHT_LONGEST_MS, "an operation took too long", 0);
+    expect(atomic_load(&longest_ms) <= limit_ms, "an operation took too long", 0);
     return (long)atomic_load(&longest_ms);
 }

@@ -2,13 +2,11 @@
 //
 // What programs share that work on one directory from two nodes: expectations that are counted and
 // do not end the program, calls that must succeed, and a fight of threads for so many seconds, in
-// which no operation may take longer than FIGHT_LONGEST_MS.
+// which no operation may take longer than a limit.
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
-
-enum { FIGHT_LONGEST_MS = 2000 };
 
 // Says `what`, and errno's text, if the condition does not hold: has_failed from then on.
 void expect(bool condition, const char *what, long round);
@@ -24,4 +22,4 @@ bool fight_goes_on(void);
 void fight_done(int64_t begin_ms);
 long fight_operations(void);
 // The longest operation, milliseconds; that it was not too long is expected.
-long fight_longest_ms(void);
+long fight_longest_ms(long limit_ms);

@@ -51,12 +51,15 @@ struct watcher {
 
 // --- the plan ------------------------------------------------------------------------------------
 
-static bool is_coordinator(const struct cib *cib)
+// Empty if there is none, or if this host has not joined it.
+static const char *find_coordinator(const struct cib *cib, bool *is_own)
 {
     static struct nodes nodes;
     TEXT(ignored, 1);
-    return nodes_read(&nodes, &ignored) && xml_has(cib_find_node(cib, nodes.each[nodes.own].name),
-                                                   "id", xml_get(cib->root, "dc-uuid"));
+    const struct xml *node = xml_find(cib->nodes, "node", "id", xml_get(cib->root, "dc-uuid"));
+    const char *own = nodes_read(&nodes, &ignored) ? nodes.each[nodes.own].name : NULL;
+    *is_own = own != NULL && xml_has(node, "uname", own);
+    return own != NULL && cib_node_is_up(cib, own) ? xml_get(node, "uname") : "";
 }
 
 // Only this release records a host's pool there.
@@ -71,12 +74,30 @@ static bool are_all_upgraded(const struct cib *cib)
 static void report(struct cib *cib, void *context)
 {
     struct json_object *result = context;
-    bool coordinates = is_coordinator(cib);
+    bool coordinates;
+    const char *coordinator = find_coordinator(cib, &coordinates);
+    json_add_text(result, "follows", coordinates || cib_awaits_fence(cib) ? "" : coordinator);
     json_add_flag(result, "enabled", resources_are_enabled(cib));
     json_add_flag(result, "converts",
                   coordinates && resources_are_enabled(cib) && !resources_are_planned(cib) &&
                       are_all_upgraded(cib));
     json_object_object_add(result, "warnings", coordinates ? ha_warnings_find(cib) : NULL);
+}
+
+static void check_coordinator(const char *coordinator)
+{
+    TEXT(message, 2 * NAME_MAX);
+    if (*coordinator == '\0' || !cib_renew_coordinator(coordinator))
+        return;
+    text_add(
+        &message,
+        "Pacemaker's coordinator %s had missed a change, and now has this host's configuration",
+        coordinator);
+    event_post(NULL, &(struct event_post){.kind = "ha.resync",
+                                          .message = message.bytes,
+                                          .user = "",
+                                          .origin = "",
+                                          .level = EVENT_INFO});
 }
 
 static struct json_object *renew(const void *unused)
@@ -86,6 +107,8 @@ static struct json_object *renew(const void *unused)
     (void)unused;
     if (!ha_update_unless_fencing(report, result, &ignored))
         return NULL;
+    if (json_flag(result, "enabled"))
+        check_coordinator(json_text(result, "follows"));
     if (json_flag(result, "converts"))
         command_run((const char *[]){CHILD_SELF, "ha", "enable", NULL}, NULL, NULL, &ignored);
     return result;

@@ -2,6 +2,7 @@
 #include "hypervisor/manage/pacemaker/cib.h"
 
 #include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -13,7 +14,7 @@
 
 #define OPTION_SET "cluster_property_set"
 
-enum { UNCHANGED, CHANGED, ADDED, DEPTH_MAX = 16, WHY_BYTES = 400 };
+enum { UNCHANGED, CHANGED, ADDED, DEPTH_MAX = 16, WHY_BYTES = 400, DECIMAL = 10 };
 // Exit statuses of cibadmin (`crm_error --exit --list`). A patch that does not apply, because an
 // element has gone or come, has no status of its own. An invalid result, a missing permission and
 // a lost connection have others.
@@ -79,6 +80,38 @@ struct xml *cib_read_monitor(struct text *why)
     return read_output((const char *[]){"crm_mon", "--output-as=xml", "--inactive",
                                         "--exclude=fencing,operations", NULL},
                        why);
+}
+
+static bool is_behind(const struct xml *version, const struct xml *own)
+{
+    return xml_has(version, "dc-uuid", xml_get(own, "dc-uuid")) &&
+           xml_has(version, "admin_epoch", xml_get(own, "admin_epoch")) &&
+           strtoull(xml_get(version, "epoch"), NULL, DECIMAL) <
+               strtoull(xml_get(own, "epoch"), NULL, DECIMAL);
+}
+
+// The query reaches the coordinator after every change that this host has seen. The higher version
+// wins, as it does at Pacemaker's elections.
+bool cib_renew_coordinator(const char *coordinator)
+{
+    CLEANUP_FREE char *copy = NULL;
+    TEXT(ignored, 1);
+    struct xml *own = cib_read_version();
+    struct xml *theirs = read_output((const char *[]){"cibadmin", "--query", "--no-children",
+                                                      "--timeout=2", "--node", coordinator, NULL},
+                                     &ignored);
+    bool is_needed = own != NULL && theirs != NULL && is_behind(theirs, own);
+    xml_free(own);
+    xml_free(theirs);
+    if (!is_needed ||
+        !command_run((const char *[]){"cibadmin", "--query", NULL}, NULL, &copy, &ignored))
+        return false;
+    // To all hosts, because Pacemaker 2.1.5 does not answer a replacement on one other host. Those
+    // that have a later version by now refuse it.
+    struct command_end end;
+    return command_run_with_end((const char *[]){"cibadmin", "--replace", "--xml-pipe", NULL}, copy,
+                                NULL, &end, &ignored) ||
+           (end.has_run && end.status == CIBADMIN_OLD);
 }
 
 // --- the patch -----------------------------------------------------------------------------------

@@ -172,7 +172,8 @@ struct admission {
     const struct agent *agent;
     const char *host;
     bool is_admitted, is_ours;
-    bool is_marked; // as off, so whoever has asked for this start knew of the last end
+    bool is_marked;    // as off, so whoever has asked for this start knew of the last end
+    bool is_cancelled; // by a stop, since Pacemaker has sent it
     struct text *why;
 };
 
@@ -184,6 +185,7 @@ static void admit(struct cib *cib, void *context)
         return;
     text_init(admission->why, admission->why->bytes, admission->why->capacity);
     admission->is_marked = cib_get(resource, CIB_META, RESOURCE_OFF) != NULL;
+    admission->is_cancelled = admission->is_marked && resources_is_stopped(cib, resource);
     admission->is_ours = cib_get(resource, CIB_META, RESOURCE_DEMAND) != NULL;
     admission->is_admitted = ha_plan_admit(cib, resource, admission->host, admission->why);
 }
@@ -233,6 +235,10 @@ static int start(struct agent *agent)
         return refuse_start(agent, why.bytes);
     if (!is_admitted(&admission) && !was_here)
         return agent_fail(OCF_ERROR, "%s", why.bytes);
+    if (admission.is_cancelled) { // Pacemaker's stop follows, and deals with any instance
+        begin_run(agent);
+        return OCF_SUCCESS;
+    }
     text_init(&why, why_bytes, sizeof(why_bytes));
     bool is_off = admission.is_ours && !admission.is_marked && stays_off(agent);
     if (!is_off && !was_here && !await_standby(agent, &seen, &why))

@@ -112,7 +112,7 @@ fail_lun() {
     dmsetup resume --nolockfs slow
 }
 
-has_lun_failed() { dmesg | grep -q "I/O error, dev ${LUN#/dev/}"; }
+has_lun_failed() { dmesg | matches "I/O error, dev ${LUN#/dev/}"; }
 
 survives_mishaps() {
     begin 4M

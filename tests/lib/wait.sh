@@ -63,3 +63,6 @@ seconds_of() {
     *) echo "${1%s}" ;;
     esac
 }
+
+# COMMAND | matches GREP_ARGUMENT...: `grep -q` ends at its first match, and with pipefail the command's SIGPIPE is then a failure.
+matches() { grep "$@" > /dev/null; }

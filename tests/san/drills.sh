@@ -67,7 +67,7 @@ path_is_added() {
     paths back "$1"
 }
 
-_probe_saw() { since_mark "$1.probe" | grep -q "^$2"; }
+_probe_saw() { since_mark "$1.probe" | matches "^$2"; }
 
 # lun_stalls held|failing SECONDS HOST...: all their paths are away for so long. "held" makes the paths silent, so I/O is
 # held throughout with NO_PATH=queue, and until the initiator's timeouts with NO_PATH=fail.

@@ -23,7 +23,7 @@ _has_reason() { [[ $(ft_field "$1" reason) == *"$2"* ]]; }
 await_reason() { wait_until "$PATIENCE" "the reason '$2' for $1" _has_reason "$@" || ! run ft status "$1"; }
 
 # A byte that is typed is echoed only after a checkpoint, so the guest runs and its output is released.
-_echoes() { echo "$2" | on "$ASKED" sh -c '{ cat; sleep 0.5; } | timeout 5 lunvm console "$0" || true' "$1" | grep -qF "$2"; }
+_echoes() { echo "$2" | on "$ASKED" sh -c '{ cat; sleep 0.5; } | timeout 5 lunvm console "$0" || true' "$1" | matches -F "$2"; }
 answers() { wait_until "$PATIENCE" "an answer of $1" _echoes "$1" "x$RANDOM"; }
 
 # events_of NAME KIND: their number
@@ -34,7 +34,7 @@ await_events() { wait_until "$PATIENCE" "$3 events $2 of $1" _has_events "$@"; }
 has_instance() { on "$1" sh -c '! flock --nonblock --shared /run/lunvm/"$0"-*/ true' "$2"; }
 await_no_instance() { wait_until "$PATIENCE" "$2 to leave $1" not has_instance "$@"; }
 # Only the mock's own boot prints this line, and a VM that continues on another host has a new console there.
-has_booted_here() { on "$ASKED" sh -c 'timeout 2 lunvm console "$0" < /dev/null || true' "$1" | grep -q 'guest ready'; }
+has_booted_here() { on "$ASKED" sh -c 'timeout 2 lunvm console "$0" < /dev/null || true' "$1" | matches 'guest ready'; }
 
 # supervisor_of NODE NAME: its process id, which is also that of its group.
 supervisor_of() { on "$1" sh -c 'ss -Hxlp | grep -F "/run/lunvm/$0-" | grep -F /control' "$2" | grep -oP 'pid=\K\d+' | sort -n | head -1; }

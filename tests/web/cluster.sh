@@ -194,7 +194,7 @@ web_vm_start() { on "$1" lunvm start "$2"; }
 # --- lunvm-web -----------------------------------------------------------------------------------
 
 _web_runs() { on "$1" sh -c 'ps -o stat= -p "$(cat /run/test-web.pid)" | grep -qv Z' 2> /dev/null; }
-_web_is_ready() { tail -n "+$2" "$RUN_DIR/$1/log/web" | grep -q 'listening on'; }
+_web_is_ready() { tail -n "+$2" "$RUN_DIR/$1/log/web" | matches 'listening on'; }
 _web_is_ready_or_gone() { _web_is_ready "$@" || { [ -s "/proc/$(node_pid "$1")/root/run/test-web.pid" ] && ! _web_runs "$1"; }; }
 
 web_start() {

@@ -33,7 +33,7 @@ streams_advance() {
 }
 
 switch_has_learnt() { grep -q "^$1 dev port-$2 " <(_switch_exec main bridge fdb show); }
-has_no_taps() { ! on "$1" ip -brief link | grep -q '^lv'; }
+has_no_taps() { ! on "$1" ip -brief link | matches '^lv'; }
 
 # The guest never uses VLAN 7, so only its own announcement can tell the switch where that is.
 hop() {

@@ -130,7 +130,9 @@ static bool open_on_bridge(struct card_files *files, const struct card_options *
     if (!create_tap(files, card, name)) {
         text_fail(why, CODE_NETWORK, "%s: cannot create a tap device for the bridge: %s%s",
                   card->bridge, strerror(errno),
-                  errno == EPERM || errno == EACCES ? "; run as root" : "");
+                  errno == EPERM || errno == EACCES ? "; run as root"
+                  : errno == ENOENT ? "; this host has no /dev/net/tun (modprobe tun)"
+                                    : "");
         return false;
     }
     if (!bridge_add_port(&bridge, name, why)) {

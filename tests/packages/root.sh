@@ -23,7 +23,8 @@ root_create() {
     mount -t proc proc "$ROOT/proc"
     mount -t tmpfs -o mode=0755 lunfs-test "$ROOT/dev"
     for node in null zero full random urandom tty fuse; do cp -a "/dev/$node" "$ROOT/dev/"; done
-    mkdir "$ROOT"/dev/{pts,shm}
+    mkdir "$ROOT"/dev/{net,pts,shm}
+    [ ! -e /dev/net/tun ] || cp -a /dev/net/tun "$ROOT/dev/net/"
     ln -s /proc/self/fd "$ROOT/dev/fd"
     ln -s fd/0 "$ROOT/dev/stdin"
     ln -s fd/1 "$ROOT/dev/stdout"

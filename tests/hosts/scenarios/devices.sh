@@ -83,7 +83,8 @@ is_balanced() {
 
 # Debian's cloud kernel has no driver that would tell: we look at the number, which stands among its ACPI tables.
 acpi_sum() {
-    on n1 sh -c 'dd if="$(find "/proc/$(pgrep --newest lunvm)/fd" -lname "*guest memory*" -print -quit)" bs=64k skip=14 count=1 status=none | cksum' | grep " 65536$"
+    on n1 sh -c 'memory=$(find $(pgrep lunvm | sed "s,.*,/proc/&/fd,") -lname "*guest memory*" -print -quit);
+        dd if="${memory:?no process of lunvm has guest memory}" bs=64k skip=14 count=1 status=none | cksum' | grep " 65536$"
 }
 is_not_of() { acpi_sum | grep -v "$1"; }
 

@@ -32,12 +32,12 @@ FUZZ_flash        := $(FUZZ_tpm) hypervisor/vm/nvram/variable_store.c tests/gues
 
 FUZZ_TARGETS      += ahci
 FUZZ_ahci         := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard $(NATIVE)/devices/ahci/*.c) \
-                     $(addprefix $(NATIVE)/devices/,device_state.c pci/pci.c)
+                     $(addprefix $(NATIVE)/devices/,device_state.c output_gate.c pci/pci.c)
 
 FUZZ_TARGETS      += e1000 virtio_net
 FUZZ_e1000        := $(FUZZ_BASE) base/virtio/guest_memory.c $(wildcard $(NATIVE)/devices/net/e1000*.c) \
                      $(addprefix $(NATIVE)/devices/,device_state.c pci/pci.c)
-FUZZ_virtio_net   := $(FUZZ_device) base/escape.c $(wildcard $(NATIVE)/devices/net/*.c) \
+FUZZ_virtio_net   := $(FUZZ_device) base/escape.c base/json.c base/host/paths.c $(wildcard $(NATIVE)/devices/net/*.c) \
                      $(NATIVE)/devices/vhost/vhost_kernel.c hypervisor/vm/log/vm_log.c \
                      $(addprefix hypervisor/vm/hardware/,bridge.c card.c netlink.c)
 
@@ -77,8 +77,11 @@ FUZZ_import       := $(FUZZ_BASE) base/host/paths.c $(wildcard hypervisor/storag
                      $(addprefix base/cli/,value_mac.c value_number.c value_scan.c)
 FUZZ_LDLIBS_import := -lxml2 -lz
 
+# libFuzzer's instrumentation keeps unused functions. The replay keeps them too, so that every build finds a missing source.
+KEEP_UNUSED := -Wl,--no-gc-sections
+
 define fuzz_program
-tests/fuzz-$(1)_LDLIBS  := $(FUZZ_LDLIBS_$(1))
+tests/fuzz-$(1)_LDLIBS  := $(KEEP_UNUSED) $(FUZZ_LDLIBS_$(1))
 tests/fuzz-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_replay.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))
 tests/libfuzzer-$(1)_SOURCES := tests/fuzz/fuzz_$(1).c tests/fuzz/fuzz_libfuzzer.c tests/fuzz/fuzz_script.c $(FUZZ_$(1))
 tests/libfuzzer-$(1)_LDLIBS  := -fsanitize=fuzzer $(FUZZ_LDLIBS_$(1))

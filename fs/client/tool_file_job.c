@@ -44,7 +44,7 @@ struct json_object *tool_file_ask(const struct tool_file *file, const char *verb
     struct json_object *arguments = json_object_new_object();
     json_add_number(arguments, "inode", file->found.st_ino);
     json_add_text(arguments, "action", action);
-    struct json_object *answer = tool_target_ask(&file->target, verb, arguments);
+    struct json_object *answer = tool_target_follow(&file->target, verb, arguments);
     json_object_put(arguments);
     return answer;
 }

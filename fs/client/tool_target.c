@@ -239,14 +239,19 @@ bool tool_target_only(struct tool_target *target, struct text *why)
 
 static int failure_status = TOOL_EXIT_FAILURE; // by the last answer
 
+static void note_status(int error, bool is_unfinished)
+{
+    failure_status = is_unfinished     ? DETAILED_STATUS_UNFINISHED
+                     : error == -EBUSY ? DETAILED_STATUS_BUSY
+                                       : TOOL_EXIT_FAILURE;
+}
+
 int tool_target_try(const struct tool_target *target, const char *verb,
                     struct json_object *arguments, struct json_object **result, bool *is_unfinished,
                     struct text *why)
 {
     int error = control_client_try(target->socket, verb, arguments, result, is_unfinished, why);
-    failure_status = *is_unfinished    ? DETAILED_STATUS_UNFINISHED
-                     : error == -EBUSY ? DETAILED_STATUS_BUSY
-                                       : TOOL_EXIT_FAILURE;
+    note_status(error, *is_unfinished);
     return error;
 }
 
@@ -255,13 +260,15 @@ int tool_target_failure_status(void)
     return getenv(DETAILED_STATUS_VARIABLE) != NULL ? failure_status : TOOL_EXIT_FAILURE;
 }
 
-struct json_object *tool_target_ask(const struct tool_target *target, const char *verb,
-                                    struct json_object *arguments)
+static struct json_object *ask(const struct tool_target *target, const char *verb,
+                               struct json_object *arguments, unsigned tries)
 {
     struct json_object *result = NULL;
     TEXT(why, 512);
     bool is_unfinished;
-    int error = tool_target_try(target, verb, arguments, &result, &is_unfinished, &why);
+    int error = control_client_repeat(target->socket, verb, arguments, tries, &result,
+                                      &is_unfinished, &why);
+    note_status(error, is_unfinished);
     if (error == 0)
         return result;
     if (error_is_check(error))
@@ -273,6 +280,19 @@ struct json_object *tool_target_ask(const struct tool_target *target, const char
                         "and the log)"
                       : "");
     return NULL;
+}
+
+struct json_object *tool_target_ask(const struct tool_target *target, const char *verb,
+                                    struct json_object *arguments)
+{
+    return ask(target, verb, arguments, 1);
+}
+
+struct json_object *tool_target_follow(const struct tool_target *target, const char *verb,
+                                       struct json_object *arguments)
+{
+    enum { PATIENCE_MS = 30000 };
+    return ask(target, verb, arguments, PATIENCE_MS / CONTROL_PATIENCE_MS);
 }
 
 struct block_device *tool_open_volume(const char *path)

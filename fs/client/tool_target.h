@@ -31,11 +31,15 @@ bool tool_target_only(struct tool_target *target, struct text *why);
 // Asks the daemon; prints the error. NULL then.
 struct json_object *tool_target_ask(const struct tool_target *target, const char *verb,
                                     struct json_object *arguments);
+// The same for a command that follows a job of the daemon, which goes on if the command gives up: a
+// request without an answer in time is repeated for 30 s. Only for requests that may be repeated.
+struct json_object *tool_target_follow(const struct tool_target *target, const char *verb,
+                                       struct json_object *arguments);
 // The same as control_client_try, without printing.
 int tool_target_try(const struct tool_target *target, const char *verb,
                     struct json_object *arguments, struct json_object **result, bool *is_unfinished,
                     struct text *why);
-// The exit status of a command that has failed, by the last answer to either of those
+// The exit status of a command that has failed, by the last answer to any of those
 // (fs/protocol/detailed_status.h).
 int tool_target_failure_status(void);
 // Opens the volume that begins on the device, with all of its LUNs, for reading; prints the error.

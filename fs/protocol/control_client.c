@@ -144,3 +144,17 @@ int control_client_try(const char *path, const char *verb, struct json_object *a
     }
     return take_answer(line, result, is_unfinished, why);
 }
+
+int control_client_repeat(const char *path, const char *verb, struct json_object *arguments,
+                          unsigned tries, struct json_object **result, bool *is_unfinished,
+                          struct text *why)
+{
+    for (;; tries--) {
+        TEXT(reason, 512);
+        int error = control_client_try(path, verb, arguments, result, is_unfinished, &reason);
+        if (!*is_unfinished || tries <= 1) {
+            text_add(why, "%s", reason.bytes);
+            return error;
+        }
+    }
+}

@@ -20,3 +20,8 @@ int control_client_call(const char *path, const char *verb, struct json_object *
 // request waits.
 int control_client_try(const char *path, const char *verb, struct json_object *arguments,
                        struct json_object **result, bool *is_unfinished, struct text *why);
+// The same for a request that may be repeated: it is sent up to `tries` times while it is
+// unfinished. Each such try takes CONTROL_PATIENCE_MS.
+int control_client_repeat(const char *path, const char *verb, struct json_object *arguments,
+                          unsigned tries, struct json_object **result, bool *is_unfinished,
+                          struct text *why);

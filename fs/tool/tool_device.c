@@ -162,11 +162,11 @@ struct json_object *tool_device_begin(const struct tool_target *target, const st
 static struct json_object *watch(const struct tool_target *target)
 {
     const struct timespec pause = {0, LOOK_EVERY_MS * 1000000L};
-    struct json_object *state = tool_target_ask(target, "device-list", NULL);
+    struct json_object *state = tool_target_follow(target, "device-list", NULL);
     while (state != NULL && json_flag(state, "adding")) {
         json_object_put(state);
         nanosleep(&pause, NULL);
-        state = tool_target_ask(target, "device-list", NULL);
+        state = tool_target_follow(target, "device-list", NULL);
     }
     return state;
 }

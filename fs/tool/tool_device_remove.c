@@ -66,7 +66,7 @@ static struct json_object *watch(const struct tool_target *target, struct stop_r
     struct progress progress;
     progress_init(&progress);
     progress_begin(&progress, target->name, "MiB");
-    struct json_object *state = tool_target_ask(target, "device-list", NULL);
+    struct json_object *state = tool_target_follow(target, "device-list", NULL);
     while (state != NULL && json_flag(state, "adding")) {
         progress_update(&progress, clock_now_ns(CLOCK_BOOTTIME),
                         json_number(state, "copied_bytes") >> 20,
@@ -75,7 +75,7 @@ static struct json_object *watch(const struct tool_target *target, struct stop_r
         nanosleep(&pause, NULL);
         if (stop_request_has_come(stop))
             json_object_put(tool_target_ask(target, "device-cancel", NULL));
-        state = tool_target_ask(target, "device-list", NULL);
+        state = tool_target_follow(target, "device-list", NULL);
     }
     progress_clear(&progress);
     return state;
@@ -103,7 +103,7 @@ static bool is_forgotten(const struct tool_target *target, struct tool_lun *lun)
     bool is_named = true;
     for (unsigned i = 0; i < LOOKS_MAX && is_named; i++) {
         nanosleep(&pause, NULL);
-        struct json_object *state = tool_target_ask(target, "device-list", NULL);
+        struct json_object *state = tool_target_follow(target, "device-list", NULL);
         if (state == NULL)
             return false;
         is_named = find_lun(state, lun->path, &lun->label) != NULL;

@@ -32,7 +32,7 @@ static bool wait_out(const struct tool_target *target, const char *first, const 
                      struct text *state, struct text *ended)
 {
     for (;;) {
-        struct json_object *freeze, *result = tool_target_ask(target, "freeze-state", NULL);
+        struct json_object *freeze, *result = tool_target_follow(target, "freeze-state", NULL);
         if (result == NULL)
             return false;
         json_object_object_get_ex(result, "freeze", &freeze);

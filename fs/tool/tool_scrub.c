@@ -42,7 +42,10 @@ static struct json_object *ask(struct scrubbing *scrubbing, const char *action)
     json_add_text(arguments, "action", action);
     json_add_number(arguments, "from", scrubbing->seen);
     json_add_number(arguments, "blocks_per_second", scrubbing->bytes_per_s / BLOCK_BYTES);
-    struct json_object *answer = tool_target_ask(&scrubbing->target, "scrub", arguments);
+    // A second start would be refused.
+    struct json_object *answer = strcmp(action, "start") == 0
+                                     ? tool_target_ask(&scrubbing->target, "scrub", arguments)
+                                     : tool_target_follow(&scrubbing->target, "scrub", arguments);
     json_object_put(arguments);
     return answer;
 }

@@ -18,7 +18,7 @@ static struct json_object *ask(const struct tool_target *target, const char *act
 {
     struct json_object *arguments = json_object_new_object();
     json_add_text(arguments, "action", action);
-    struct json_object *answer = tool_target_ask(target, "trim", arguments);
+    struct json_object *answer = tool_target_follow(target, "trim", arguments);
     json_object_put(arguments);
     return answer;
 }

@@ -69,6 +69,11 @@ static int handle(void *context, const char *verb, struct json_object *arguments
         wait_queue_wait(w->scheduler, &w->stalled);
         return 0;
     }
+    if (strcmp(verb, "late-twice") == 0) {
+        if (w->stalled_count++ < 2)
+            wait_queue_wait(w->scheduler, &w->stalled);
+        return 0;
+    }
     if (strcmp(verb, "wake") == 0) {
         wait_queue_wake_all(w->scheduler, &w->stalled);
         return 0;
@@ -349,6 +354,25 @@ static void test_only_old_daemons_have_states_in_sentences(void **state)
     assert_false(has_state(has_lease, "{}"));
 }
 
+static void repeat_requests(void)
+{
+    CLEANUP_JSON struct json_object *result = NULL;
+    TEXT(why, 256);
+    bool is_late;
+    CHECK(control_client_repeat(world.path, "late-twice", NULL, 9, &result, &is_late, &why) == 0);
+    CHECK(!is_late && why.length == 0);
+    CHECK(control_client_repeat(world.path, "stall", NULL, 2, &result, &is_late, &why) == -EBUSY);
+    CHECK(is_late && strstr(why.bytes, "in time") != NULL);
+    CHECK(control_client_repeat(world.path, "other", NULL, 9, &result, &is_late, &why) == -ENOSYS);
+}
+
+static void test_only_unfinished_requests_are_repeated(void **state)
+{
+    (void)state;
+    run_client(repeat_requests);
+    assert_int_equal(world.handled, 3 + 2 + 1);
+}
+
 static void test_busy_core(void **state)
 {
     (void)state;
@@ -417,6 +441,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_nonsense, setup, teardown),
         cmocka_unit_test_setup_teardown(test_garbage, setup, teardown),
         cmocka_unit_test_setup_teardown(test_busy_core, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_only_unfinished_requests_are_repeated, setup,
+                                        teardown),
         cmocka_unit_test(test_only_old_daemons_have_states_in_sentences),
         cmocka_unit_test_setup_teardown(test_places_are_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(test_only_root, setup, teardown),

@@ -49,8 +49,10 @@ bool disk_switch(struct vm *vm, struct disk_exports *exports, unsigned index, co
     vm->disks[index] = vm_keep(vm, target);
     if (vm_save(vm, vm->directory, why)) {
         foreign_disk_remove(vm, mirror.source);
-        vm_forget(vm, mirror.source);
         bool is_served = serve(exports, index, why);
+        // The command may be killed from here on, and a repeat of it no longer knows the source.
+        mirror_clear(&mirror);
+        vm_forget(vm, mirror.source);
         if (index == 0)
             vm_generation_follow_disk(vm);
         return is_served;

@@ -136,7 +136,7 @@ static int move_disk(struct moving *moving, unsigned index)
             code_or(&why, CODE_STORAGE),
             "%s; repeat the command to continue, or add --abandon to discard the partial copy",
             why.bytes);
-    mirror_clear(&mirror);
+    mirror_clear(&mirror); // the supervisor of an earlier release leaves this to the command
     moving->has_left = moving->has_left || !vm_holds(moving->vm, target.bytes);
     bool is_removed = vm_holds(moving->vm, source.bytes) &&
                       vm_uses_check_none(&(struct vm_uses_query){.path = source.bytes}, &why) &&

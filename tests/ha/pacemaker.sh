@@ -57,7 +57,8 @@ services_start() {
     pacemaker_start "$1"
 }
 
-_is_online() { node_exec "$1" crm_mon --output-as=xml | matches "<node name=\"$2\" .* online=\"true\""; }
+# A host counts as online while it is still joining.
+_is_online() { node_exec "$1" crm_mon --output-as=xml | matches "<node name=\"$2\" .* online=\"true\" .* pending=\"false\""; }
 # pacemaker_await NODE [ASKED]: until it has joined.
 pacemaker_await() { wait_until 120 "Pacemaker of $1 to join" _is_online "${2:-$1}" "$1" 2> /dev/null; }
 

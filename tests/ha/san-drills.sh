@@ -48,7 +48,7 @@ _reconnect_systemd() {
 _all_are_online() {
     local status host
     for host in "${HOSTS[@]}"; do _revive_pacemaker "$host" && _reconnect_systemd "$host"; done
-    status=$(on h1 crm_mon --output-as=xml) && [ "$(grep -c '<node name=.* online="true"' <<< "$status")" -eq "$HOST_COUNT" ] &&
+    status=$(on h1 crm_mon --output-as=xml) && [ "$(grep -c '<node name=.* online="true" .* pending="false"' <<< "$status")" -eq "$HOST_COUNT" ] &&
         ! grep -E '<resource .*lunfs:(volume|vm)' <<< "$status" | matches -v 'role="Started"'
 }
 pacemakers_await() { await $((2 * PATIENCE)) "Pacemaker to run on all hosts" _all_are_online; }

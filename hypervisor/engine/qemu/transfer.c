@@ -10,8 +10,10 @@
 #include "base/host/clock.h"
 #include "base/text.h"
 #include "hypervisor/engine/qemu/devices/memory.h"
+#include "hypervisor/engine/qemu/devices/tpm.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/departure.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 enum { LOOK_MS = 100, DOWNTIME_MS_MAX = 2000000, THROTTLE_MAX = 99, THROTTLED_MS_MAX = 5000 };
 enum { EMULATED_DOWNTIME_MS = 300 }; // an emulator copies too slowly for lunvm's default
@@ -25,6 +27,7 @@ struct run {
     struct text *why;
     struct departure_wish wish;
     uint64_t throttled_ms; // when QEMU began to throttle the guest fully
+    bool has_waited_for_tpm, is_in_last_round;
 };
 
 static bool has_status(struct json_object *answer, const char *status)
@@ -50,10 +53,12 @@ static struct json_object *capability(const char *name, bool state)
 // Only QEMU keeps the socket, so its peer sees the end of the stream.
 static bool begin_migration(struct run *run, const char *command, struct json_object *parameters)
 {
+    bool leaves = run->transfer->way == TRANSFER_LEAVES;
+    bool has_tpm = run->transfer->parts->driver->machine->hardware.has_tpm;
     struct json_object *capabilities = json_object_new_array();
     json_object_array_add(capabilities, capability("events", true));
-    json_object_array_add(capabilities,
-                          capability("auto-converge", run->transfer->way == TRANSFER_LEAVES));
+    json_object_array_add(capabilities, capability("auto-converge", leaves));
+    json_object_array_add(capabilities, capability("pause-before-switchover", leaves && has_tpm));
     CLEANUP_JSON struct json_object *all = MEMBERS(OBJECT("capabilities", capabilities));
     bool is_ready =
         monitor_do(run->monitor, "migrate-set-parameters", parameters, run->why) &&
@@ -120,6 +125,23 @@ static bool is_stuck(struct run *run, const struct transfer_progress *progress)
     return now_ms - run->throttled_ms > THROTTLED_MS_MAX;
 }
 
+// The guest is frozen, so its TPM gets no further command. QEMU may still show the same status for
+// a moment after it was told to continue.
+static bool begin_last_round(struct run *run)
+{
+    if (run->is_in_last_round)
+        return true;
+    if (tpm_is_busy(run->transfer->parts->driver)) {
+        if (!run->has_waited_for_tpm)
+            vm_log("the frozen guest waits for the TPM to finish a command");
+        run->has_waited_for_tpm = true;
+        return true;
+    }
+    run->is_in_last_round = true;
+    return monitor_do(run->monitor, "migrate-continue", MEMBERS(STRING("state", "pre-switchover")),
+                      run->why);
+}
+
 static bool look_at_copy(struct run *run, struct json_object *state)
 {
     struct json_object *ram = json_object_object_get(state, "ram");
@@ -134,6 +156,8 @@ static bool look_at_copy(struct run *run, struct json_object *state)
         .throttle_percent = json_number(state, "cpu-throttle-percentage")};
     if (!section_put(&run->peer, "progress", &progress, sizeof(progress)))
         return false;
+    if (has_status(state, "pre-switchover"))
+        return begin_last_round(run);
     if (!is_stuck(run, &progress) || !has_status(state, "active"))
         return true;
     if (run->wish.if_busy == DEPARTURE_FORCE)

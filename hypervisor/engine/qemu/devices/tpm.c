@@ -284,5 +284,17 @@ static bool obey(void *own, struct driver *driver, const struct message *order,
     return true;
 }
 
+// QEMU clears the CRB's start register when the response is in the buffer. QMP has no command that
+// returns a register.
+bool tpm_is_busy(struct driver *driver)
+{
+    TEXT(ignored, 1);
+    CLEANUP_JSON struct json_object *shown =
+        monitor_ask(&driver->monitor, "human-monitor-command",
+                    MEMBERS(STRING("command-line", "xp /1wx 0xfed4004c")), &ignored);
+    return json_object_is_type(shown, json_type_string) &&
+           strstr(json_object_get_string(shown), ": 0x00000001") != NULL;
+}
+
 const struct part tpm_part = {
     .own_bytes = sizeof(struct tpm), .assemble = assemble, .serve = serve, .obey = obey};

@@ -11,3 +11,7 @@
 #include "hypervisor/engine/qemu/control/driver.h"
 
 extern const struct part tpm_part;
+
+// Whether QEMU has a command of the guest without its response. The response lands in memory, so
+// the last round of a migration must wait for it: QEMU itself waits only after that round.
+bool tpm_is_busy(struct driver *driver);

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "hypervisor/engine/qemu/devices/memory.h"
 #include "hypervisor/engine/qemu/devices/tpm.h"
+#include "hypervisor/engine/qemu/devices/uefi.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/departure.h"
 #include "hypervisor/vm/log/vm_log.h"
@@ -26,7 +27,8 @@ struct run {
     struct section_stream peer;
     struct text *why;
     struct departure_wish wish;
-    uint64_t throttled_ms; // when QEMU began to throttle the guest fully
+    uint64_t throttled_ms;      // when QEMU began to throttle the guest fully
+    uint64_t variables_version; // when the copy began
     bool has_waited_for_tpm, is_in_last_round;
 };
 
@@ -142,6 +144,16 @@ static bool begin_last_round(struct run *run)
                       run->why);
 }
 
+static bool has_same_variables(const struct run *run)
+{
+    if (uefi_variables_version(run->transfer->parts->driver) == run->variables_version)
+        return true;
+    text_fail(run->why, CODE_BUSY,
+              "the guest has changed its UEFI variables meanwhile; try again, or pause it first");
+    return false;
+}
+
+// It also gets the last state, in which the guest is frozen.
 static bool look_at_copy(struct run *run, struct json_object *state)
 {
     struct json_object *ram = json_object_object_get(state, "ram");
@@ -154,7 +166,8 @@ static bool look_at_copy(struct run *run, struct json_object *state)
         .dirty_bytes_per_s = json_number(ram, "dirty-pages-rate") * PAGE_BYTES,
         .round_count = json_number(ram, "dirty-sync-count"),
         .throttle_percent = json_number(state, "cpu-throttle-percentage")};
-    if (!section_put(&run->peer, "progress", &progress, sizeof(progress)))
+    if (!section_put(&run->peer, "progress", &progress, sizeof(progress)) ||
+        !has_same_variables(run))
         return false;
     if (has_status(state, "pre-switchover"))
         return begin_last_round(run);
@@ -207,6 +220,7 @@ static bool send_guest(struct run *run)
     bool stops_first = wish->kind == DEPARTURE_SAVES || misses_writes(run);
     if (!make_movable(run) || (stops_first && !monitor_do(run->monitor, "stop", NULL, run->why)))
         return false;
+    run->variables_version = uefi_variables_version(transfer->parts->driver);
     struct json_object *parameters = MEMBERS(
         NUMBER("max-bandwidth", wish->bytes_per_s != 0 ? wish->bytes_per_s : NO_BANDWIDTH_LIMIT),
         NUMBER("downtime-limit",

@@ -16,6 +16,8 @@
 #include "hypervisor/engine/qemu/control/assembly.h"
 #include "hypervisor/vm/hardware/machine_options.h"
 
+struct nvram;
+
 // Orders that the driver gives itself.
 enum {
     ORDER_RELEASE = 192, // QEMU has removed the device in the slot `index`
@@ -44,8 +46,9 @@ struct driver {
     int deferred[2];
     _Atomic uint32_t removed; // slots whose device is gone from QEMU, and not yet from its part
     struct direct_use *direct;
-    bool has_dead_disk; // it can never be reached again in this life
-    bool is_review_due; // a part wants ORDER_REVIEW again a little later
+    const struct nvram *variables; // of UEFI; NULL: the VM has a BIOS
+    bool has_dead_disk;            // it can never be reached again in this life
+    bool is_review_due;            // a part wants ORDER_REVIEW again a little later
     struct monitor monitor;
     pthread_mutex_t lock; // of these three
     uint64_t lacking_disks;

@@ -46,6 +46,7 @@ static void assemble(void *own, struct driver *driver, struct assembly *assembly
                  MEMBERS(STRING("driver", "file"), STRING("node-name", "uefi-code"),
                          STRING("filename", code.text), FLAG("read-only", true)));
     add_variables(uefi, assembly);
+    driver->variables = uefi->variables;
     assembly_add_option(assembly, "-machine", "pflash0=uefi-code,pflash1=uefi-vars");
     if (!uefi_has_smm(&machine->hardware))
         return;
@@ -67,6 +68,11 @@ static void serve(void *own, struct driver *driver)
     (void)driver;
     if (uefi->variables != NULL)
         driver_start_thread(run, uefi);
+}
+
+uint64_t uefi_variables_version(const struct driver *driver)
+{
+    return driver->variables != NULL ? atomic_load(&driver->variables->version) : 0;
 }
 
 const struct part uefi_part = {

@@ -6,3 +6,7 @@
 #include "hypervisor/engine/qemu/control/driver.h"
 
 extern const struct part uefi_part;
+
+// Grows with each change of the variables. QEMU does not mark its flash as dirty, so a migration
+// during which this has grown may have sent an older or a mixed state.
+uint64_t uefi_variables_version(const struct driver *driver);

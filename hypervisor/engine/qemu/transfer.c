@@ -19,6 +19,7 @@
 enum { LOOK_MS = 100, DOWNTIME_MS_MAX = 2000000, THROTTLE_MAX = 99, THROTTLED_MS_MAX = 5000 };
 enum { EMULATED_DOWNTIME_MS = 300 }; // an emulator copies too slowly for lunvm's default
 enum { SNAPSHOT_ROUNDS = 2, PAGE_BYTES = 4096 };
+enum { TPM_PATIENCE_S = 15 }; // less than the destination's for a silent link
 #define NO_BANDWIDTH_LIMIT (UINT64_C(1) << 40)
 
 struct run {
@@ -29,7 +30,8 @@ struct run {
     struct departure_wish wish;
     uint64_t throttled_ms;      // when QEMU began to throttle the guest fully
     uint64_t variables_version; // when the copy began
-    bool has_waited_for_tpm, is_in_last_round;
+    uint64_t tpm_deadline_s;    // 0: the TPM has not been busy
+    bool is_in_last_round;
 };
 
 static bool has_status(struct json_object *answer, const char *status)
@@ -127,18 +129,28 @@ static bool is_stuck(struct run *run, const struct transfer_progress *progress)
     return now_ms - run->throttled_ms > THROTTLED_MS_MAX;
 }
 
+static bool may_wait_for_tpm(struct run *run)
+{
+    uint64_t now_s = clock_now_s(CLOCK_MONOTONIC);
+    if (run->tpm_deadline_s == 0) {
+        vm_log("the frozen guest waits for the TPM to finish a command");
+        run->tpm_deadline_s = now_s + TPM_PATIENCE_S;
+    }
+    if (now_s < run->tpm_deadline_s)
+        return true;
+    text_fail(run->why, CODE_NVRAM, "swtpm has not answered a command of the guest for %d s",
+              TPM_PATIENCE_S);
+    return false;
+}
+
 // The guest is frozen, so its TPM gets no further command. QEMU may still show the same status for
 // a moment after it was told to continue.
 static bool begin_last_round(struct run *run)
 {
     if (run->is_in_last_round)
         return true;
-    if (tpm_is_busy(run->transfer->parts->driver)) {
-        if (!run->has_waited_for_tpm)
-            vm_log("the frozen guest waits for the TPM to finish a command");
-        run->has_waited_for_tpm = true;
-        return true;
-    }
+    if (tpm_is_busy(run->transfer->parts->driver))
+        return may_wait_for_tpm(run);
     run->is_in_last_round = true;
     return monitor_do(run->monitor, "migrate-continue", MEMBERS(STRING("state", "pre-switchover")),
                       run->why);
@@ -295,6 +307,14 @@ static bool is_finishing(struct monitor *monitor)
     return has_status(state, "finish-migrate");
 }
 
+// Before version 10, QEMU sleeps for good if it is cancelled just as it pauses before the last
+// round. It refuses this command in any other state, and discards a wake-up that it did not need.
+static void wake_if_cancelling(struct monitor *monitor)
+{
+    TEXT(ignored, 1);
+    monitor_do(monitor, "migrate-continue", MEMBERS(STRING("state", "cancelling")), &ignored);
+}
+
 void transfer_end(struct transfer *transfer)
 {
     struct driver *driver = transfer->parts->driver;
@@ -302,6 +322,9 @@ void transfer_end(struct transfer *transfer)
         return;
     if (is_migrating(&driver->monitor))
         driver_command(driver, "migrate_cancel", NULL);
-    while (is_migrating(&driver->monitor) || is_finishing(&driver->monitor))
+    while (is_migrating(&driver->monitor) || is_finishing(&driver->monitor)) {
+        if (driver->machine->hardware.has_tpm)
+            wake_if_cancelling(&driver->monitor);
         await_news(transfer, -1);
+    }
 }

@@ -20,6 +20,7 @@ enum { LOOK_MS = 100, DOWNTIME_MS_MAX = 2000000, THROTTLE_MAX = 99, THROTTLED_MS
 enum { EMULATED_DOWNTIME_MS = 300 }; // an emulator copies too slowly for lunvm's default
 enum { SNAPSHOT_ROUNDS = 2, PAGE_BYTES = 4096 };
 enum { TPM_PATIENCE_S = 15 }; // less than the destination's for a silent link
+enum { VARIABLES_REST_MS = 10000 };
 #define NO_BANDWIDTH_LIMIT (UINT64_C(1) << 40)
 
 struct run {
@@ -216,6 +217,14 @@ static bool misses_writes(struct run *run)
     return json_number(json_object_object_get(version, "qemu"), "major") < 9;
 }
 
+// Changes come in bursts, and the next one would cancel the move. This also covers a second try.
+static bool must_outrun_variables(const struct run *run)
+{
+    uint64_t changed_ms = run->transfer->parts->driver->variables_changed_ms;
+    return run->wish.if_busy == DEPARTURE_FORCE && changed_ms != 0 &&
+           clock_now_ms(CLOCK_MONOTONIC) - changed_ms < VARIABLES_REST_MS;
+}
+
 static bool has_all_devices(const struct run *run)
 {
     if (run->transfer->parts->driver->removed == 0)
@@ -229,7 +238,8 @@ static bool send_guest(struct run *run)
     const struct departure_wish *wish = &run->wish;
     struct transfer *transfer = run->transfer;
     run->throttled_ms = clock_now_ms(CLOCK_MONOTONIC);
-    bool stops_first = wish->kind == DEPARTURE_SAVES || misses_writes(run);
+    bool stops_first =
+        wish->kind == DEPARTURE_SAVES || misses_writes(run) || must_outrun_variables(run);
     if (!make_movable(run) || (stops_first && !monitor_do(run->monitor, "stop", NULL, run->why)))
         return false;
     run->variables_version = uefi_variables_version(transfer->parts->driver);

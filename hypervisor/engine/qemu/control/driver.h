@@ -46,9 +46,10 @@ struct driver {
     int deferred[2];
     _Atomic uint32_t removed; // slots whose device is gone from QEMU, and not yet from its part
     struct direct_use *direct;
-    const struct nvram *variables; // of UEFI; NULL: the VM has a BIOS
-    bool has_dead_disk;            // it can never be reached again in this life
-    bool is_review_due;            // a part wants ORDER_REVIEW again a little later
+    const struct nvram *variables;         // of UEFI; NULL: the VM has a BIOS
+    _Atomic uint64_t variables_changed_ms; // by CLOCK_MONOTONIC; 0: not in this life
+    bool has_dead_disk;                    // it can never be reached again in this life
+    bool is_review_due;                    // a part wants ORDER_REVIEW again a little later
     struct monitor monitor;
     pthread_mutex_t lock; // of these three
     uint64_t lacking_disks;

@@ -12,7 +12,7 @@
 #include "hypervisor/vm/nvram/uefi_files.h"
 
 struct uefi {
-    const struct driver *driver;
+    struct driver *driver;
     struct nvram *variables; // NULL: the VM has a BIOS
     int socket;
 };

@@ -3,6 +3,7 @@
 
 #include "base/cleanup.h"
 #include "base/endian.h"
+#include "base/host/clock.h"
 #include "base/memory.h"
 #include "hypervisor/engine/qemu/peers/exchange.h"
 
@@ -52,8 +53,7 @@ static bool store(struct nvram *nvram, uint32_t offset, const uint8_t *bytes, ui
     return nvram_end_change(nvram);
 }
 
-static bool serve_request(int socket, struct nvram *nvram, const struct driver *driver,
-                          uint8_t *buffer)
+static bool serve_request(int socket, struct nvram *nvram, struct driver *driver, uint8_t *buffer)
 {
     struct request_wire request;
     struct reply_wire reply = {.magic = be32_make(REPLY_MAGIC)};
@@ -70,12 +70,16 @@ static bool serve_request(int socket, struct nvram *nvram, const struct driver *
         return exchange_put_both(socket, &reply, sizeof(reply), present + offset, count);
     if (be16_get(request.command) != COMMAND_WRITE || !exchange_get(socket, buffer, count))
         return false;
-    if (store(nvram, offset, buffer, count))
+    uint64_t version = nvram->version;
+    bool must_report = store(nvram, offset, buffer, count);
+    if (nvram->version != version)
+        driver->variables_changed_ms = clock_now_ms(CLOCK_MONOTONIC);
+    if (must_report)
         driver_report(driver, REPORT_NVRAM, NVRAM_UEFI, 0);
     return exchange_put(socket, &reply, sizeof(reply));
 }
 
-void flash_server_run(int socket, struct nvram *nvram, const struct driver *driver)
+void flash_server_run(int socket, struct nvram *nvram, struct driver *driver)
 {
     CLEANUP_FREE uint8_t *buffer = memory_resize(NULL, NVRAM_BYTES_MAX, 1);
     uint32_t length;

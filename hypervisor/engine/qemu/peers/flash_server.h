@@ -7,4 +7,4 @@
 #include "hypervisor/vm/hardware/nvram.h"
 
 // Returns when QEMU has hung up or sends nonsense. Changes are reported as those of NVRAM_UEFI.
-void flash_server_run(int socket, struct nvram *nvram, const struct driver *driver);
+void flash_server_run(int socket, struct nvram *nvram, struct driver *driver);

@@ -313,7 +313,7 @@ int worker_stamps_start(struct worker_stamps *stamps, struct range_locks *locks)
 // The last stamp leaves behind every snapshot that lacks this node's last writes.
 void worker_stamps_stop(struct worker_stamps *stamps)
 {
-    if (stamps->locks == NULL)
+    if (stamps == NULL || stamps->locks == NULL)
         return;
     environment_timer_disarm(stamps->volume->environment, &stamps->timer);
     while (stamps->is_turning)

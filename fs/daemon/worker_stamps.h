@@ -22,7 +22,7 @@ bool worker_stamps_is_copy(const struct worker_stamps *stamps);
 // After volume_start: 0 once the LUNs are proven, or the error with which the volume has failed.
 // Waits.
 int worker_stamps_start(struct worker_stamps *stamps, struct range_locks *locks);
-// Before volume_stop. Waits.
+// Before volume_stop. Waits. NULL is allowed.
 void worker_stamps_stop(struct worker_stamps *stamps);
 // Whether I/O on a LUN's descriptor is under way. NULL is allowed.
 bool worker_stamps_is_busy(const struct worker_stamps *stamps);

@@ -13,6 +13,7 @@ disk:
     mov $2, %cx
     mov %di, %dx
     int $0x13
+    cli // SeaBIOS writes its last message to the same port from the timer's interrupt
     mov %bx, %si
     mov $0x3f8, %dx
 1:  lodsb
@@ -22,7 +23,6 @@ disk:
     inc %di
     cmp $0x82, %di
     jb disk
-    cli
     hlt
 
     .org 510

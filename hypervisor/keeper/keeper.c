@@ -50,10 +50,12 @@ static void meet_other_nodes(int none, short what, void *context)
 
 // --- signals -------------------------------------------------------------------------------------
 
+// SIGPIPE is taken and dropped: the VM must not end because a library writes to a closed socket.
 static int take_signals(void)
 {
     sigset_t ours;
     sigemptyset(&ours);
+    sigaddset(&ours, SIGPIPE);
     sigaddset(&ours, SIGCHLD);
     sigaddset(&ours, SIGTERM);
     CHECK(sigprocmask(SIG_BLOCK, &ours, NULL) == 0);

@@ -82,12 +82,21 @@ static void on_local(int local, short what, void *context)
         hang_up(line);
 }
 
+// False: nothing reads any more. evbuffer_write would then raise SIGPIPE.
+static bool deliver(struct line *line)
+{
+    size_t length = evbuffer_get_contiguous_space(line->typed);
+    ssize_t count = send(line->local, evbuffer_pullup(line->typed, (ssize_t)length), length,
+                         MSG_DONTWAIT | MSG_NOSIGNAL);
+    return count >= 0 ? evbuffer_drain(line->typed, (size_t)count) == 0
+                      : errno == EAGAIN || errno == EINTR;
+}
+
 static void on_writable(int local, short what, void *context)
 {
     struct line *line = context;
     (void)what;
-    bool is_broken = evbuffer_get_length(line->typed) > 0 &&
-                     evbuffer_write(line->typed, local) < 0 && errno != EAGAIN && errno != EINTR;
+    bool is_broken = evbuffer_get_length(line->typed) > 0 && !deliver(line);
     if (!is_broken && evbuffer_get_length(line->typed) > 0)
         CHECK(event_add(line->writable, NULL) == 0);
     else if (line->is_closing)

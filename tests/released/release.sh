@@ -8,6 +8,8 @@ declare -A RELEASE_PROGRAMS=(
     [559a5fa]="lunfs lunfsd mount.lunfs mkfs.lunfs fsck.lunfs lunvhd lunvm"
     [8e960478]="lunfs lunfsd mount.lunfs umount.fuse.lunfs mkfs.lunfs fsck.lunfs lunvhd lunvm lunvm-plan lunvm-vnc
                 lunvm-import lunvm-web tests/mock-kvm/lunvm"
+    [5ac02559]="lunfs lunfsd mount.lunfs umount.fuse.lunfs mkfs.lunfs fsck.lunfs lunvhd lunvm lunvm-plan lunvm-vnc
+                lunvm-import lunvm-web lunvm-monitor lunvm-backup tests/mock-kvm/lunvm"
 )
 FIRST_RELEASE=559a5fa
 

@@ -2,6 +2,10 @@
 // Stacks come from mmap, with a guard page below, and are kept for the next coroutine. A switch
 // saves the callee-saved registers on the old stack and takes them from the new one (System V ABI,
 // AMD64 supplement 1.0, section 3.2.1): no system call, unlike swapcontext().
+//
+// A guarded stack takes two of the 65,530 mappings that a process may have by default, and how many
+// operations wait at once is up to the users. So only the first GUARDED_MAX stacks are guarded, and
+// further ones, which run the same code, are cut from slabs.
 #include "base/runtime/coroutine.h"
 
 #include <stdint.h>
@@ -10,6 +14,7 @@
 #include <sys/mman.h>
 
 #include "base/check.h"
+#include "base/memory.h"
 #include "base/runtime/visitor_turn.h"
 #include "base/sanitizer.h"
 
@@ -26,6 +31,9 @@ enum {
     GUARD_BYTES = 4 << 10,
     POOL_MAX = 64, // unless scheduler_keep says otherwise
     ITEMS_BEFORE_PAUSE = 64,
+    GUARDED_MAX = 4096,
+    SLAB_STACKS = 64,
+    ADVICE_DROP_LOCKED = 24, // MADV_DONTNEED_LOCKED, Linux 5.18: the daemon locks its memory
 };
 
 struct context {
@@ -41,7 +49,9 @@ struct context {
 struct coroutine {
     TAILQ_ENTRY(coroutine) link; // ready list or pool
     struct context context;
-    uint8_t *stack; // the mapping, guard page first
+    uint8_t *stack;      // guard page first
+    size_t mapped_bytes; // of the mapping that begins at `stack`; 0: it lies inside a slab
+    bool is_guarded;
     const char *name;
     void (*function)(void *argument);
     void *argument;
@@ -59,6 +69,8 @@ struct scheduler {
     void *slice_context;
     struct coroutine_list pool;
     size_t pool_count, pool_max;
+    struct coroutine_list spare; // unused stacks of slabs, without memory
+    size_t guarded_count;
     size_t alive;
     bool has_visitor;
     struct coroutine *current;
@@ -228,6 +240,7 @@ struct scheduler *scheduler_new(void)
     TAILQ_INIT(&scheduler->ready);
     TAILQ_INIT(&scheduler->postponed);
     TAILQ_INIT(&scheduler->pool);
+    TAILQ_INIT(&scheduler->spare);
     scheduler->pool_max = POOL_MAX;
     return scheduler;
 }
@@ -239,29 +252,69 @@ void scheduler_keep(struct scheduler *scheduler, size_t stack_count_max)
 
 static void coroutine_destroy(struct coroutine *coroutine)
 {
-    munmap(coroutine->stack, GUARD_BYTES + STACK_BYTES);
+    if (coroutine->mapped_bytes != 0)
+        munmap(coroutine->stack, coroutine->mapped_bytes);
     free(coroutine);
+}
+
+static void destroy_all(struct coroutine_list *list)
+{
+    struct coroutine *coroutine = TAILQ_FIRST(list);
+    while (coroutine != NULL) {
+        struct coroutine *next = TAILQ_NEXT(coroutine, link);
+        coroutine_destroy(coroutine);
+        coroutine = next;
+    }
 }
 
 void scheduler_free(struct scheduler *scheduler)
 {
     CHECK(scheduler->alive == 0);
-    struct coroutine *coroutine;
-    while ((coroutine = TAILQ_FIRST(&scheduler->pool)) != NULL) {
-        TAILQ_REMOVE(&scheduler->pool, coroutine, link);
-        coroutine_destroy(coroutine);
-    }
+    destroy_all(&scheduler->pool);
+    destroy_all(&scheduler->spare);
     free(scheduler);
 }
 
-static struct coroutine *coroutine_create(void)
+static struct coroutine *coroutine_with_mapping(size_t stack_count)
 {
-    struct coroutine *coroutine = calloc(1, sizeof(*coroutine));
-    CHECK(coroutine != NULL);
-    coroutine->stack = mmap(NULL, GUARD_BYTES + STACK_BYTES, PROT_READ | PROT_WRITE,
+    struct coroutine *coroutine = memory_new(sizeof(*coroutine));
+    coroutine->mapped_bytes = stack_count * (GUARD_BYTES + STACK_BYTES);
+    coroutine->stack = mmap(NULL, coroutine->mapped_bytes, PROT_READ | PROT_WRITE,
                             MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     CHECK(coroutine->stack != MAP_FAILED);
+    return coroutine;
+}
+
+static void add_slab(struct scheduler *scheduler)
+{
+    struct coroutine *first = coroutine_with_mapping(SLAB_STACKS);
+    madvise(first->stack, first->mapped_bytes, MADV_NOHUGEPAGE); // a stack uses few of its pages
+    TAILQ_INSERT_TAIL(&scheduler->spare, first, link);
+    for (size_t i = 1; i < SLAB_STACKS; i++) {
+        struct coroutine *coroutine = memory_new(sizeof(*coroutine));
+        coroutine->stack = first->stack + i * (GUARD_BYTES + STACK_BYTES);
+        TAILQ_INSERT_TAIL(&scheduler->spare, coroutine, link);
+    }
+}
+
+static struct coroutine *coroutine_from_slab(struct scheduler *scheduler)
+{
+    if (TAILQ_EMPTY(&scheduler->spare))
+        add_slab(scheduler);
+    struct coroutine *coroutine = TAILQ_FIRST(&scheduler->spare);
+    TAILQ_REMOVE(&scheduler->spare, coroutine, link);
+    coroutine->context.fake_stack = NULL;
+    return coroutine;
+}
+
+static struct coroutine *coroutine_create(struct scheduler *scheduler)
+{
+    if (scheduler->guarded_count == GUARDED_MAX)
+        return coroutine_from_slab(scheduler);
+    struct coroutine *coroutine = coroutine_with_mapping(1);
     CHECK(mprotect(coroutine->stack, GUARD_BYTES, PROT_NONE) == 0);
+    coroutine->is_guarded = true;
+    scheduler->guarded_count++;
     return coroutine;
 }
 
@@ -269,7 +322,7 @@ static struct coroutine *coroutine_from_pool(struct scheduler *scheduler)
 {
     struct coroutine *coroutine = TAILQ_FIRST(&scheduler->pool);
     if (coroutine == NULL)
-        return coroutine_create();
+        return coroutine_create(scheduler);
     TAILQ_REMOVE(&scheduler->pool, coroutine, link);
     scheduler->pool_count--;
     coroutine->context.fake_stack = NULL;
@@ -284,7 +337,13 @@ static void recycle_finished(struct scheduler *scheduler)
     scheduler->finished = NULL;
     scheduler->alive--;
     sanitizer_stack_free(coroutine->context.sanitizer_stack);
+    if (!coroutine->is_guarded) { // unmapping it would split its slab into two mappings
+        madvise(coroutine->stack, GUARD_BYTES + STACK_BYTES, ADVICE_DROP_LOCKED);
+        TAILQ_INSERT_HEAD(&scheduler->spare, coroutine, link);
+        return;
+    }
     if (scheduler->pool_count >= scheduler->pool_max) {
+        scheduler->guarded_count--;
         coroutine_destroy(coroutine);
         return;
     }

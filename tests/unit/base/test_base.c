@@ -185,6 +185,37 @@ static void test_coroutines_keep_their_stacks(void **state)
     scheduler_free(stage.scheduler);
 }
 
+static void wait_with_a_mark(void *argument)
+{
+    struct stage *stage = argument;
+    const void *volatile mark = coroutine_current(stage->scheduler);
+    wait_queue_wait(stage->scheduler, &stage->queue);
+    stage->length += mark == coroutine_current(stage->scheduler);
+}
+
+// More than a process may have mappings by default. ThreadSanitizer has no space for so many.
+static void test_coroutines_outnumber_mappings(void **state)
+{
+#if defined(__SANITIZE_THREAD__)
+    enum { COUNT = 4500 };
+#else
+    enum { COUNT = 66000 };
+#endif
+    struct stage stage = {.scheduler = scheduler_new()};
+    (void)state;
+    wait_queue_init(&stage.queue);
+    for (int round = 0; round < 2; round++) {
+        for (int i = 0; i < COUNT; i++)
+            coroutine_start(stage.scheduler, "waiter", wait_with_a_mark, &stage);
+        scheduler_run(stage.scheduler);
+        assert_int_equal(scheduler_alive(stage.scheduler), COUNT);
+        wait_queue_wake_all(stage.scheduler, &stage.queue);
+        scheduler_run(stage.scheduler);
+    }
+    assert_int_equal(stage.length, 2 * COUNT);
+    scheduler_free(stage.scheduler);
+}
+
 static void a_path_is_within_a_directory_only_at_a_slash(void **state)
 {
     CLEANUP_PATHS struct paths directories = {.count = 0};
@@ -211,6 +242,7 @@ int main(void)
         cmocka_unit_test(test_error_table),
         cmocka_unit_test(test_coroutines_run_in_order),
         cmocka_unit_test(test_coroutines_keep_their_stacks),
+        cmocka_unit_test(test_coroutines_outnumber_mappings),
         cmocka_unit_test(a_path_is_within_a_directory_only_at_a_slash),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -125,6 +125,8 @@ static enum export_turn serve(struct export_source *source)
         if (i == TURN_REQUESTS || bytes >= TURN_BYTES ||
             !export_lane_has_room(requests->lane, EXPORT_PIECES_MAX))
             return EXPORT_AGAIN;
+        if (export_queue_hold_back(requests))
+            break;
         bool is_charged = !slot->is_retried && !queue->is_failing;
         if (is_charged && export_limit_next_ns(limit) > now_ns) {
             export_lane_rest(requests->lane, source, export_limit_next_ns(limit));

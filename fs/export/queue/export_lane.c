@@ -20,6 +20,7 @@
 
 enum {
     TRANSFERS_MAX = 1024, // in flight
+    FORWARDED_MAX = 1024, // with the core; each takes a stack and a buffer there
     BATCH_MAX = 128,      // of one turn of the loop
     EVENTS_MAX = 64,
     RING_MAGIC = 0xa10a10a1,
@@ -54,6 +55,7 @@ struct export_lane {
     struct iocb *batch[BATCH_MAX];
     unsigned batch_count;
     unsigned in_flight; // those of the batch included
+    unsigned forwarded_count;
     _Atomic(struct export_post *) posts;
     atomic_bool must_end;
     pthread_mutex_t mutex; // of what follows
@@ -142,6 +144,24 @@ static void reap(struct export_lane *lane)
         __atomic_store_n(&ring->head, head, __ATOMIC_RELEASE);
         complete(lane, event.obj, (long)event.res);
     }
+}
+
+// --- requests with the core --------------------------------------------------------------------
+
+void export_lane_note_forwarded(struct export_lane *lane)
+{
+    lane->forwarded_count++;
+}
+
+void export_lane_note_returned(struct export_lane *lane)
+{
+    CHECK(lane->forwarded_count > 0);
+    lane->forwarded_count--;
+}
+
+bool export_lane_is_congested(const struct export_lane *lane)
+{
+    return lane->forwarded_count >= FORWARDED_MAX;
 }
 
 // --- sources -----------------------------------------------------------------------------------

@@ -98,6 +98,12 @@ bool export_lane_has_room(const struct export_lane *lane, unsigned count);
 // Starts it at the end of this turn; `complete` comes later, never from inside this call.
 void export_lane_submit(struct export_lane *lane, struct export_transfer *transfer);
 
+// A request goes to the core, or has come back.
+void export_lane_note_forwarded(struct export_lane *lane);
+void export_lane_note_returned(struct export_lane *lane);
+// Whether the core has as many of the lane's requests as it should hold.
+bool export_lane_is_congested(const struct export_lane *lane);
+
 // CLOCK_MONOTONIC at the beginning of this turn.
 uint64_t export_lane_now_ns(const struct export_lane *lane);
 // A turn begins.

@@ -10,6 +10,9 @@
 
 enum { TURN_REQUESTS = 32, TURN_BYTES = 2 << 20 }; // then the neighbours have theirs
 
+// Also on a congested lane, so that disks that wait for a lock do not stop the others (I6).
+enum { QUEUE_FORWARDED_MIN = 2 };
+
 // --- a turn --------------------------------------------------------------------------------------
 
 static void settle(struct export_source *source)
@@ -84,6 +87,13 @@ bool export_queue_await_turn(struct export_queue *queue)
     return until_ns == 0;
 }
 
+bool export_queue_hold_back(struct export_queue *queue)
+{
+    queue->is_held_back =
+        queue->forwarded_count >= QUEUE_FORWARDED_MIN && export_lane_is_congested(queue->lane);
+    return queue->is_held_back;
+}
+
 static enum export_turn serve(struct export_source *source)
 {
     struct export_queue *queue = (struct export_queue *)source;
@@ -94,6 +104,8 @@ static enum export_turn serve(struct export_source *source)
     for (unsigned i = 0; i < TURN_REQUESTS && bytes < TURN_BYTES; i++) {
         if (!export_lane_has_room(queue->lane, EXPORT_PIECES_MAX))
             return EXPORT_AGAIN;
+        if (export_queue_hold_back(queue))
+            return EXPORT_IDLE;
         if (export_limit_next_ns(&queue->disk->limit) > now_ns) {
             export_lane_rest(queue->lane, source, export_limit_next_ns(&queue->disk->limit));
             return EXPORT_IDLE;

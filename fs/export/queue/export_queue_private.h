@@ -33,6 +33,8 @@ struct export_queue {
     bool writes_through;
     bool is_catching_up;             // it stops once the requests of an earlier worker are taken
     unsigned in_flight;              // taken and not given back
+    unsigned forwarded_count;        // of these, in the core's hands
+    bool is_held_back;               // until one of those returns
     struct export_request *requests; // as many as the ring has entries
     struct export_request *unused;   // of these
     // One for each of `requests`. The core reads the first `wait_count` at any time, so they stay
@@ -62,6 +64,10 @@ struct export_request *export_queue_take_request(struct export_queue *queue, uns
 // While the disk's I/O control is on, for a queue with a request to serve. False: the disk has used
 // its share, and the queue rests until its turn.
 bool export_queue_await_turn(struct export_queue *queue);
+
+// Before a request is taken. True: the core has enough of them, and the queue gets its next turn
+// when one of its own returns (rule 72).
+bool export_queue_hold_back(struct export_queue *queue);
 
 // 0 unless it is a read or a write.
 uint64_t export_request_data_bytes(const struct export_request *request);

@@ -184,6 +184,8 @@ static void forward_step(struct export_request *request)
     }
     lane_wait_set_cause(request->wait,
                         request->is_waiting ? REQUEST_FOR_SPACE : REQUEST_IN_OPERATION);
+    request->queue->forwarded_count++;
+    export_lane_note_forwarded(request->queue->lane);
     disk->forward(request);
 }
 
@@ -202,12 +204,22 @@ static void forward(struct export_request *request)
         forward_step(request);
 }
 
+static void note_returned(struct export_queue *queue)
+{
+    queue->forwarded_count--;
+    export_lane_note_returned(queue->lane);
+    if (queue->is_held_back)
+        export_lane_activate(queue->lane, &queue->source);
+    queue->is_held_back = false;
+}
+
 // The step's result is there.
 static void on_returned(struct export_post *post)
 {
     struct export_request *request =
         (struct export_request *)((char *)post - offsetof(struct export_request, to_lane));
     struct io_buffers *buffers = request->queue->disk->buffers;
+    note_returned(request->queue);
     if (request->block.kind == VIRTIO_BLOCK_READ && request->result > 0)
         copy(request, true);
     if (request->buffer != NULL)

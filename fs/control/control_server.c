@@ -52,11 +52,10 @@ struct query {
 };
 
 struct client {
-    int descriptor; // -1: entry unused
+    int descriptor; // -1: closed, and freed at the end of the turn
     size_t received, sent;
     struct query *query; // being answered; nothing is read meanwhile
     uint64_t deadline_ns;
-    uint64_t accepted_ns;
     char *answer; // to be sent
     size_t answer_bytes;
     char line[CONTROL_REQUEST_BYTES_MAX];
@@ -70,7 +69,8 @@ struct control_server {
     int listener, wake; // wake: an eventfd: an answer is there, or the end
     pthread_t thread;
     _Atomic bool is_ending;
-    struct client clients[CONTROL_CLIENTS_MAX];
+    struct client *clients[CONTROL_CLIENTS_MAX]; // the oldest first
+    unsigned client_count;
     // The core's:
     _Atomic unsigned queries; // alive
     struct wait_queue idle_waiters;
@@ -271,22 +271,29 @@ static void refuse_stranger(int descriptor)
     client_close(&stranger);
 }
 
-// NULL if all are taken. A reader takes the place of the oldest one, so that idle connections
-// cannot keep other readers out.
-static struct client *find_place(struct control_server *server)
+static void remove_closed_clients(struct control_server *server)
 {
-    struct client *oldest = &server->clients[0];
-    for (unsigned i = 0; i < CONTROL_CLIENTS_MAX; i++) {
-        struct client *client = &server->clients[i];
-        if (client->descriptor < 0)
-            return client;
-        if (client->accepted_ns < oldest->accepted_ns)
-            oldest = client;
+    unsigned kept = 0;
+    for (unsigned i = 0; i < server->client_count; i++) {
+        if (server->clients[i]->descriptor >= 0)
+            server->clients[kept++] = server->clients[i];
+        else
+            free(server->clients[i]);
     }
-    if (!server->is_for_readers)
-        return NULL;
-    client_close(oldest);
-    return oldest;
+    server->client_count = kept;
+}
+
+// A reader takes the place of the oldest one, so that idle connections cannot keep other readers
+// out.
+static void add_client(struct control_server *server, int descriptor)
+{
+    if (server->is_for_readers && server->client_count == CONTROL_READERS_MAX) {
+        client_close(server->clients[0]);
+        remove_closed_clients(server);
+    }
+    struct client *client = memory_new(sizeof(*client));
+    client->descriptor = descriptor;
+    server->clients[server->client_count++] = client;
 }
 
 static void accept_client(struct control_server *server)
@@ -299,15 +306,10 @@ static void accept_client(struct control_server *server)
         refuse_stranger(descriptor);
         return;
     }
-    bool is_allowed = server->is_for_readers || local_socket_is_root(descriptor);
-    struct client *client = is_allowed ? find_place(server) : NULL;
-    if (client == NULL) {
+    if (server->is_for_readers || local_socket_is_root(descriptor))
+        add_client(server, descriptor);
+    else
         close(descriptor);
-        return;
-    }
-    client->descriptor = descriptor;
-    client->received = 0;
-    client->accepted_ns = environment_event_now_ns();
 }
 
 static void receive(struct client *client)
@@ -360,10 +362,11 @@ static int prepare_poll(struct control_server *server, struct pollfd *polled)
 {
     int wait_ms = -1;
     uint64_t now_ns = environment_event_now_ns();
-    polled[0] = (struct pollfd){.fd = server->listener, .events = POLLIN};
+    bool has_place = server->client_count < CONTROL_CLIENTS_MAX;
+    polled[0] = (struct pollfd){.fd = has_place ? server->listener : -1, .events = POLLIN};
     polled[1] = (struct pollfd){.fd = server->wake, .events = POLLIN};
-    for (unsigned i = 0; i < CONTROL_CLIENTS_MAX; i++) {
-        const struct client *client = &server->clients[i];
+    for (unsigned i = 0; i < server->client_count; i++) {
+        const struct client *client = server->clients[i];
         short events = client->answer != NULL ? POLLOUT : client->query != NULL ? 0 : POLLIN;
         polled[2 + i] = (struct pollfd){.fd = client->descriptor, .events = events};
         if (client->query == NULL)
@@ -378,8 +381,6 @@ static int prepare_poll(struct control_server *server, struct pollfd *polled)
 
 static void serve_client(struct control_server *server, struct client *client, short events)
 {
-    if (client->descriptor < 0)
-        return;
     bool had_query = client->query != NULL;
     look_at_query(client, environment_event_now_ns());
     if (had_query && client->answer != NULL)
@@ -402,13 +403,14 @@ static void *serve(void *argument)
     pthread_setname_np(pthread_self(), server->is_for_readers ? "lunfs-readers" : "lunfs-control");
     while (!atomic_load(&server->is_ending)) {
         int wait_ms = prepare_poll(server, polled);
-        if (poll(polled, 2 + CONTROL_CLIENTS_MAX, wait_ms) < 0 && errno != EINTR)
+        if (poll(polled, 2 + server->client_count, wait_ms) < 0 && errno != EINTR)
             break;
         uint64_t news;
         if ((polled[1].revents & POLLIN) != 0 && read(server->wake, &news, sizeof(news)) < 0)
             continue;
-        for (unsigned i = 0; i < CONTROL_CLIENTS_MAX; i++)
-            serve_client(server, &server->clients[i], polled[2 + i].revents);
+        for (unsigned i = 0; i < server->client_count; i++)
+            serve_client(server, server->clients[i], polled[2 + i].revents);
+        remove_closed_clients(server);
         if ((polled[0].revents & POLLIN) != 0)
             accept_client(server);
     }
@@ -419,10 +421,9 @@ static void *serve(void *argument)
 
 static void server_close(struct control_server *server)
 {
-    for (unsigned i = 0; i < CONTROL_CLIENTS_MAX; i++) {
-        if (server->clients[i].descriptor >= 0)
-            client_close(&server->clients[i]);
-    }
+    for (unsigned i = 0; i < server->client_count; i++)
+        client_close(server->clients[i]);
+    remove_closed_clients(server);
     if (server->listener >= 0) {
         unlink(server->path);
         close(server->listener);
@@ -442,12 +443,11 @@ static int server_start(const struct control_server_config *config, bool is_for_
         return -ENOMEM;
     server->config = *config;
     server->is_for_readers = is_for_readers;
-    for (unsigned i = 0; i < CONTROL_CLIENTS_MAX; i++)
-        server->clients[i].descriptor = -1;
     wait_queue_init(&server->idle_waiters);
     server->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    server->listener = local_socket_listen_for(config->path, CONTROL_CLIENTS_MAX,
-                                               is_for_readers ? &everybody : NULL);
+    server->listener = is_for_readers
+                           ? local_socket_listen_for(config->path, CONTROL_READERS_MAX, &everybody)
+                           : local_socket_listen(config->path, CONTROL_CLIENTS_MAX);
     int result = server->wake < 0 ? -errno : server->listener < 0 ? server->listener : 0;
     if (result == 0) {
         snprintf(server->path, sizeof(server->path), "%s", config->path);

@@ -17,10 +17,11 @@
 enum {
     CONTROL_REQUEST_BYTES_MAX = 16384, // a line with its newline
     CONTROL_ANSWER_BYTES_MAX = 8 << 20,
-    CONTROL_DEPTH_MAX = 8,     // of nesting in a request
-    CONTROL_PATIENCE_MS = 900, // the daemon answers within it, if only that it cannot
-    CONTROL_CLIENTS_MAX = 16,
-    CONTROL_BATCH_MAX = 64, // requests: control_batch.h
+    CONTROL_DEPTH_MAX = 8,      // of nesting in a request
+    CONTROL_PATIENCE_MS = 900,  // the daemon answers within it, if only that it cannot
+    CONTROL_CLIENTS_MAX = 1024, // served at once; further ones wait to be accepted
+    CONTROL_READERS_MAX = 16,   // of the read-only socket; a further one replaces the oldest
+    CONTROL_BATCH_MAX = 64,     // requests: control_batch.h
 };
 
 #define CONTROL_SOCKET_SUFFIX  ".sock"

@@ -2,6 +2,7 @@
 // The control protocol: good requests, hostile bytes, clients that go away, a core that does not
 // answer. The client side runs in a thread, the core in the test's own.
 #include <errno.h>
+#include <poll.h>
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -20,6 +21,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/host/descriptors.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "base/random.h"
@@ -380,6 +382,7 @@ static void test_busy_core(void **state)
     assert_int_equal(world.stalled_count, 2);
 }
 
+// As when a host starts 1,000 VMs. One more connection waits, and is not turned away.
 static void fill_all_places(void)
 {
     int descriptors[CONTROL_CLIENTS_MAX];
@@ -389,16 +392,24 @@ static void fill_all_places(void)
         send_bytes(descriptors[i], "{\"verb\":\"echo\"}\n", 16);
         CHECK(receive_line(descriptors[i], line, sizeof(line)));
     }
-    int refused = dial();
-    CHECK(!receive_line(refused, line, sizeof(line)));
-    close(refused);
-    for (unsigned i = 0; i < CONTROL_CLIENTS_MAX; i++)
+    struct pollfd next = {.fd = dial(), .events = POLLIN};
+    send_bytes(next.fd, "{\"verb\":\"echo\"}\n", 16);
+    for (unsigned turn = 0; turn < 3; turn++) { // of the server, in which it could accept
+        send_bytes(descriptors[0], "{\"verb\":\"echo\"}\n", 16);
+        CHECK(receive_line(descriptors[0], line, sizeof(line)));
+    }
+    CHECK(poll(&next, 1, 0) == 0);
+    close(descriptors[0]);
+    CHECK(receive_line(next.fd, line, sizeof(line)) && strstr(line, "\"ok\":true") != NULL);
+    close(next.fd);
+    for (unsigned i = 1; i < CONTROL_CLIENTS_MAX; i++)
         close(descriptors[i]);
 }
 
 static void test_places_are_bounded(void **state)
 {
     (void)state;
+    descriptors_reserve(3 * CONTROL_CLIENTS_MAX);
     run_client(fill_all_places);
 }
 

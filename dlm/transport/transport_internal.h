@@ -16,7 +16,9 @@
 
 enum {
     TRANSPORT_PENDING_MAX = 128,
-    TRANSPORT_UNACKED_BYTES_MAX = 64 << 20,
+    // A view change may send 176 bytes for each lock before the link is up, and a mount with the
+    // most open files has 2.1 million locks. Only what is queued takes memory.
+    TRANSPORT_UNACKED_BYTES_MAX = 512 << 20,
     TRANSPORT_OPTIONAL_BYTES_MAX = 4 * SESSION_ACK_BYTES, // unconfirmed
     TRANSPORT_ADDRESS_TEXT_BYTES = 64,
 };

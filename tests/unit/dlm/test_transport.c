@@ -53,6 +53,17 @@ struct world {
 
 static const uint8_t volume_id[16] = {1, 2, 3};
 
+// Byte i of a frame is its number plus i.
+static const uint8_t *content_of(uint32_t number)
+{
+    static uint8_t counting[DLM_FRAME_BYTES_MAX + 256];
+    if (counting[1] == 0) {
+        for (size_t i = 0; i < sizeof(counting); i++)
+            counting[i] = (uint8_t)i;
+    }
+    return counting + number % 256;
+}
+
 // --- callbacks -------------------------------------------------------------------------------
 
 static void look(struct world *world)
@@ -69,8 +80,8 @@ static void deliver(void *context, struct dlm_node from, const uint8_t *bytes, s
     assert_int_not_equal(from.node_id, side->self.node_id);
     memcpy(&number, bytes, sizeof(number));
     assert_int_equal(number, side->next);
-    for (size_t i = sizeof(number); i < length; i++)
-        assert_int_equal(bytes[i], (uint8_t)(number + i));
+    assert_true(memcmp(bytes + sizeof(number), content_of(number) + sizeof(number),
+                       length - sizeof(number)) == 0);
     side->next++;
     side->delivered++;
     side->delivered_bytes += length;
@@ -205,8 +216,7 @@ static void send_numbered(struct side *from, struct side *to, uint32_t number, s
 {
     uint8_t *bytes = malloc(length);
     assert_non_null(bytes);
-    for (size_t i = 0; i < length; i++)
-        bytes[i] = (uint8_t)(number + i);
+    memcpy(bytes, content_of(number), length);
     memcpy(bytes, &number, sizeof(number));
     transport_send(from->transport, to->self, bytes, length);
     free(bytes);
@@ -240,6 +250,31 @@ static void test_frames_both_ways(void **state)
     assert_true(transport_link_get(world->sides[0].transport, 0, &link));
     assert_true(link.is_up && link.connects == 1);
     assert_false(transport_link_get(world->sides[0].transport, 1, &link));
+}
+
+enum {
+    LOCKS_MAX = 2100000, // two for each of the most open files, and the idle ones
+    REBUILD_FRAMES = LOCKS_MAX *
+                     (sizeof(struct message_hold_wire) + sizeof(struct message_note_wire)) /
+                     DLM_FRAME_BYTES_MAX,
+};
+
+static bool rebuild_has_ended(struct world *world)
+{
+    return world->sides[1].delivered == REBUILD_FRAMES || world->sides[0].lost > 0;
+}
+
+// A node may install a view, and report all its locks, before its link to a new member is up.
+static void test_all_locks_are_reported_before_the_link_is_up(void **state)
+{
+    struct world *world = *state;
+    start_side(world, 0, 10, 7);
+    start_side(world, 1, 20, 7);
+    introduce(world);
+    for (uint32_t i = 0; i < REBUILD_FRAMES; i++)
+        send_numbered(&world->sides[0], &world->sides[1], i, DLM_FRAME_BYTES_MAX);
+    run_until(world, rebuild_has_ended);
+    assert_int_equal(world->sides[0].lost, 0);
 }
 
 static bool first_has_come(struct world *world)
@@ -544,6 +579,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_frames_both_ways, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_all_locks_are_reported_before_the_link_is_up, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_frames_wait_for_the_node_list, setup, teardown),
         cmocka_unit_test_setup_teardown(test_link_comes_up_when_both_have_the_new_key, setup,
                                         teardown),

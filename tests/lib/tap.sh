@@ -58,6 +58,10 @@ cmocka_cases() {
             }'
 }
 
+# expect_crash PATTERN: the test causes such crashes on purpose, so they do not fail its part. tests/runner/crashes.py has
+# their forms, such as 'SIGSEGV in lunfs'.
+expect_crash() { echo "expected crash: $1"; }
+
 # fail MESSAGE: ends the running test case.
 fail() {
     echo "FAILED: $*" >&2

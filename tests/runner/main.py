@@ -3,7 +3,8 @@
 """Runs parts of tests/parts.table, for `make check` and the other suites.
 
 The last line is `N passed, N failed, N skipped`. Exit status: 0 nothing failed, 1 something did, 2 it could not run.
-Environment: BUILD and SAN as make has them; SLACK, the multiple of its usual time after which a part is stopped.
+Environment: BUILD and SAN as make has them; SLACK, the multiple of its usual time after which a part is stopped;
+HOST_KERNEL_LOG, a file to read instead of /dev/kmsg.
 """
 import argparse
 import contextlib
@@ -26,7 +27,8 @@ SKIPS = pathlib.Path("tests/skips.list")
 
 class Settings:
     def __init__(self):
-        self.logs = pathlib.Path(os.environ["BUILD"], "test-logs")
+        self.build = pathlib.Path(os.environ["BUILD"])
+        self.logs = self.build / "test-logs"
         self.cpus = len(os.sched_getaffinity(0))
         self.allowed_skips = results.read_allowed_skips(SKIPS)
         self.is_sanitized = bool(os.environ.get("SAN"))

@@ -11,6 +11,7 @@ import select
 import signal
 import subprocess
 
+import crashes
 import results
 import usage
 
@@ -62,11 +63,14 @@ class Job:
         self._limit_seconds = settings.limit_seconds(part)
         self._allowed_skips = settings.allowed_skips
         self._meter = usage.Meter(part.name)
+        self.watch = crashes.Watch(settings.logs / f"{part.name}.kernels", settings.build)
         self._process = subprocess.Popen(
-            ["setpriv", "--pdeathsig", "KILL", "tests/lib/contain", part.name, *settings.launcher,
+            ["setpriv", "--pdeathsig", "KILL", "tests/lib/contain", part.name, *self.watch.launcher, *settings.launcher,
              "bash", "-c", part.command],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, bufsize=0,
-            env={**os.environ, "PART": part.name}, start_new_session=True, preexec_fn=self._prepare)
+            env={**os.environ, **self.watch.environment, "PART": part.name}, pass_fds=[self.watch.descriptor],
+            start_new_session=True, preexec_fn=self._prepare)
+        self.pid = self._process.pid
         os.set_blocking(self._process.stdout.fileno(), False)
 
     def _prepare(self):
@@ -94,15 +98,19 @@ class Job:
     def ask_to_stop(self):
         self._signal(signal.SIGTERM)
 
-    def close(self):
+    def _wait(self):
         try:
             self._process.wait(timeout=10)
         except subprocess.TimeoutExpired:
             self._signal(signal.SIGKILL)
             self._process.wait()
         self._read()
+
+    def close(self):
+        self._wait()
         self._process.stdout.close()
         self._log.close()
+        self.watch.close()
         self._meter.close()
 
     def poll(self):
@@ -115,16 +123,32 @@ class Job:
         if status is None:
             status = f"hangs: stopped after {times[0]:.0f} s, and {self.part.seconds} s are usual"
             self.ask_to_stop()
+        self._wait()
+        output = self._output.decode(errors="replace")
+        result = results.judge(self.part, output, status, self._allowed_skips)
+        ours, others = self.watch.findings(output)
+        result.failures += [f"crash: {crash}" for crash in ours]
+        with contextlib.suppress(OSError):
+            self._log.write("".join([*(f"\n# crash of another program: {crash}\n" for crash in others),
+                                     *(f"\nnot ok crash: {crash}\n" for crash in ours)]).encode())
         self.close()
-        result = results.judge(self.part, self._output.decode(errors="replace"), status, self._allowed_skips)
         result.elapsed_seconds, result.own_seconds, result.cpu_seconds = times
         return result
+
+
+def _attribute_complaints(kernel: crashes.HostKernel, jobs: list[Job]) -> None:
+    for complaint, lineage in kernel.new_complaints():
+        if job := next((job for job in jobs if job.pid in lineage), None):
+            job.watch.add_complaint(complaint)
+        else:
+            print(f"this host's kernel has logged, for no known part: {complaint}")
 
 
 def run(parts, settings, report):
     """Calls report(part, result) as each part ends. An exception stops the parts that run."""
     usage.remove_leftovers()
     waiting, jobs, failed = in_order(parts), [], set()
+    kernel = crashes.HostKernel()
 
     def finish(part, result):
         if result.failures:
@@ -142,11 +166,13 @@ def run(parts, settings, report):
                 else:
                     jobs.append(Job(part, settings))
             select.select(jobs, [], [], 0.1)
+            _attribute_complaints(kernel, jobs)
             for job in list(jobs):
                 if result := job.poll():
                     jobs.remove(job)
                     finish(job.part, result)
     finally:
+        kernel.close()
         for job in jobs:
             job.ask_to_stop()
         for job in jobs:

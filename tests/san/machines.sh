@@ -195,7 +195,7 @@ machines_define() {
 # _vm_boot VM MIB INIT QEMU_OPTION...
 # One CPU and a byte to the second serial port twice a second: see docs/internals/testing.md, "One emulated processor".
 _vm_boot() {
-    local vm=$1 folder=$RUN_DIR/$1 options=("${@:4}") tap index=0
+    local vm=$1 folder=$RUN_DIR/$1 options=("${@:4}") tap index=0 logs=${KERNEL_LOGS:-$RUN_DIR}/$1
     while read -r _ tap _; do
         options+=(-netdev "tap,id=$tap,ifname=$tap,script=no,downscript=no"
             -device "virtio-net-pci,netdev=$tap,romfile=,mac=$(printf '02:00:00:00:%02x:%02x' $((index += 1)) "$(_number "$vm")")")
@@ -205,11 +205,11 @@ _vm_boot() {
         cd "$folder" || exit # the path of a socket must be short
         while echo; do sleep 0.5; done | _net qemu-system-x86_64 -accel tcg -machine q35 -cpu max,+svm,+npt,-la57,-erms -smp 1 -m "$2" \
             -display none -nodefaults -no-reboot -pidfile "$folder/qemu.pid" -monitor "unix:monitor,server=on,wait=off" \
-            -chardev "file,id=console,path=$LOGS/$vm.console,append=on" -serial chardev:console -serial stdio \
+            -chardev "file,id=console,path=$LOGS/$vm.console,append=on,logfile=$logs.console,logappend=on" -serial chardev:console -serial stdio \
             -kernel "$folder/vmlinux" -initrd "$folder/initramfs" \
-            -append "console=ttyS0 loglevel=5 panic=-1 no_timer_check mitigations=off cryptomgr.notests norandmaps net.ifnames=0 apparmor=0 selinux=0 audit=0 systemd.show_status=0 systemd.log_target=journal next=$3" \
+            -append "console=ttyS0 loglevel=5 print-fatal-signals=1 panic=-1 no_timer_check mitigations=off cryptomgr.notests norandmaps net.ifnames=0 apparmor=0 selinux=0 audit=0 systemd.show_status=0 systemd.log_target=journal next=$3" \
             -drive "if=none,id=root,cache=unsafe,file=$folder/root.qcow2" -device virtio-blk-pci,drive=root "${options[@]}" &
-    ) > /dev/null 2>> "$LOGS/$vm.errors"
+    ) >> "$logs.kernel" 2>> "$LOGS/$vm.errors"
     wait_until 60 "the QEMU of $vm to start" vm_is_on "$vm" || fail "$(cat "$LOGS/$vm.errors")"
 }
 

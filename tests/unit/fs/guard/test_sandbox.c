@@ -324,6 +324,7 @@ static void test_abort_aborts(void **state)
 {
     int status;
     (void)state;
+    print_message("expected crash: SIGABRT in test_sandbox\n");
     pid_t child = fork();
     CHECK(child >= 0);
     if (child == 0) {

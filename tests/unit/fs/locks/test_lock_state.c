@@ -27,6 +27,7 @@ static void test_forbidden_event_aborts(void **unused)
 
     int errors[2], status;
     assert_int_equal(pipe(errors), 0);
+    print_message("expected crash: SIGABRT in test_lock_state\n");
     pid_t child = fork();
     assert_true(child >= 0);
     if (child == 0) {

@@ -8,6 +8,7 @@
 //   change   as so many renames (operation_rename.c)
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -123,6 +124,25 @@ static int change(struct transaction *t, void *context)
     return result;
 }
 
+// Entries that are removed or replaced change no more blocks than the directory has.
+static uint32_t credits_within(const struct inode *directory, uint32_t change_count)
+{
+    return MIN(change_count * directory_change_cost(directory).credits,
+               tree_block_count_max(&directory->tree));
+}
+
+// Few nodes come or go, and an attempt finds out how many. Their worst case would not fit a small
+// journal even for one VM's disks.
+static uint32_t tree_credits(const struct replacing *r)
+{
+    uint32_t count = (uint32_t)r->count, old_count = 0;
+    for (size_t i = 0; i < r->count; i++)
+        old_count += r->files[i].has_old;
+    return credits_within(&r->from_directory, count) + credits_within(&r->to_directory, old_count) +
+           (count - old_count) * directory_change_cost(&r->to_directory).credits +
+           tree_change_cost(&r->orphans.root.tree, old_count).credits;
+}
+
 static int run_once(struct replacing *r)
 {
     struct transaction t;
@@ -130,11 +150,7 @@ static int run_once(struct replacing *r)
     allocator_allow_interrupt(&t.space);
     allocator_allow_margin(&t.space);
     transaction_add_credits(&t, 2 * (uint32_t)r->count + 2);
-    for (size_t i = 0; i < r->count; i++) {
-        transaction_add_cost(&t, directory_change_cost(&r->from_directory));
-        transaction_add_cost(&t, directory_change_cost(&r->to_directory));
-        transaction_add_cost(&t, orphan_list_cost(&r->orphans));
-    }
+    transaction_add_credits(&t, tree_credits(r));
     int result = transaction_run(&t, change, r);
     return result == -ERROR_JOURNAL_FULL ? -E2BIG : result;
 }

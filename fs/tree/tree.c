@@ -294,3 +294,10 @@ int tree_get(struct tree *tree, struct tree_key key, void *value, size_t capacit
     memcpy(value, cursor.value, cursor.length < capacity ? cursor.length : capacity);
     return (int)cursor.length;
 }
+
+uint32_t tree_block_count_max(const struct tree *tree)
+{
+    struct tree_node root = tree_block_node(tree, tree->root);
+    unsigned level = tree_node_level(root);
+    return level == 0 ? 1 : level == 1 ? 1 + tree_node_count(root) : UINT32_MAX;
+}

@@ -131,6 +131,8 @@ struct tree_cost {
     uint32_t node_blocks;
 };
 unsigned tree_level(const struct tree *tree); // 0: the root alone
+// The root's block and all nodes, if the root tells; else UINT32_MAX.
+uint32_t tree_block_count_max(const struct tree *tree);
 struct tree_cost tree_change_cost(const struct tree *tree, uint32_t change_count);
 // The same for `change_count` changes of keys that lie next to each other (a run of one object's
 // chunks): they share their path, so it is far less. `bytes` is the sum of the values' lengths.

@@ -379,6 +379,11 @@ tests/unit/test_operation_clone_SOURCES   := tests/unit/fs/operations/test_opera
 tests/unit/test_operation_clone_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_clone_LDLIBS    := -lcmocka -lz
 
+UNIT_TESTS += tests/unit/test_operation_limits
+tests/unit/test_operation_limits_SOURCES   := tests/unit/fs/operations/test_operation_limits.c $(OPERATION_WORLD)
+tests/unit/test_operation_limits_LIBRARIES := $(OPERATION_LIBRARIES)
+tests/unit/test_operation_limits_LDLIBS    := -lcmocka -lz
+
 UNIT_TESTS += tests/unit/test_freeze
 tests/unit/test_freeze_SOURCES   := tests/unit/fs/locks/test_freeze.c $(OPERATION_WORLD)
 tests/unit/test_freeze_LIBRARIES := $(OPERATION_LIBRARIES)

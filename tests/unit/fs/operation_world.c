@@ -9,7 +9,7 @@
 
 const struct credentials test_user = {.uid = 1000, .gid = 1000};
 
-static int setup(void **state, uint64_t bytes)
+int operation_world_setup_size(void **state, uint64_t bytes)
 {
     struct operation_world *world = calloc(1, sizeof(*world));
     struct sim_disk_options options = {
@@ -35,12 +35,12 @@ static int setup(void **state, uint64_t bytes)
 
 int operation_world_setup(void **state)
 {
-    return setup(state, 136 << 20);
+    return operation_world_setup_size(state, 136 << 20);
 }
 
 int operation_world_setup_small(void **state)
 {
-    return setup(state, 36 << 20);
+    return operation_world_setup_size(state, 36 << 20);
 }
 
 int operation_world_teardown(void **state)

@@ -29,6 +29,7 @@ struct operation_world {
 // For cmocka_unit_test_setup_teardown. The volume is checked by fsck at the end.
 int operation_world_setup(void **state);
 int operation_world_setup_small(void **state); // a volume of few blocks
+int operation_world_setup_size(void **state, uint64_t bytes);
 int operation_world_teardown(void **state);
 
 void operation_world_run(struct operation_world *world, void (*body)(void *world));

@@ -91,6 +91,15 @@ static int push_down_root(struct tree_cursor *path, struct journal_handle *handl
 static int insert_at(struct tree_cursor *path, struct journal_handle *handle, unsigned depth,
                      unsigned index, const struct new_item *item);
 
+static bool is_rightmost(struct tree_cursor *path, unsigned depth)
+{
+    for (unsigned above = 0; above < depth; above++) {
+        if (path->path[above].index + 1 < tree_node_count(tree_path_node(path, above)))
+            return false;
+    }
+    return true;
+}
+
 // Moves the upper items of the node at `depth` into a new right neighbour and inserts the item.
 static int split(struct tree_cursor *path, struct journal_handle *handle, unsigned depth,
                  unsigned index, const struct new_item *item)
@@ -103,7 +112,8 @@ static int split(struct tree_cursor *path, struct journal_handle *handle, unsign
         return result;
     struct tree_node right = tree_block_node(tree, block);
     bool item_goes_right;
-    unsigned stay = tree_node_split_point(left, index, item->length, &item_goes_right);
+    unsigned stay = tree_node_split_point(left, index, item->length, is_rightmost(path, depth),
+                                          &item_goes_right);
     tree_node_append(right, left, stay);
     tree_node_cut(left, stay);
     if (item_goes_right)

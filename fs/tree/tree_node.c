@@ -184,12 +184,12 @@ void tree_node_cut(struct tree_node node, unsigned first)
 // Walks the items with the new one among them until half of all bytes are passed: with items of a
 // third of a node at most, both halves fit.
 unsigned tree_node_split_point(struct tree_node node, unsigned index, unsigned length,
-                               bool *item_goes_right)
+                               bool is_rightmost, bool *item_goes_right)
 {
     unsigned count = tree_node_count(node);
     CHECK(count > 0);
     *item_goes_right = true;
-    if (index == count)
+    if (index == count && is_rightmost)
         return count;
     unsigned half = (tree_node_used(node) + tree_item_bytes(length)) / 2;
     unsigned passed = 0;

@@ -77,7 +77,8 @@ void tree_node_append(struct tree_node to, struct tree_node from, unsigned first
 void tree_node_cut(struct tree_node node, unsigned first);
 
 // How many items of `node` stay when it is split to make room for one of `length` at `index`. Both
-// halves then have room for it. An item at the end goes to the right alone: keys that come in
-// ascending order fill nodes to the brim.
+// halves then have room for it. An item at the end of the tree's rightmost node goes to the right
+// alone: keys that come in ascending order fill nodes to the brim. Elsewhere that would give each
+// of a descending series of keys a node of its own.
 unsigned tree_node_split_point(struct tree_node node, unsigned index, unsigned length,
-                               bool *item_goes_right);
+                               bool is_rightmost, bool *item_goes_right);

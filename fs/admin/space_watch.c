@@ -11,11 +11,13 @@
 #include "base/runtime/environment.h"
 #include "base/text.h"
 #include "fs/allocator/allocator.h"
+#include "fs/files/inode_table.h"
 #include "fs/volume/volume.h"
 
 static const uint64_t interval_ns = UINT64_C(30000000000);
 static const unsigned thresholds[] = {20, 10, 5}; // % that are left
 enum { THRESHOLD_COUNT = sizeof(thresholds) / sizeof(thresholds[0]), SLACK = 2 };
+enum { LAST_BLOCKS = 256 };
 
 struct space_watch {
     struct environment_timer timer; // first
@@ -55,13 +57,15 @@ static void look(void *argument)
     struct space_watch *watch = argument;
     struct environment *environment = watch->volume->environment;
     struct allocator_summary summary;
-    allocator_summary_get(watch->volume, &summary);
+    allocator_summary_estimate(watch->volume, &summary);
     unsigned level =
         space_watch_level(summary.block_count, summary.available_block_count, watch->level);
     bool is_news = level > watch->level || (level == 0 && watch->level > 0);
     watch->level = level;
     if (is_news && volume_check(watch->volume) == 0)
         tell(watch, summary.available_block_count);
+    if (summary.available_block_count < LAST_BLOCKS) // a VM on another node may be waiting
+        inode_table_return_unused(watch->volume->inodes);
     watch->is_looking = false;
     if (!watch->is_stopped)
         environment_timer_arm(environment, &watch->timer,

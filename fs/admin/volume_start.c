@@ -9,6 +9,7 @@
 #include "fs/admin/damage.h"
 #include "fs/admin/lun_copier.h"
 #include "fs/admin/space_watch.h"
+#include "fs/admin/volume_borrowing.h"
 #include "fs/admin/volume_luns.h"
 #include "fs/admin/volume_spread.h"
 #include "fs/allocator/allocator.h"
@@ -39,6 +40,7 @@ static const struct volume_upcalls upcalls = {
     .inode_table_settle = inode_table_settle,
     .lun_copier_settle = lun_copier_settle,
     .quota_look_again = quota_look_again,
+    .volume_allow_borrowing = volume_allow_borrowing,
     .inode_table_note_change = inode_table_note_change,
     .quota_charge_begin = quota_charge_begin,
     .quota_charge_is_covered = quota_charge_is_covered,

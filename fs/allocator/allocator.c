@@ -5,6 +5,7 @@
 #include "fs/allocator/allocator.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/error.h"
@@ -15,10 +16,11 @@
 #include "fs/volume/volume.h"
 
 // Attempts of one operation; each learns what the one before did not know.
-enum { RETRIES_MAX = 32 };
+enum { RETRIES_MAX = 32, COMMITS_MAX = 4 };
 
-// Slots for groups that are known beforehand; the others are for what attempts find out.
-enum { WANTED_GROUPS_MAX = ALLOCATOR_GROUPS_MAX - 4 };
+// Slots for groups that are known beforehand; the others are for what attempts find out. The
+// last one is for a group that has free blocks.
+enum { WANTED_GROUPS_MAX = ALLOCATOR_GROUPS_MAX - 4, FOUND_GROUPS_MAX = ALLOCATOR_GROUPS_MAX - 1 };
 
 struct allocator *allocator_new(struct volume *volume)
 {
@@ -27,11 +29,11 @@ struct allocator *allocator_new(struct volume *volume)
     uint32_t count = volume->geometry.ag_count;
     allocator->volume = volume;
     allocator->groups = calloc(count, sizeof(allocator->groups[0]));
-    allocator->free_hints = calloc(count, sizeof(allocator->free_hints[0]));
     allocator->states = calloc(count, 1);
-    CHECK(allocator->groups != NULL && allocator->free_hints != NULL && allocator->states != NULL);
-    for (uint32_t i = 0; i < count; i++)
-        allocator->free_hints[i] = HINT_UNKNOWN;
+    CHECK(allocator->groups != NULL && allocator->states != NULL);
+    allocator_hints_grow(allocator, 0, count);
+    allocator->other_current =
+        (uint32_t)((uint64_t)count * volume->slot / volume->geometry.slot_count);
     allocator->own_current = volume->slot < count ? volume->slot : 0;
     TAILQ_INIT(&allocator->busy);
     wait_queue_init(&allocator->released);
@@ -49,7 +51,7 @@ void allocator_close(struct allocator *allocator)
     CHECK(TAILQ_EMPTY(&allocator->busy) && wait_queue_is_empty(&allocator->released));
     discarder_free(allocator->discarder);
     free(allocator->groups);
-    free(allocator->free_hints);
+    free(allocator->hints.free_counts);
     free(allocator->states);
     free(allocator);
 }
@@ -59,7 +61,8 @@ void allocator_close(struct allocator *allocator)
 void allocator_reservation_init(struct allocator_reservation *space, struct volume *volume,
                                 uint64_t goal)
 {
-    *space = (struct allocator_reservation){.volume = volume, .goal = goal};
+    *space = (struct allocator_reservation){
+        .volume = volume, .goal = goal, .purpose = ALLOCATOR_FOR_METADATA};
 }
 
 void allocator_want_data(struct allocator_reservation *space, uint64_t min, uint64_t wanted)
@@ -71,12 +74,23 @@ void allocator_want_data(struct allocator_reservation *space, uint64_t min, uint
 
 void allocator_want_nodes(struct allocator_reservation *space, uint64_t count)
 {
+    space->node_blocks_min += count;
     space->node_blocks += count;
 }
 
 void allocator_allow_margin(struct allocator_reservation *space)
 {
-    space->uses_margin = true;
+    space->purpose = ALLOCATOR_FOR_FREEING;
+}
+
+void allocator_set_purpose(struct allocator_reservation *space, enum allocator_purpose purpose)
+{
+    space->purpose = purpose;
+}
+
+void allocator_set_optional(struct allocator_reservation *space)
+{
+    space->is_optional = true;
 }
 
 void allocator_allow_interrupt(struct allocator_reservation *space)
@@ -135,10 +149,15 @@ int allocator_begin(struct allocator_reservation *space, uint32_t credits, uint3
     struct journal *journal = space->volume->journal;
     space->changes_left = change_count + space->changes_noted;
     space->data_blocks_used = space->node_blocks_used = space->inode_taken = 0;
+    // Few of the changes that a caller allows for ever happen, so it gets as many as fit.
+    uint32_t most = journal_credits_max(journal);
+    space->is_cut_short = credits + allocator_credits(space, space->changes_left) > most;
+    while (space->changes_left > 0 &&
+           credits + allocator_credits(space, space->changes_left) > most)
+        space->changes_left -= 1 + space->changes_left / 16;
     credits += allocator_credits(space, space->changes_left);
-    if (credits > journal_credits_max(journal))
-        return -ERROR_JOURNAL_FULL;
-    return journal_transaction_begin(journal, credits, handle);
+    return credits > most ? -ERROR_JOURNAL_FULL
+                          : journal_transaction_begin(journal, credits, handle);
 }
 
 static void settle_handle(struct allocator_reservation *space)
@@ -191,34 +210,47 @@ void allocator_release(struct allocator_reservation *space)
         allocator_drop_group(space, space->group_count - 1);
 }
 
-bool allocator_must_retry(struct allocator_reservation *space, int result)
+bool allocator_must_retry(struct allocator_reservation *space, int *result)
 {
-    return result == -EAGAIN && space->needs_retry && ++space->retry_count <= RETRIES_MAX;
+    if (*result != -EAGAIN || !space->needs_retry)
+        return false;
+    if (++space->retry_count <= RETRIES_MAX && space->commit_count <= COMMITS_MAX)
+        return true;
+    *result = -ERROR_JOURNAL_FULL;
+    return false;
 }
 
 // --- inside the handle -----------------------------------------------------------------------
 
-static int retry(struct allocator_reservation *space)
+int allocator_retry(struct allocator_reservation *space, bool needs_commit)
 {
     space->needs_retry = true;
+    space->needs_commit = needs_commit;
+    space->commit_count += needs_commit;
     return -EAGAIN;
+}
+
+static int retry(struct allocator_reservation *space)
+{
+    return allocator_retry(space, false);
 }
 
 // What a group's own tree lacks comes with a commit; from a damaged group one turns away.
 int allocator_note_result(struct allocator_reservation *space, const struct allocator_group *group,
                           int result)
 {
+    if (result == -ERROR_JOURNAL_FULL)
+        return result;
     if (allocator_note_bad(space->volume->allocator, group->number, result))
         return retry(space);
-    if (result != -EAGAIN)
-        return result;
-    space->needs_commit = true;
-    return retry(space);
+    return result == -EAGAIN && !space->needs_retry ? allocator_retry(space, true) : result;
 }
 
 // One change more: the credits were reckoned for so many.
 int allocator_spend_change(struct allocator_reservation *space)
 {
+    if (space->changes_left == 0 && space->is_cut_short)
+        return -ERROR_JOURNAL_FULL;
     if (space->changes_left == 0) {
         space->changes_noted += 4 + space->changes_noted;
         return retry(space);
@@ -249,14 +281,15 @@ static uint64_t goal_in_group(const struct allocator_group *group, uint64_t goal
 
 // Tries the goal's group, then the others that are held.
 static int take_anywhere(struct allocator_reservation *space, struct journal_handle *handle,
-                         uint64_t goal, struct run_request *request, struct block_run *run)
+                         enum allocator_purpose purpose, uint64_t goal, struct run_request *request,
+                         struct block_run *run)
 {
     uint64_t max = request->max;
     int result = -ENOSPC;
     for (int pass = 0; pass < 2; pass++) {
         for (uint32_t i = 0; i < space->group_count && result == -ENOSPC; i++) {
             struct allocator_group *group = space->groups[i];
-            uint64_t usable = allocator_group_usable(group, space->uses_margin);
+            uint64_t usable = allocator_group_usable(group, purpose);
             request->goal = goal_in_group(group, goal);
             if ((request->goal != 0) != (pass == 0) || usable < request->min)
                 continue;
@@ -277,8 +310,9 @@ int allocator_allocate(struct allocator_reservation *space, struct journal_handl
                        struct block_run *run)
 {
     CHECK(min > 0 && min <= max && alignment > 0 && (alignment & (alignment - 1)) == 0);
-    uint64_t nodes = left(space->node_blocks, space->node_blocks_used);
-    uint64_t usable = left(allocator_held_usable(space), nodes);
+    uint64_t nodes = left(space->node_blocks_min, space->node_blocks_used);
+    uint64_t usable = MIN(allocator_held_usable(space, ALLOCATOR_FOR_DATA),
+                          left(allocator_held_usable(space, space->depth), nodes));
     if (usable < min) {
         if (space->data_blocks_used > 0)
             return -ENOSPC;
@@ -291,19 +325,26 @@ int allocator_allocate(struct allocator_reservation *space, struct journal_handl
         return result;
     struct run_request request = {
         .min = min, .max = max < usable ? max : usable, .alignment = alignment};
-    result = take_anywhere(space, handle, goal != 0 ? goal : space->goal, &request, run);
+    result = take_anywhere(space, handle, ALLOCATOR_FOR_DATA, goal != 0 ? goal : space->goal,
+                           &request, run);
     if (result == 0)
         space->data_blocks_used += run->block_count;
     return result;
 }
 
+// The next attempt insists only on what this one has shown to be necessary: a volume that has just
+// that many blocks left must serve it.
+static int want_one_more_node(struct allocator_reservation *space)
+{
+    space->node_blocks_min = MAX(space->node_blocks_min, space->node_blocks_used) + 1;
+    if (space->node_blocks < space->node_blocks_min)
+        space->node_blocks += 4 + space->node_blocks;
+    return retry(space);
+}
+
 static int spend_node(struct allocator_reservation *space)
 {
-    if (space->node_blocks_used >= space->node_blocks) {
-        space->node_blocks += 4 + space->node_blocks;
-        return retry(space);
-    }
-    return 0;
+    return space->node_blocks_used < space->node_blocks ? 0 : want_one_more_node(space);
 }
 
 int allocator_allocate_node(struct allocator_reservation *space, struct journal_handle *handle,
@@ -314,9 +355,9 @@ int allocator_allocate_node(struct allocator_reservation *space, struct journal_
         return spent;
     struct block_run run = {0, 0};
     struct run_request request = {.min = 1, .max = 1, .alignment = 1};
-    int result = take_anywhere(space, handle, 0, &request, &run);
+    int result = take_anywhere(space, handle, space->depth, 0, &request, &run);
     if (result != 0)
-        return result;
+        return result == -ENOSPC ? want_one_more_node(space) : result;
     space->node_blocks_used++;
     *block = run.start_block;
     return 0;
@@ -368,7 +409,7 @@ int allocator_allocate_inode(struct allocator_reservation *space, struct journal
         return result;
     result = -ENOSPC;
     for (uint32_t i = 0; i < space->group_count && result == -ENOSPC; i++) {
-        if (allocator_group_usable(space->groups[i], space->uses_margin) == 0)
+        if (allocator_group_usable(space->groups[i], space->depth) == 0)
             continue;
         result = take_number(space, space->groups[i], handle, claim, number);
         if (result != NUMBERS_PENDING)
@@ -405,8 +446,8 @@ int allocator_group_to_change(struct allocator_reservation *space, uint64_t bloc
     *group = allocator_held_group(space, number);
     if (*group != NULL)
         return allocator_spend_change(space);
-    if (!want_group(space, number, ALLOCATOR_GROUPS_MAX))
-        return -ENOSPC;
+    if (!want_group(space, number, FOUND_GROUPS_MAX))
+        return -ERROR_JOURNAL_FULL;
     return retry(space);
 }
 

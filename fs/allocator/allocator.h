@@ -20,7 +20,7 @@
 //               allocator_abort(&space, handle);
 //       }
 //       allocator_release(&space);
-//   } while (allocator_must_retry(&space, result));
+//   } while (allocator_must_retry(&space, &result));
 //
 // Inside the handle -EAGAIN means: this needs a group, more blocks or a commit that was not asked
 // for before; the reservation has noted it, and the loop above serves it. So an operation may start
@@ -28,9 +28,9 @@
 //
 // What is freed can be given out again when the transaction that freed it is durable and no
 // write-back of it is in flight (rules 4, 31); until then it is busy. -ENOSPC comes only when all
-// groups are exhausted, busy space included (its commit is waited for once). Blocks for the free
-// trees' own nodes come from a reserve in each group's header, so that freeing works on a full
-// volume.
+// groups are exhausted for the reservation's purpose, busy space included (its commit is waited for
+// once). Blocks for the free trees' own nodes come from a reserve in each group's header, so that
+// freeing works on a full volume. A reference tree borrows them from other groups (rule 87).
 //
 // Groups are written on first use; a journaled map says which are (rule 16). Each node prefers its
 // own groups: those with number % slot_count == slot.
@@ -50,6 +50,15 @@ enum {
     ALLOCATOR_PASSED_MAX = 4,
 };
 
+// What blocks are taken for. Each group keeps a margin of free blocks that data may not use, and
+// each later purpose may use more of it (rule 89).
+enum allocator_purpose {
+    ALLOCATOR_FOR_DATA,
+    ALLOCATOR_FOR_METADATA, // inodes and tree nodes
+    ALLOCATOR_FOR_WRITTEN,  // nodes that record a long run as written (fs/files/zero_fill.h)
+    ALLOCATOR_FOR_FREEING,  // nodes of an operation that frees space in the end
+};
+
 struct allocator *allocator_new(struct volume *volume);
 // Ends the work in the background, before locks and journal go. No operation is under way. Waits.
 void allocator_stop(struct allocator *allocator);
@@ -66,7 +75,7 @@ struct allocator_reservation {
     struct volume *volume;
     uint64_t goal;
     uint64_t data_blocks_min, data_blocks_wanted;
-    uint64_t node_blocks;                         // wanted for metadata
+    uint64_t node_blocks_min, node_blocks;        // needed and wanted for metadata
     uint64_t data_blocks_used, node_blocks_used;  // by the open handle
     uint32_t changes_left;                        // that the open handle has credits for
     uint32_t changes_noted;                       // more than the user knew of
@@ -75,10 +84,15 @@ struct allocator_reservation {
     uint32_t wanted_group_count;
     struct allocator_group *groups[ALLOCATOR_GROUPS_MAX]; // held; ascending
     uint32_t group_count;
-    uint32_t retry_count;
+    uint32_t retry_count, commit_count;
+    enum allocator_purpose purpose; // of its nodes
+    enum allocator_purpose depth;   // for which the held groups were chosen; at most `purpose`
     bool needs_retry;
     bool needs_commit;            // the next reserve waits for a commit first
-    bool uses_margin;             // the last blocks of a group, too
+    bool is_cut_short;            // the journal has no room for more changes than `changes_left`
+    bool is_optional;             // allocator_set_optional
+    bool wants_borrowing;         // the next reserve asks whether the volume allows it
+    bool is_borrowing_refused;    // and it does not
     bool is_interruptible;        // lock_table_interrupt may end the waits for locks
     struct allocator_busy *freed; // by the open handle
     uint64_t inode_taken;         // by the open handle; 0: none
@@ -115,6 +129,10 @@ void allocator_want_sharing(struct allocator_reservation *space, uint32_t count)
 // The operation ends with more free space than before (unlink, truncate, the orphan list): it may
 // use the few blocks that are kept for such in each group, so that deletes work on a full volume.
 void allocator_allow_margin(struct allocator_reservation *space);
+// The same for any purpose; the default is ALLOCATOR_FOR_METADATA. Data never uses a margin.
+void allocator_set_purpose(struct allocator_reservation *space, enum allocator_purpose purpose);
+// The caller has another way: -ENOSPC may come without a look at every group or a commit.
+void allocator_set_optional(struct allocator_reservation *space);
 // The operation has changed nothing yet, or ends well here: lock_table_interrupt may end a wait of
 // allocator_reserve for a lock, with its error (rule 34).
 void allocator_allow_interrupt(struct allocator_reservation *space);
@@ -124,8 +142,9 @@ void allocator_allow_interrupt(struct allocator_reservation *space);
 // volume's failure; on error nothing is held. Waits.
 int allocator_reserve(struct allocator_reservation *space);
 // Opens the handle: `credits` for the caller's own changes, and what `change_count` allocations and
-// frees in the held groups may cost (tree nodes among them). -ERROR_JOURNAL_FULL if that is more
-// than journal_credits_max: do less at once. Else as journal_transaction_begin. Waits.
+// frees in the held groups may cost (tree nodes among them). -ERROR_JOURNAL_FULL, here or from
+// a change, if that is more than journal_credits_max: do less at once. Else as
+// journal_transaction_begin. Waits.
 int allocator_begin(struct allocator_reservation *space, uint32_t credits, uint32_t change_count,
                     struct journal_handle **handle);
 // The credits alone.
@@ -139,8 +158,8 @@ void allocator_abort(struct allocator_reservation *space, struct journal_handle 
 // Lets the groups' locks go. Harmless if none is held.
 void allocator_release(struct allocator_reservation *space);
 // Whether `result` (-EAGAIN) asks for another attempt; the wants have grown. False also after many
-// attempts, which only a corrupt volume needs.
-bool allocator_must_retry(struct allocator_reservation *space, int result);
+// attempts: `*result` is then -ERROR_JOURNAL_FULL, so that the caller does less at once.
+bool allocator_must_retry(struct allocator_reservation *space, int *result);
 
 // The masters of locks seem not to answer: allocator_allocate_inode asks for other groups before it
 // says ALLOCATOR_NO_NUMBER.
@@ -205,6 +224,9 @@ int allocator_give_up(struct allocator_reservation *space, struct journal_handle
 // holds LOCK_INODE of their owner EXCLUSIVE, so the answer stays true. 0 or an error. Waits for
 // reads.
 int allocator_count_sole(struct volume *volume, uint64_t block, uint64_t count, uint64_t *sole);
+// The same, but it waits for the group's lock and for a commit, and so misses no block.
+int allocator_count_sole_waiting(struct volume *volume, uint64_t block, uint64_t count,
+                                 uint64_t *sole);
 
 // --- the lock table's hook (lock type LOCK_AG) -------------------------------------------------
 
@@ -219,12 +241,24 @@ struct allocator_summary {
     uint64_t block_count; // in groups, but for headers and what is set aside
     uint64_t free_block_count;
     uint64_t available_block_count; // without the margins
+    uint64_t available_inode_count; // with the part of the margins that metadata may use
 };
 // For statfs: reads group headers that are not ours without locks, at most once a second; an
 // uninitialised group is all free. Never fails; what cannot be read counts as it last did. Each
 // node writes the totals of its groups in place a second or two after their last change, so on idle
 // nodes all answers are the same. Waits.
 void allocator_summary_get(struct volume *volume, struct allocator_summary *summary);
-// So little is left that nothing is allocated ahead, and what is acknowledged is put into maps at
-// once: the last blocks may be needed for them.
-bool allocator_is_short(struct volume *volume);
+// The same from what this node last saw. It reads a fixed number of headers, other ones each time,
+// and all that it has never seen. Waits.
+void allocator_summary_estimate(struct volume *volume, struct allocator_summary *summary);
+// 0 if `block_count` blocks of data may fit, else -ENOSPC, or the error of an interrupted wait.
+// Reads headers only until that is clear. No group is held. Waits.
+int allocator_check_room(struct volume *volume, uint64_t block_count);
+
+// These answer from what this node last saw, and do not wait. No promise depends on them.
+// So little is left that files get no blocks beyond those that they write.
+bool allocator_is_short(const struct volume *volume);
+// How many blocks one file may hold in advance.
+uint64_t allocator_ahead_max(const struct volume *volume);
+// This node has found the volume full, and has got no data blocks since.
+bool allocator_is_exhausted(const struct volume *volume);

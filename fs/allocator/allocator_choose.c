@@ -3,28 +3,35 @@
 //
 //   1 own groups (and the goal's, if its lock is here)    waits for the lock, if the order allows
 //   2 an own group that nobody has used yet                written now (rule 16)
-//   3 other groups whose lock can be had at once
+//   3 other groups whose lock is here, or can be had at once
 //   4 another group that nobody has used yet
-//   5 all groups, in ascending order                       waits for each lock
-//   6 the same, after what is busy was committed
+//   5 the other group that has most                        waits for its lock
+//   6 any group whose header says that it has room         reads them, first without locks
+//   7 several groups together; then the same after what is busy was committed
 //
-// Hints (what a group had when it was last seen) spare the locks of full groups in 1 and 3; they
-// decide nothing: 5 and 6 look at every group.
+// Steps 1 to 5 go by hints (allocator_hints.h), and read or lock a fixed number of groups at most
+// (rule 90). Only 6 and 7, which look at every group, can find that the volume is full. Nodes come
+// from the margins only if 1 to 4 find nothing outside of them.
+#include <sys/param.h>
+
 #include "base/check.h"
 #include "base/error.h"
-#include "base/event_log.h"
-#include "base/sabotage.h"
 #include "fs/allocator/allocator_group.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
 #include "fs/volume/volume.h"
 
-// Foreign groups that step 3 asks for.
-enum { TRIES_MAX = 32 };
+enum {
+    TRIES_MAX = 8,        // locks that one step asks for
+    OWN_PROBES_MAX = 8,   // headers that are read for step 1
+    OTHER_PROBES_MAX = 32 // and for step 3
+};
 
-static const struct geometry *geometry_of(const struct allocator_reservation *space)
+static const uint64_t probe_interval_ns = 1000000000;
+
+static uint32_t group_count(const struct allocator_reservation *space)
 {
-    return &space->volume->geometry;
+    return space->volume->geometry.ag_count;
 }
 
 static bool is_good(const struct allocator *allocator, uint32_t number)
@@ -32,156 +39,371 @@ static bool is_good(const struct allocator *allocator, uint32_t number)
     return allocator->states[number] == GROUP_KNOWN;
 }
 
-// --- holding ---------------------------------------------------------------------------------
-
-struct allocator_group *allocator_held_group(const struct allocator_reservation *space,
-                                             uint32_t number)
+static bool is_lock_here(struct volume *volume, uint32_t number)
 {
-    for (uint32_t i = 0; i < space->group_count; i++) {
-        if (space->groups[i]->number == number)
-            return space->groups[i];
-    }
-    return NULL;
+    struct cluster_lock *lock = cluster_lock_get(volume->locks, lock_name_ag(number));
+    bool is_here = cluster_lock_is_cached(lock, LOCK_EXCLUSIVE);
+    cluster_lock_put(lock);
+    return is_here;
 }
 
-bool allocator_is_passed(const struct allocator_reservation *space, uint32_t number)
+// --- what is wanted ----------------------------------------------------------------------------
+
+// Blocks for data, and for all that the reservation is to serve at its depth.
+struct amount {
+    uint64_t data, all;
+};
+
+static struct amount held_amount(const struct allocator_reservation *space)
 {
-    for (uint32_t i = 0; i < space->passed_count; i++) {
-        if (space->passed_groups[i] == number)
+    return (struct amount){allocator_held_usable(space, ALLOCATOR_FOR_DATA),
+                           allocator_held_usable(space, space->depth)};
+}
+
+static struct amount with_group(const struct allocator_reservation *space, struct amount amount,
+                                uint32_t number)
+{
+    const struct allocator *allocator = space->volume->allocator;
+    amount.data += allocator_hints_room(allocator, number, ALLOCATOR_FOR_DATA);
+    amount.all += allocator_hints_room(allocator, number, space->depth);
+    return amount;
+}
+
+static bool serves(const struct allocator_reservation *space, struct amount amount, bool at_best)
+{
+    uint64_t data = at_best ? space->data_blocks_wanted : space->data_blocks_min;
+    uint64_t nodes = at_best ? space->node_blocks : space->node_blocks_min;
+    return amount.data >= data && amount.all >= data + nodes;
+}
+
+static bool is_served(const struct allocator_reservation *space, bool at_best)
+{
+    return serves(space, held_amount(space), at_best);
+}
+
+static bool may_serve_alone(const struct allocator_reservation *space, uint32_t number)
+{
+    return is_good(space->volume->allocator, number) &&
+           serves(space, with_group(space, (struct amount){0, 0}, number), false);
+}
+
+// --- steps 1 and 3 -----------------------------------------------------------------------------
+
+// A search over candidates: the first that serves all wants stays held; else the best is
+// remembered.
+struct candidates {
+    struct allocator_reservation *space;
+    struct amount held; // before
+    bool may_wait;
+    unsigned tries;
+    uint32_t best; // GROUP_NONE: there is none
+    uint64_t best_room;
+};
+
+static struct candidates search_begin(struct allocator_reservation *space, bool may_wait)
+{
+    return (struct candidates){space, held_amount(space), may_wait, .best = GROUP_NONE};
+}
+
+// 0: held, and it serves; -EAGAIN: not; other errors end the search.
+static int try_hold(struct candidates *search, uint32_t number, bool at_best)
+{
+    struct allocator_reservation *space = search->space;
+    search->tries++;
+    int result = allocator_hold(space, number, search->may_wait);
+    if (result != 0)
+        return allocator_note_bad(space->volume->allocator, number, result) ? -EAGAIN : result;
+    if (is_served(space, at_best))
+        return 0;
+    allocator_drop_number(space, number);
+    return -EAGAIN;
+}
+
+static void remember(struct candidates *search, uint32_t number)
+{
+    struct amount amount = with_group(search->space, search->held, number);
+    if (serves(search->space, amount, false) && amount.all > search->best_room) {
+        search->best = number;
+        search->best_room = amount.all;
+    }
+}
+
+static bool is_candidate(const struct allocator_reservation *space, uint32_t number)
+{
+    return is_good(space->volume->allocator, number) &&
+           allocator_held_group(space, number) == NULL && !allocator_is_passed(space, number);
+}
+
+static int try_candidate(struct candidates *search, uint32_t number)
+{
+    struct allocator_reservation *space = search->space;
+    if (!is_candidate(space, number))
+        return -EAGAIN;
+    bool is_unknown = space->volume->allocator->hints.free_counts[number] == HINT_UNKNOWN;
+    bool is_worth_it = (is_unknown && search->may_wait) ||
+                       serves(space, with_group(space, search->held, number), true);
+    int result =
+        is_worth_it && search->tries < TRIES_MAX ? try_hold(search, number, true) : -EAGAIN;
+    if (result == -EAGAIN && is_candidate(space, number))
+        remember(search, number);
+    return result;
+}
+
+static int take_best(struct candidates *search)
+{
+    return search->best != GROUP_NONE ? try_hold(search, search->best, false) : -EAGAIN;
+}
+
+// The goal's group, if it is ours or its lock is here.
+static int try_goal_group(struct candidates *search)
+{
+    struct volume *volume = search->space->volume;
+    uint32_t number;
+    if (!geometry_ag_of_block(&volume->geometry, search->space->goal, &number))
+        return -EAGAIN;
+    bool is_here = volume->allocator->groups[number] != NULL && is_lock_here(volume, number);
+    return allocator_is_own(volume, number) || is_here ? try_candidate(search, number) : -EAGAIN;
+}
+
+static uint32_t own_count(const struct volume *volume)
+{
+    uint32_t count = volume->geometry.ag_count, slots = volume->geometry.slot_count;
+    return (count + slots - 1 - MIN(volume->slot, count)) / slots;
+}
+
+static uint32_t own_group(const struct volume *volume, uint32_t index)
+{
+    return volume->slot + index % own_count(volume) * volume->geometry.slot_count;
+}
+
+static int try_own(struct allocator_reservation *space)
+{
+    struct volume *volume = space->volume;
+    struct candidates search = search_begin(space, true);
+    uint32_t first = volume->allocator->own_current / volume->geometry.slot_count;
+    int result = try_goal_group(&search);
+    for (uint32_t i = 0; i < own_count(volume) && result == -EAGAIN; i++) {
+        uint32_t number = own_group(volume, first + i);
+        result = try_candidate(&search, number);
+        if (result == 0)
+            volume->allocator->own_current = number;
+    }
+    return result == -EAGAIN ? take_best(&search) : result;
+}
+
+// Each node stays with the group that it used last, so that the nodes keep out of each other's way.
+static int try_some_others(struct allocator_reservation *space, bool are_here)
+{
+    struct volume *volume = space->volume;
+    struct allocator *allocator = volume->allocator;
+    struct candidates search = search_begin(space, false);
+    uint32_t first = allocator->other_current;
+    int result = -EAGAIN;
+    for (uint32_t i = 0; i < group_count(space) && result == -EAGAIN; i++) {
+        uint32_t number = (uint32_t)(((uint64_t)first + i) % group_count(space));
+        if (allocator_is_own(volume, number) || (allocator->groups[number] != NULL) != are_here)
+            continue;
+        result = try_candidate(&search, number);
+        if (result == 0)
+            allocator->other_current = number;
+    }
+    return result == -EAGAIN ? take_best(&search) : result;
+}
+
+static int try_others(struct allocator_reservation *space)
+{
+    int result = try_some_others(space, true);
+    return result == -EAGAIN ? try_some_others(space, false) : result;
+}
+
+// Other nodes free blocks too, so a few hints are renewed each second in which they fail.
+static bool probe(struct allocator_reservation *space, bool own)
+{
+    struct volume *volume = space->volume;
+    struct allocator *allocator = volume->allocator;
+    struct allocator_hints *hints = &allocator->hints;
+    uint64_t now_ns = environment_boot_ns(volume->environment);
+    uint32_t count =
+        own ? MIN(own_count(volume), OWN_PROBES_MAX) : MIN(group_count(space), OTHER_PROBES_MAX);
+    if (now_ns < hints->probe_after_ns[own])
+        return false;
+    hints->probe_after_ns[own] = now_ns + probe_interval_ns;
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t number =
+            own ? own_group(volume, hints->next_own++) : allocator_hints_next(allocator);
+        bool was_useful = may_serve_alone(space, number);
+        allocator_hints_read(allocator, number);
+        if (!was_useful && may_serve_alone(space, number))
             return true;
     }
     return false;
 }
 
-uint64_t allocator_held_usable(const struct allocator_reservation *space)
+static int try_with_wanted(struct allocator_reservation *space, bool own)
 {
-    uint64_t usable = 0;
-    for (uint32_t i = 0; i < space->group_count; i++)
-        usable += allocator_group_usable(space->groups[i], space->uses_margin);
-    return usable;
-}
-
-static void add_held(struct allocator_reservation *space, struct allocator_group *group)
-{
-    uint32_t at = space->group_count++;
-    while (at > 0 && space->groups[at - 1]->number > group->number) {
-        space->groups[at] = space->groups[at - 1];
-        at--;
-    }
-    space->groups[at] = group;
-    group->user = space;
-    group->is_balanced = false;
-}
-
-static unsigned wait_flags(const struct allocator_reservation *space)
-{
-    return space->is_interruptible ? LOCK_INTERRUPTIBLE : 0;
-}
-
-void allocator_drop_group(struct allocator_reservation *space, uint32_t index)
-{
-    struct allocator *allocator = space->volume->allocator;
-    struct allocator_group *group = space->groups[index];
-    struct cluster_lock *lock = group->lock;
-    allocator->free_hints[group->number] = free_extents_count(&group->extents);
-    if (allocator->free_hints[group->number] != group->told_count)
-        allocator_settle_later(allocator);
-    for (uint32_t i = index + 1; i < space->group_count; i++)
-        space->groups[i - 1] = space->groups[i];
-    space->group_count--;
-    group->user = NULL;
-    group->lock = NULL;
-    cluster_lock_release(lock, LOCK_EXCLUSIVE);
-    cluster_lock_put(lock);
-}
-
-static void drop_number(struct allocator_reservation *space, uint32_t number)
-{
-    for (uint32_t i = 0; i < space->group_count; i++) {
-        if (space->groups[i]->number == number) {
-            allocator_drop_group(space, i);
-            return;
-        }
-    }
-}
-
-// Takes a group's lock and loads it. -EAGAIN if the lock cannot be had at once and must not (or
-// shall not) be waited for. The group must be known to be initialised.
-static int hold(struct allocator_reservation *space, uint32_t number, bool may_wait)
-{
-    struct allocator *allocator = space->volume->allocator;
-    CHECK(allocator_is_known(allocator, number) && space->group_count < ALLOCATOR_GROUPS_MAX);
-    uint32_t held = space->group_count;
-    bool is_in_order = held == 0 || space->groups[held - 1]->number < number;
-    struct cluster_lock *lock = cluster_lock_get(space->volume->locks, lock_name_ag(number));
-    unsigned flags = may_wait && is_in_order ? wait_flags(space) : LOCK_TRY;
-    int result = cluster_lock_acquire(lock, LOCK_EXCLUSIVE, flags);
-    if (result == 0) {
-        struct allocator_group *group;
-        result = allocator_group_load(allocator, number, lock, &group);
-        if (result == 0) {
-            group->lock = lock;
-            add_held(space, group);
-            result = allocator_group_complete(space, group);
-            if (result != 0)
-                drop_number(space, number);
-            return result;
-        }
-        cluster_lock_release(lock, LOCK_EXCLUSIVE);
-    }
-    cluster_lock_put(lock);
+    int result = allocator_hold_wanted(space, GROUP_NONE);
+    if (result != 0 || is_served(space, true))
+        return result;
+    result = own ? try_own(space) : try_others(space);
+    // The groups that are held anyway may serve what no other can.
+    if (result == -EAGAIN)
+        result = is_served(space, false) ? 0 : -ENOSPC;
+    if (result != 0)
+        allocator_release(space);
     return result;
 }
 
-bool allocator_is_bad(const struct allocator *allocator, uint32_t number)
+// Steps 1 and 2, or 3 and 4. Here and below, -ENOSPC means that nothing was found or is held.
+static int choose_among(struct allocator_reservation *space, bool own, int *refusal)
 {
-    return (allocator->states[number] & GROUP_BAD) != 0 && !SABOTAGE(allocator_use_bad_group);
+    struct volume *volume = space->volume;
+    for (;;) {
+        int result = try_with_wanted(space, own);
+        if (result != -ENOSPC)
+            return result;
+        if (probe(space, own))
+            continue;
+        result = allocator_map_add_group(volume, own, allocator_wait_flags(space));
+        // The map is damaged: what this node knew of it before still serves.
+        bool is_damaged = error_is_check(result) && volume_check(volume) == 0;
+        if (is_damaged)
+            *refusal = result;
+        if (result != 0)
+            return is_damaged || result == -ENOENT ? -ENOSPC : result;
+    }
 }
 
-bool allocator_note_bad(struct allocator *allocator, uint32_t number, int result)
+// --- steps 5 to 7 ------------------------------------------------------------------------------
+
+static int wait_for_group(struct allocator_reservation *space, uint32_t number)
 {
-    struct volume *volume = allocator->volume;
-    if (!error_is_check(result) || volume_check(volume) != 0 || SABOTAGE(allocator_use_bad_group))
-        return false;
-    if (!allocator_is_bad(allocator, number))
-        log_event(volume->log, LOG_LEVEL_WARNING, -result, "volume.damage",
-                  "allocation group %u is damaged and is no longer used: run fsck.lunfs to repair "
-                  "it and recover its free space",
-                  number);
-    allocator->states[number] |= GROUP_BAD;
-    return true;
+    int result = allocator_hold_wanted(space, number);
+    if (result == 0 && is_served(space, false)) {
+        space->volume->allocator->other_current = number;
+        return 0;
+    }
+    allocator_release(space);
+    return result != 0 ? result : -ENOSPC;
 }
 
-static int skip_if_bad(struct allocator_reservation *space, uint32_t number, int result)
+static int wait_for_best(struct allocator_reservation *space)
 {
-    return allocator_note_bad(space->volume->allocator, number, result) ? -EAGAIN : result;
+    int result = -ENOSPC;
+    for (unsigned tries = 0; tries < TRIES_MAX && result == -ENOSPC; tries++) {
+        struct candidates search = search_begin(space, true);
+        uint64_t first = space->volume->allocator->other_current;
+        for (uint32_t i = 0; i < group_count(space); i++) {
+            uint32_t number = (uint32_t)((first + i) % group_count(space));
+            if (is_candidate(space, number))
+                remember(&search, number);
+        }
+        if (search.best == GROUP_NONE)
+            break;
+        result = wait_for_group(space, search.best);
+    }
+    return result;
 }
 
-static uint64_t need(const struct allocator_reservation *space, bool at_best)
-{
-    return space->node_blocks + (at_best ? space->data_blocks_wanted : space->data_blocks_min);
-}
-
-static bool is_served(const struct allocator_reservation *space, bool at_best)
-{
-    return allocator_held_usable(space) >= need(space, at_best);
-}
-
-// --- steps -----------------------------------------------------------------------------------
-
-// The groups that will be freed into, but for damaged ones. On an error nothing is held.
-static int hold_wanted(struct allocator_reservation *space)
+static int look_at_group(struct allocator_reservation *space, uint32_t number, bool takes_lock)
 {
     struct allocator *allocator = space->volume->allocator;
-    for (uint32_t i = 0; i < space->wanted_group_count; i++) {
-        uint32_t number = space->wanted_groups[i];
-        int result = allocator_is_bad(allocator, number) ? 0 : hold(space, number, true);
-        if (result != 0 && !allocator_note_bad(allocator, number, result)) {
-            allocator_release(space);
-            return result;
-        }
+    int result = 0;
+    if (!is_good(allocator, number))
+        return -ENOSPC;
+    if (takes_lock)
+        result = allocator_hints_look(allocator, number, allocator_wait_flags(space));
+    else
+        allocator_hints_read(allocator, number);
+    if (result != 0)
+        return allocator_note_bad(allocator, number, result) ? -ENOSPC : result;
+    return may_serve_alone(space, number) ? wait_for_group(space, number) : -ENOSPC;
+}
+
+static int look_at_all(struct allocator_reservation *space, bool takes_locks)
+{
+    struct volume *volume = space->volume;
+    uint32_t count = group_count(space);
+    uint64_t first = volume->allocator->hints.next_any + volume->slot * OTHER_PROBES_MAX;
+    int result = -ENOSPC;
+    for (uint32_t i = 0; i < count && result == -ENOSPC; i++) {
+        result = look_at_group(space, allocator_hints_spread(first + i, count), takes_locks);
+        coroutine_pause_in_loop(volume->scheduler, i);
     }
+    return result;
+}
+
+// What has nothing to give is let go again.
+static int gather_group(struct allocator_reservation *space, uint32_t number)
+{
+    struct allocator *allocator = space->volume->allocator;
+    bool must_hold = allocator_is_wanted(space, number) && !allocator_is_bad(allocator, number);
+    bool may_give = is_good(allocator, number) && !is_served(space, false) &&
+                    allocator_hints_room(allocator, number, space->depth) > 0 &&
+                    space->group_count + space->wanted_group_count < ALLOCATOR_GROUPS_MAX;
+    if (!must_hold && !may_give)
+        return 0;
+    int result = allocator_hold(space, number, true);
+    if (result != 0)
+        return allocator_note_bad(allocator, number, result) ? 0 : result;
+    if (!must_hold &&
+        allocator_group_usable(allocator_held_group(space, number), space->depth) == 0)
+        allocator_drop_number(space, number);
     return 0;
+}
+
+static int gather(struct allocator_reservation *space)
+{
+    int result = 0;
+    for (uint32_t number = 0; number < group_count(space) && result == 0; number++)
+        result = gather_group(space, number);
+    if (result == 0 && !is_served(space, false))
+        result = -ENOSPC;
+    if (result != 0)
+        allocator_release(space);
+    return result;
+}
+
+static int choose_from_all(struct allocator_reservation *space)
+{
+    int result = look_at_all(space, false);
+    if (result == -ENOSPC)
+        result = look_at_all(space, true);
+    if (result == -ENOSPC)
+        result = gather(space);
+    if (result != -ENOSPC)
+        return result;
+    result = allocator_busy_wait(space->volume->allocator);
+    if (result == 0)
+        result = wait_for_best(space);
+    return result == -ENOSPC ? gather(space) : result;
+}
+
+// --- all steps ---------------------------------------------------------------------------------
+
+static int choose_at(struct allocator_reservation *space, enum allocator_purpose depth,
+                     int *refusal)
+{
+    space->depth = depth;
+    int result = choose_among(space, true, refusal);
+    return result == -ENOSPC ? choose_among(space, false, refusal) : result;
+}
+
+static int choose(struct allocator_reservation *space)
+{
+    int refusal = -ENOSPC, result = -ENOSPC;
+    if (space->data_blocks_wanted == 0)
+        result = choose_at(space, ALLOCATOR_FOR_DATA, &refusal);
+    if (result == -ENOSPC)
+        result = choose_at(space, space->purpose, &refusal);
+    if (result == -ENOSPC)
+        result = wait_for_best(space);
+    if (result == -ENOSPC && !space->is_optional)
+        result = choose_from_all(space);
+    if (result == -ENOSPC && space->data_blocks_min <= 1 && !space->is_optional)
+        space->volume->allocator->is_exhausted = true;
+    if (result == 0 && space->data_blocks_min > 0)
+        space->volume->allocator->is_exhausted = false;
+    return result == -ENOSPC ? refusal : result;
 }
 
 static int check_wanted_known(struct allocator_reservation *space)
@@ -191,7 +413,7 @@ static int check_wanted_known(struct allocator_reservation *space)
         uint32_t number = space->wanted_groups[i];
         if (allocator_is_known(volume->allocator, number))
             continue;
-        int result = allocator_map_learn(volume, number, wait_flags(space));
+        int result = allocator_map_learn(volume, number, allocator_wait_flags(space));
         if (result != 0)
             return result;
         if (allocator_is_known(volume->allocator, number))
@@ -203,199 +425,14 @@ static int check_wanted_known(struct allocator_reservation *space)
     return 0;
 }
 
-// A search over candidates: the first that serves all wants stays held; else the best is
-// remembered.
-struct candidates {
-    struct allocator_reservation *space;
-    bool may_wait;
-    uint64_t best_usable;
-    uint32_t best;
-    bool has_best;
-    unsigned tries;
-};
-
-// 0: served; -EAGAIN: not by this one; other errors end the search.
-static int try_candidate(struct candidates *search, uint32_t number)
-{
-    struct allocator_reservation *space = search->space;
-    struct allocator *allocator = space->volume->allocator;
-    if (!is_good(allocator, number) || allocator_held_group(space, number) != NULL ||
-        allocator_is_passed(space, number))
-        return -EAGAIN;
-    uint64_t margin = space->uses_margin ? 0 : ALLOCATOR_MARGIN_BLOCKS;
-    uint64_t hint = allocator->free_hints[number];
-    uint64_t held = allocator_held_usable(space);
-    if (hint != HINT_UNKNOWN && hint + held < need(space, false) + margin)
-        return -EAGAIN;
-    search->tries++;
-    int result = hold(space, number, search->may_wait);
-    if (result != 0)
-        return skip_if_bad(space, number, result);
-    if (is_served(space, true))
-        return 0;
-    uint64_t usable = allocator_held_usable(space);
-    if (usable >= need(space, false) && usable > search->best_usable) {
-        search->best_usable = usable;
-        search->best = number;
-        search->has_best = true;
-    }
-    drop_number(space, number);
-    return -EAGAIN;
-}
-
-static int take_best(struct candidates *search)
-{
-    struct allocator_reservation *space = search->space;
-    if (!search->has_best)
-        return -ENOSPC;
-    int result = skip_if_bad(space, search->best, hold(space, search->best, search->may_wait));
-    if (result == -EAGAIN)
-        return -ENOSPC;
-    if (result != 0 || is_served(space, false))
-        return result;
-    drop_number(space, search->best);
-    return -ENOSPC;
-}
-
-// The goal's group, if it is ours or its lock is here.
-static int try_goal_group(struct candidates *search)
-{
-    struct allocator_reservation *space = search->space;
-    uint32_t number;
-    if (space->goal == 0 || !geometry_ag_of_block(geometry_of(space), space->goal, &number))
-        return -EAGAIN;
-    if (!allocator_is_own(space->volume, number) &&
-        space->volume->allocator->groups[number] == NULL)
-        return -EAGAIN;
-    return try_candidate(search, number);
-}
-
-// 0: served, -ENOSPC: not here.
-static int try_groups(struct allocator_reservation *space, bool own)
-{
-    struct allocator *allocator = space->volume->allocator;
-    struct candidates search = {.space = space, .may_wait = own};
-    uint32_t count = geometry_of(space)->ag_count;
-    int result = space->group_count < ALLOCATOR_GROUPS_MAX ? try_goal_group(&search) : -ENOSPC;
-    for (uint32_t i = 0; i < count && result == -EAGAIN; i++) {
-        uint32_t number = (uint32_t)(((uint64_t)allocator->own_current + i) % count);
-        if (allocator_is_own(space->volume, number) != own)
-            continue;
-        result = try_candidate(&search, number);
-        if (result == 0 && own)
-            allocator->own_current = number;
-        if (!own && search.tries >= TRIES_MAX)
-            break;
-    }
-    return result == -EAGAIN ? take_best(&search) : result;
-}
-
-static bool is_wanted(const struct allocator_reservation *space, uint32_t number)
-{
-    for (uint32_t i = 0; i < space->wanted_group_count; i++) {
-        if (space->wanted_groups[i] == number)
-            return true;
-    }
-    return false;
-}
-
-// One group of the sweep. What has nothing to give is let go again.
-static int sweep_group(struct allocator_reservation *space, uint32_t number)
-{
-    bool must_hold =
-        is_wanted(space, number) && !allocator_is_bad(space->volume->allocator, number);
-    if (!must_hold && (is_served(space, false) || !is_good(space->volume->allocator, number)))
-        return 0;
-    if (!must_hold && space->group_count + space->wanted_group_count >= ALLOCATOR_GROUPS_MAX)
-        return 0;
-    int result = hold(space, number, true);
-    if (result != 0)
-        return allocator_note_bad(space->volume->allocator, number, result) ? 0 : result;
-    struct allocator_group *group = allocator_held_group(space, number);
-    if (!must_hold && allocator_group_usable(group, space->uses_margin) == 0)
-        drop_number(space, number);
-    return 0;
-}
-
-// All groups in ascending order, several together if need be. Nothing is held before.
-static int sweep(struct allocator_reservation *space)
-{
-    for (uint32_t number = 0; number < geometry_of(space)->ag_count; number++) {
-        int result = sweep_group(space, number);
-        if (result != 0)
-            return result;
-        if (number % 64 == 63)
-            coroutine_pause(space->volume->scheduler);
-    }
-    return is_served(space, false) ? 0 : -ENOSPC;
-}
-
-enum step {
-    STEP_OWN,
-    STEP_NEW_OWN,
-    STEP_OTHERS,
-    STEP_NEW_OTHER,
-    STEP_SWEEP,
-    STEP_COMMIT,
-    STEP_END
-};
-
-// A step that finds nothing answers -ENOSPC.
-static int take_step(struct allocator_reservation *space, enum step step)
-{
-    if (step == STEP_NEW_OWN || step == STEP_NEW_OTHER) {
-        bool own = step == STEP_NEW_OWN;
-        int result = allocator_map_add_group(space->volume, own, wait_flags(space));
-        return result == -ENOENT ? -ENOSPC : result;
-    }
-    if (step == STEP_COMMIT) {
-        int result = allocator_busy_wait(space->volume->allocator);
-        return result != 0 ? result : sweep(space);
-    }
-    if (step == STEP_SWEEP)
-        return sweep(space);
-    int result = hold_wanted(space);
-    if (result != 0 || is_served(space, true))
-        return result;
-    result = try_groups(space, step == STEP_OWN);
-    // The groups that are held anyway may serve what no other can.
-    return result == -ENOSPC && is_served(space, false) ? 0 : result;
-}
-
-// The map is damaged: what this node knew of it before still serves.
-static bool is_passed_over(const struct allocator_reservation *space, bool is_new, int result)
-{
-    return is_new && error_is_check(result) && volume_check(space->volume) == 0;
-}
-
-static int choose(struct allocator_reservation *space)
-{
-    enum step step = STEP_OWN;
-    int refusal = -ENOSPC;
-    while (step != STEP_END) {
-        int result = take_step(space, step);
-        bool is_new = step == STEP_NEW_OWN || step == STEP_NEW_OTHER;
-        if (result == 0 && !is_new)
-            return 0;
-        allocator_release(space);
-        if (is_passed_over(space, is_new, result))
-            refusal = result;
-        else if (result != 0 && result != -ENOSPC)
-            return result;
-        if (result == 0)
-            step--; // there is one group more to look at
-        else
-            step++;
-    }
-    return refusal;
-}
-
 int allocator_reserve(struct allocator_reservation *space)
 {
     CHECK(space->group_count == 0 && space->freed == NULL);
     int result = volume_check(space->volume);
     if (result == 0 && space->needs_commit)
         result = allocator_busy_wait(space->volume->allocator);
+    if (result == 0 && space->wants_borrowing)
+        allocator_borrow_ask(space);
     space->needs_commit = space->needs_retry = false;
     if (result == 0)
         result = check_wanted_known(space);

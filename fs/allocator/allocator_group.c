@@ -7,6 +7,7 @@
 #include "fs/allocator/allocator_group.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/error.h"
@@ -204,6 +205,7 @@ static struct allocator_group *group_new(struct allocator *allocator, uint32_t n
     free_extents_init(&group->extents, allocator->volume->cache, allocator->volume->log, header,
                       first, count, &extents_user, group);
     reference_counts_init(&group->references, &group->extents);
+    allocator_borrow_init(group);
     group->told_count = free_extents_count(&group->extents);
     group->small_cursor = first + 1;
     group->large_cursor = first + count / 16;
@@ -257,33 +259,44 @@ void allocator_group_forget(struct volume *volume, struct cluster_lock *lock)
     free(group);
 }
 
+// One handle may split or merge many nodes. An abort also takes a balance back, so a repetition
+// would not help: the reserve is balanced between the changes, at the handle's cost.
+static int balance_again(struct allocator_group *group, struct journal_handle *handle)
+{
+    enum { ROUNDS_MAX = 4, CHANGES_OF_A_BALANCE = 2 };
+    struct free_extents *extents = &group->extents;
+    unsigned nodes = MAX(tree_level(&extents->tree), tree_level(&group->references.tree)) + 2;
+    int result = 0;
+    for (unsigned round = 0; round < ROUNDS_MAX && result == 0; round++) {
+        bool can_fill = free_extents_count(extents) > group->busy_block_count && round == 0;
+        if (!free_extents_may_overflow(extents, nodes) &&
+            !(can_fill && free_extents_ready_count(extents) < nodes))
+            break;
+        for (unsigned i = 0; i < CHANGES_OF_A_BALANCE && result == 0; i++)
+            result = allocator_spend_change(group->user);
+        if (result == 0)
+            result = free_extents_balance(extents, handle);
+    }
+    return result;
+}
+
 // The small cursor moves back only here: within a handle it goes upwards, as the credits assume.
 int allocator_group_prepare(struct allocator_group *group, struct journal_handle *handle)
 {
     if (group->is_balanced)
-        return 0;
+        return balance_again(group, handle);
     if (group->lowest_released < group->small_cursor)
         group->small_cursor = group->lowest_released;
     group->lowest_released = UINT64_MAX;
     group->is_balanced = true;
-    return free_extents_balance(&group->extents, handle);
+    int result = free_extents_balance(&group->extents, handle);
+    return result != 0 ? result : balance_again(group, handle);
 }
 
-// Giving up one of several owners frees nothing, and may need nodes for the tree that counts them:
-// where that has grown beyond the header, more is kept for it.
-static uint64_t margin_of(const struct allocator_group *group)
-{
-    enum { MARGIN_SHARE = 1024, MARGIN_MAX = 1024 };
-    uint64_t more = group->extents.block_count / MARGIN_SHARE;
-    if (tree_level(&group->references.tree) == 0)
-        return ALLOCATOR_MARGIN_BLOCKS;
-    return ALLOCATOR_MARGIN_BLOCKS + (more < MARGIN_MAX ? more : MARGIN_MAX);
-}
-
-uint64_t allocator_group_usable(const struct allocator_group *group, bool uses_margin)
+uint64_t allocator_group_usable(const struct allocator_group *group, enum allocator_purpose purpose)
 {
     uint64_t kept = group->busy_block_count + free_extents_balance_need(&group->extents) +
-                    (uses_margin ? 0 : margin_of(group));
+                    allocator_margin(group->extents.block_count, purpose);
     uint64_t count = free_extents_count(&group->extents);
     return count > kept ? count - kept : 0;
 }

@@ -11,6 +11,7 @@
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
 #include "fs/allocator/allocator.h"
+#include "fs/allocator/allocator_hints.h"
 #include "fs/allocator/free_extents.h"
 #include "fs/allocator/reference_counts.h"
 #include "journal/journal.h"
@@ -38,9 +39,6 @@ struct numbers_asked {
     bool is_late;         // somebody waited for long, and none has come since
 };
 
-// The last blocks of a group are for what frees space in the end.
-enum { ALLOCATOR_MARGIN_BLOCKS = 16 };
-
 struct allocator_group {
     struct allocator *allocator;
     struct cluster_lock *lock; // referenced while a reservation holds it
@@ -48,7 +46,8 @@ struct allocator_group {
     struct cache_block *header;
     struct free_extents extents;
     struct reference_counts references;
-    uint64_t lowered_ticket; // of the newest transaction in which a count fell
+    struct tree_nodes reference_nodes; // allocator_borrow.c
+    uint64_t lowered_ticket;           // of the newest transaction in which a count fell
     struct allocator_busy_tree busy;
     uint64_t busy_block_count;
     uint64_t small_cursor; // inodes, nodes and short runs come from here on
@@ -74,9 +73,13 @@ struct allocator_settler {
 struct allocator {
     struct volume *volume;
     struct allocator_group **groups; // by number; NULL: not loaded
-    uint64_t *free_hints;            // by number: what it last had; HINT_UNKNOWN
-    uint8_t *states;                 // by number: GROUP_*
-    uint32_t own_current;            // the own group that allocations went to last
+    struct allocator_hints hints;
+    uint8_t *states;        // by number: GROUP_*
+    uint32_t own_current;   // the own group that allocations went to last
+    uint32_t other_current; // the same of the other groups
+    bool is_exhausted;      // allocator_is_exhausted
+    bool may_borrow;        // the volume has the feature, and no node lacks it
+    uint64_t borrowing_refused_until_ns;
     struct allocator_busy_list busy; // of ended handles, oldest first
     uint64_t sequence;
     struct wait_queue released; // something is not busy any more
@@ -92,24 +95,24 @@ enum {
     GROUP_BAD = 1u << 1,   // damaged: nothing is allocated there, and nothing given back
 };
 
-#define HINT_UNKNOWN UINT64_MAX
-
 // The group's state; the caller holds its lock EXCLUSIVE. It stays the lock's object until
 // forgotten. 0, -ERROR_BLOCK_*. Waits.
 int allocator_group_load(struct allocator *allocator, uint32_t number, struct cluster_lock *lock,
                          struct allocator_group **group);
 
 // A group whose volume has grown since its header was written gets the rest of its place, in a
-// transaction of its own; the reservation holds it, and has no handle open. 0, -EAGAIN as
-// allocator_group_prepare, errors of the journal and of reading. Waits. (allocator_grow.c)
+// transaction of its own; the reservation holds it, and has no handle open. 0, or
+// errors of the journal and of reading. Waits. (allocator_grow.c)
 int allocator_group_complete(struct allocator_reservation *space, struct allocator_group *group);
 
-// Before the first change of the group in a handle: brings its reserve into balance. -EAGAIN if
-// what it needs is busy. Waits.
+// Before each change of the group's trees: brings its reserve into balance, always for the first
+// one in a handle, and later when the next change might not be served. -EAGAIN for want of changes.
+// Waits.
 int allocator_group_prepare(struct allocator_group *group, struct journal_handle *handle);
 
 // Free blocks that can be given out now.
-uint64_t allocator_group_usable(const struct allocator_group *group, bool uses_margin);
+uint64_t allocator_group_usable(const struct allocator_group *group,
+                                enum allocator_purpose purpose);
 
 // Makes a run of blocks busy for the handle of the group's user. False if some are already.
 bool allocator_busy_add(struct allocator_group *group, struct journal_handle *handle,
@@ -133,11 +136,19 @@ int allocator_group_to_change(struct allocator_reservation *space, uint64_t bloc
 // Puts blocks that nobody owns into the free extents.
 int allocator_give_back(struct allocator_reservation *space, struct allocator_group *group,
                         struct journal_handle *handle, uint64_t block, uint64_t count);
+// Asks for another attempt, after a commit if `needs_commit`. Returns -EAGAIN.
+int allocator_retry(struct allocator_reservation *space, bool needs_commit);
 // One change more of those that the open handle has credits for. -EAGAIN: it had none.
 int allocator_spend_change(struct allocator_reservation *space);
 // What a change of the group's trees answered, with what the next attempt must know.
 int allocator_note_result(struct allocator_reservation *space, const struct allocator_group *group,
                           int result);
+
+// --- nodes of reference trees (allocator_borrow.c) ---------------------------------------------
+
+void allocator_borrow_init(struct allocator_group *group);
+// Serves `wants_borrowing`; no group is held. Waits.
+void allocator_borrow_ask(struct allocator_reservation *space);
 
 // --- the map of initialised groups (allocator_map.c) ------------------------------------------
 
@@ -163,10 +174,23 @@ int allocator_map_add_group(struct volume *volume, bool own, unsigned flags);
 void allocator_settle_later(struct allocator *allocator);
 void allocator_settle_map(struct allocator *allocator);
 
-// --- choosing (allocator_choose.c) -----------------------------------------------------------
+// --- holding (allocator_hold.c) --------------------------------------------------------------
+
+// Takes a group's lock and loads it. -EAGAIN if the lock cannot be had at once and must not (or
+// shall not) be waited for. The group must be known to be initialised. Waits.
+int allocator_hold(struct allocator_reservation *space, uint32_t number, bool may_wait);
+// Holds the wanted groups that are not damaged, and `extra` unless it is GROUP_NONE. Nothing is
+// held before, or after an error. Waits.
+int allocator_hold_wanted(struct allocator_reservation *space, uint32_t extra);
+#define GROUP_NONE UINT32_MAX
+void allocator_drop_number(struct allocator_reservation *space, uint32_t number);
+bool allocator_is_wanted(const struct allocator_reservation *space, uint32_t number);
+// For the reservation's waits for locks: LOCK_INTERRUPTIBLE or 0.
+unsigned allocator_wait_flags(const struct allocator_reservation *space);
 
 // What the held groups could give out.
-uint64_t allocator_held_usable(const struct allocator_reservation *space);
+uint64_t allocator_held_usable(const struct allocator_reservation *space,
+                               enum allocator_purpose purpose);
 // A group whose header or trees are damaged is left alone while this node is mounted.
 bool allocator_is_bad(const struct allocator *allocator, uint32_t number);
 // Whether `result`, of work with the group, is about damage (which was logged where it was found);

@@ -17,14 +17,11 @@ void allocator_grow(struct allocator *allocator, uint32_t group_count)
         return;
     allocator->groups = memory_resize(allocator->groups, group_count, sizeof(*allocator->groups));
     allocator->states = memory_resize(allocator->states, group_count, sizeof(*allocator->states));
-    allocator->free_hints =
-        memory_resize(allocator->free_hints, group_count, sizeof(*allocator->free_hints));
     for (uint32_t i = before; i < group_count; i++) {
         allocator->groups[i] = NULL;
         allocator->states[i] = 0;
-        allocator->free_hints[i] = HINT_UNKNOWN;
     }
-    allocator->free_hints[before - 1] = HINT_UNKNOWN; // it may be longer now
+    allocator_hints_grow(allocator, before, group_count);
     allocator->has_summary = false;
 }
 
@@ -32,7 +29,7 @@ static int add_rest(struct allocator_group *group, struct journal_handle *handle
                     uint64_t whole)
 {
     struct ag_header_disk *header = (struct ag_header_disk *)group->header->bytes;
-    int result = allocator_group_prepare(group, handle);
+    int result = free_extents_balance(&group->extents, handle);
     if (result == 0)
         result = free_extents_add(&group->extents, handle, group->extents.first_block + known,
                                   whole - known);
@@ -43,7 +40,7 @@ static int add_rest(struct allocator_group *group, struct journal_handle *handle
     return 0;
 }
 
-int allocator_group_complete(struct allocator_reservation *space, struct allocator_group *group)
+static int complete(struct allocator_reservation *space, struct allocator_group *group)
 {
     const struct ag_header_disk *header = (const struct ag_header_disk *)group->header->bytes;
     struct volume *volume = space->volume;
@@ -65,6 +62,14 @@ int allocator_group_complete(struct allocator_reservation *space, struct allocat
     }
     journal_transaction_abort(handle);
     allocator_busy_undo(space);
-    group->is_balanced = false;
     return result;
+}
+
+int allocator_group_complete(struct allocator_reservation *space, struct allocator_group *group)
+{
+    int result = complete(space, group);
+    if (result != -EAGAIN)
+        return result;
+    result = allocator_busy_wait(group->allocator); // the reserve can be filled after it
+    return result != 0 ? result : complete(space, group);
 }

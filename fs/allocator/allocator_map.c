@@ -60,7 +60,7 @@ static bool has_header(struct volume *volume, uint32_t number)
     return is_one;
 }
 
-// Takes note of one group's bit; the map's lock is held.
+// Takes note of the bits in the block that has the group's; the map's lock is held.
 static int learn(struct volume *volume, uint32_t number, unsigned flags)
 {
     struct cache_block *block;
@@ -70,8 +70,7 @@ static int learn(struct volume *volume, uint32_t number, unsigned flags)
     int result = read_map(volume, number, &block);
     if (result != 0)
         return result;
-    if (*map_byte(block, number) & map_mask(number))
-        volume->allocator->states[number] |= GROUP_KNOWN;
+    allocator_hints_note_map(volume->allocator, number, block->bytes);
     cache_put(block);
     return 0;
 }

@@ -105,3 +105,22 @@ int allocator_count_sole(struct volume *volume, uint64_t block, uint64_t count, 
     cluster_lock_put(lock);
     return result;
 }
+
+int allocator_count_sole_waiting(struct volume *volume, uint64_t block, uint64_t count,
+                                 uint64_t *sole)
+{
+    struct allocator_reservation space;
+    *sole = 0;
+    allocator_reservation_init(&space, volume, 0);
+    allocator_want_free(&space, block);
+    int result = allocator_reserve(&space);
+    if (result != 0 || space.group_count == 0) // it is damaged
+        return result;
+    struct allocator_group *group = space.groups[0];
+    if (!is_settled(group))
+        result = journal_commit_ticket(volume->journal, group->lowered_ticket);
+    if (result == 0)
+        result = count_sole(group, block, count, sole);
+    allocator_release(&space);
+    return result;
+}

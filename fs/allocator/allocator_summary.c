@@ -1,75 +1,63 @@
 // SPDX-License-Identifier: Apache-2.0
-// How much is free, for statfs: exact where this node holds a group, else what the group's header
-// said within the last second, read without its lock.
-#include <stdlib.h>
+// How much is free in all: for statfs, exact where this node holds a group, else what the group's
+// header said within the last second, read without its lock. What a write asks is answered from the
+// hints alone, because reading takes time in proportion to the volume (rule 90).
 #include <sys/param.h>
 
-#include "base/block/block_device.h"
 #include "fs/allocator/allocator_group.h"
-#include "fs/locks/lock_types.h"
+#include "fs/locks/cluster_lock.h"
 #include "fs/volume/volume.h"
 
 #define SUMMARY_INTERVAL_NS UINT64_C(1000000000)
 
-// Takes note of which groups one block of the map says are initialised. A set bit is never wrong:
-// it is in place only after the commit that made the header, too.
-static void learn_from_map(struct allocator *allocator, uint32_t first, void *buffer)
+enum {
+    READERS_MAX = 16,
+    GROUPS_OF_A_READER = 64,
+    ESTIMATE_READS = 256,
+    AHEAD_SHARE = 8, // of what is available
+};
+
+// --- reading all headers -----------------------------------------------------------------------
+
+struct reading {
+    struct allocator *allocator;
+    bool skips_known; // groups that have a hint
+    uint32_t next;
+    unsigned reader_count;
+    struct wait_queue ended;
+};
+
+static void read_headers(void *argument)
+{
+    struct reading *reading = argument;
+    struct allocator *allocator = reading->allocator;
+    while (reading->next < allocator->volume->geometry.ag_count) {
+        uint32_t number = reading->next++;
+        if (!reading->skips_known || allocator->hints.free_counts[number] == HINT_UNKNOWN)
+            allocator_hints_read(allocator, number);
+    }
+    reading->reader_count--;
+    wait_queue_wake_all(allocator->volume->scheduler, &reading->ended);
+}
+
+static void read_all(struct allocator *allocator, bool skips_known)
 {
     struct volume *volume = allocator->volume;
-    struct cache_identity identity = {
-        .address = FORMAT_AG_MAP_BLOCK + first / AG_MAP_BITS_PER_BLOCK,
-        .owner = 0,
-        .type = BLOCK_TYPE_AG_MAP,
-        .lock = lock_name_ag_map(),
-    };
-    if (cache_read_unlocked(volume->cache, &identity, buffer) != 0)
-        return;
-    const struct ag_map_disk *map = buffer;
-    uint32_t end = volume->geometry.ag_count - first;
-    if (end > AG_MAP_BITS_PER_BLOCK)
-        end = AG_MAP_BITS_PER_BLOCK;
-    for (uint32_t bit = 0; bit < end; bit++) {
-        if (map->bits[bit / 8] & (1u << (bit % 8)))
-            allocator->states[first + bit] |= GROUP_KNOWN;
-    }
+    unsigned helpers = MIN(volume->geometry.ag_count / GROUPS_OF_A_READER, READERS_MAX - 1);
+    struct reading reading = {allocator, skips_known, .reader_count = helpers + 1};
+    wait_queue_init(&reading.ended);
+    allocator_hints_read_map(allocator);
+    for (unsigned i = 0; i < helpers; i++)
+        coroutine_start(volume->scheduler, "read group headers", read_headers, &reading);
+    read_headers(&reading);
+    while (reading.reader_count > 0)
+        wait_queue_wait(volume->scheduler, &reading.ended);
 }
 
-static void read_hint(struct allocator *allocator, uint32_t number, void *buffer)
+static bool is_fresh(const struct allocator *allocator)
 {
-    const struct geometry *g = &allocator->volume->geometry;
-    struct cache_identity identity = {
-        .address = geometry_ag_first_block(g, number),
-        .owner = number,
-        .type = BLOCK_TYPE_AG_HEADER,
-        .lock = lock_name_ag(number),
-    };
-    if (cache_read_unlocked(allocator->volume->cache, &identity, buffer) != 0)
-        return;
-    const struct ag_header_disk *header = buffer;
-    uint64_t count = le64_get(header->free_block_count);
-    if (count < geometry_ag_block_count(g, number))
-        allocator->free_hints[number] = count;
-}
-
-static uint64_t count_of_unused(const struct allocator *allocator, uint32_t number)
-{
-    return geometry_ag_block_count(&allocator->volume->geometry, number) - 1 - AG_RESERVE_MAX;
-}
-
-// An unused group gets a hint too: when another node begins to use it, the map can be in place a
-// second before the header, and the group would count as full meanwhile.
-static void read_hints(struct allocator *allocator)
-{
-    void *buffer = block_buffer_new(BLOCK_BYTES);
-    for (uint32_t number = 0; number < allocator->volume->geometry.ag_count; number++) {
-        if (number % AG_MAP_BITS_PER_BLOCK == 0)
-            learn_from_map(allocator, number, buffer);
-        if (!allocator_is_known(allocator, number))
-            allocator->free_hints[number] = count_of_unused(allocator, number);
-        else if (allocator->states[number] == GROUP_KNOWN && allocator->groups[number] == NULL)
-            read_hint(allocator, number, buffer);
-    }
-    free(buffer);
+    uint64_t now = environment_boot_ns(allocator->volume->environment);
+    return allocator->has_summary && now - allocator->summary_at_ns < SUMMARY_INTERVAL_NS;
 }
 
 // One reads for all. Until somebody has, for the first time, nothing is known: a volume that was
@@ -77,53 +65,111 @@ static void read_hints(struct allocator *allocator)
 static void refresh(struct allocator *allocator)
 {
     struct scheduler *scheduler = allocator->volume->scheduler;
-    uint64_t now = environment_boot_ns(allocator->volume->environment);
     while (allocator->is_summing && !allocator->has_summary)
         wait_queue_wait(scheduler, &allocator->summed);
-    if (allocator->is_summing ||
-        (allocator->has_summary && now - allocator->summary_at_ns < SUMMARY_INTERVAL_NS))
+    if (allocator->is_summing || is_fresh(allocator))
         return;
     allocator->is_summing = true;
-    allocator->summary_at_ns = now;
-    read_hints(allocator);
+    allocator->summary_at_ns = environment_boot_ns(allocator->volume->environment);
+    read_all(allocator, false);
     allocator->is_summing = false;
     allocator->has_summary = true;
     wait_queue_wake_all(scheduler, &allocator->summed);
 }
 
-static uint64_t free_count(const struct allocator *allocator, uint32_t number)
-{
-    if (allocator->groups[number] != NULL)
-        return free_extents_count(&allocator->groups[number]->extents);
-    if (!allocator_is_known(allocator, number))
-        return count_of_unused(allocator, number);
-    uint64_t hint = allocator->free_hints[number];
-    return hint != HINT_UNKNOWN ? hint : 0;
-}
+// --- sums --------------------------------------------------------------------------------------
 
-void allocator_summary_get(struct volume *volume, struct allocator_summary *summary)
+static void sum_hints(const struct volume *volume, struct allocator_summary *summary)
 {
-    struct allocator *allocator = volume->allocator;
-    *summary = (struct allocator_summary){0, 0, 0};
-    refresh(allocator);
+    const struct allocator_hints *hints = &volume->allocator->hints;
+    *summary = (struct allocator_summary){.available_block_count = hints->available_count};
     for (uint32_t number = 0; number < volume->geometry.ag_count; number++) {
-        uint64_t count = free_count(allocator, number);
-        summary->block_count += geometry_ag_block_count(&volume->geometry, number) - 1;
+        uint64_t size = geometry_ag_block_count(&volume->geometry, number);
+        uint64_t count =
+            hints->free_counts[number] != HINT_UNKNOWN ? hints->free_counts[number] : 0;
+        summary->block_count += size - 1;
         summary->free_block_count += count;
-        if (count > ALLOCATOR_MARGIN_BLOCKS)
-            summary->available_block_count += count - ALLOCATOR_MARGIN_BLOCKS;
+        summary->available_inode_count +=
+            count - MIN(count, allocator_margin(size, ALLOCATOR_FOR_METADATA));
     }
     summary->block_count -= lun_tables_aside_count(&volume->lun_tables);
     // What was just set aside may still count as free here.
     summary->free_block_count = MIN(summary->free_block_count, summary->block_count);
     summary->available_block_count = MIN(summary->available_block_count, summary->block_count);
+    summary->available_inode_count = MIN(summary->available_inode_count, summary->block_count);
 }
 
-bool allocator_is_short(struct volume *volume)
+void allocator_summary_get(struct volume *volume, struct allocator_summary *summary)
 {
-    struct allocator_summary summary;
-    allocator_summary_get(volume, &summary);
-    uint64_t few = summary.block_count / 32;
+    refresh(volume->allocator);
+    sum_hints(volume, summary);
+}
+
+void allocator_summary_estimate(struct volume *volume, struct allocator_summary *summary)
+{
+    struct allocator *allocator = volume->allocator;
+    read_all(allocator, true);
+    for (uint32_t i = 0; i < MIN(volume->geometry.ag_count, ESTIMATE_READS); i++)
+        allocator_hints_read(allocator, allocator_hints_next(allocator));
+    sum_hints(volume, summary);
+}
+
+// Other nodes may be freeing blocks right now, so a little more is worth trying.
+static bool may_fit(const struct allocator_hints *hints, uint64_t block_count)
+{
+    return block_count <= hints->available_count + hints->available_count / 16;
+}
+
+// Hints may be old, so they are trusted only with a wide margin, and never for a refusal.
+int allocator_check_room(struct volume *volume, uint64_t block_count)
+{
+    struct allocator *allocator = volume->allocator;
+    const struct allocator_hints *hints = &allocator->hints;
+    uint32_t count = volume->geometry.ag_count;
+    if (block_count > volume->geometry.block_count)
+        return -ENOSPC;
+    if (!is_fresh(allocator) && hints->available_count / 2 < block_count) {
+        allocator_hints_read_map(allocator);
+        for (uint32_t i = 0; i < count && hints->available_count / 2 < block_count; i++)
+            allocator_hints_read(allocator, allocator_hints_spread(i, count));
+    }
+    for (uint32_t i = 0; i < count && !may_fit(hints, block_count); i++) {
+        uint32_t number = allocator_hints_spread(i, count);
+        if (allocator->states[number] != GROUP_KNOWN)
+            continue;
+        int result = allocator_hints_look(allocator, number, LOCK_INTERRUPTIBLE);
+        if (result != 0 && !allocator_note_bad(allocator, number, result))
+            return result;
+    }
+    return may_fit(hints, block_count) ? 0 : -ENOSPC;
+}
+
+// --- for writes --------------------------------------------------------------------------------
+
+// The groups that were not seen yet are taken to be like the others.
+static uint64_t guess_available(const struct volume *volume)
+{
+    const struct allocator_hints *hints = &volume->allocator->hints;
+    uint32_t seen = volume->geometry.ag_count - hints->unknown_count;
+    if (seen == 0)
+        return volume->geometry.block_count;
+    return hints->available_count + hints->available_count / seen * hints->unknown_count;
+}
+
+bool allocator_is_short(const struct volume *volume)
+{
+    const struct geometry *g = &volume->geometry;
+    uint64_t few = (geometry_size_bytes(g) / BLOCK_BYTES - g->ag_base_block) / 32;
     uint64_t enough = (uint64_t)1 << 18; // 1 GiB
-    return summary.available_block_count < (few < enough ? few : enough);
+    return guess_available(volume) < MIN(few, enough);
+}
+
+uint64_t allocator_ahead_max(const struct volume *volume)
+{
+    return guess_available(volume) / AHEAD_SHARE;
+}
+
+bool allocator_is_exhausted(const struct volume *volume)
+{
+    return volume->allocator->is_exhausted;
 }

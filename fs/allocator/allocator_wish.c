@@ -50,7 +50,7 @@ int allocator_allocate_wish(struct allocator_reservation *space, struct journal_
     if (result != 0)
         return result;
     result = allocator_group_prepare(group, handle);
-    uint64_t usable = allocator_group_usable(group, false);
+    uint64_t usable = allocator_group_usable(group, ALLOCATOR_FOR_DATA);
     usable -= MIN(usable, space->node_blocks);
     if (result == 0)
         result = find(group, wish, MIN(usable, wish->max), run);

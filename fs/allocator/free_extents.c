@@ -11,7 +11,6 @@
 enum {
     RESERVE_LOW = 12,
     RESERVE_HIGH = 24,
-    RESERVE_LEAST = 4,       // below this the tree may not be able to grow
     BALANCE_CHANGES_MAX = 4, // items that one balance touches
     DRAIN_CHANGES_MAX = 2,   // blocks that one balance gives back
     BALANCE_LOOKS_MAX = 32,  // items that one balance looks at
@@ -373,8 +372,7 @@ static int fill_reserve(struct free_extents *extents, struct journal_handle *han
             reserve_push(extents, part.start_block + j);
         ready += (unsigned)part.block_count;
     }
-    bool can_grow = ready >= RESERVE_LEAST || free_extents_count(extents) == 0;
-    return can_grow ? 0 : -EAGAIN;
+    return 0;
 }
 
 static int drain_reserve(struct free_extents *extents, struct journal_handle *handle)
@@ -396,6 +394,17 @@ int free_extents_balance(struct free_extents *extents, struct journal_handle *ha
     if (reserve_ready_count(extents) < RESERVE_LOW)
         return fill_reserve(extents, handle);
     return 0;
+}
+
+unsigned free_extents_ready_count(const struct free_extents *extents)
+{
+    return reserve_ready_count(extents);
+}
+
+bool free_extents_may_overflow(const struct free_extents *extents, unsigned node_count)
+{
+    return tree_level(&extents->tree) > 0 && reserve_count(extents) > RESERVE_HIGH &&
+           reserve_count(extents) + node_count > AG_RESERVE_MAX;
 }
 
 uint64_t free_extents_balance_need(const struct free_extents *extents)

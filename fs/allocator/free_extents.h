@@ -4,7 +4,7 @@
 // may be given out now (busy ones may not) and where to look is the allocator's.
 //
 // The tree's own nodes come from the reserve in the group's header. An insert or delete takes or
-// gives at most a few; once in a handle the reserve is brought back to its middle by cutting blocks
+// gives at most a few; between changes the reserve is brought back to its middle by cutting blocks
 // off the ends of free extents, which changes a value in place and never splits a node. So there is
 // no recursion, and a full group can still record frees.
 //
@@ -67,10 +67,13 @@ int free_extents_take(struct free_extents *extents, struct journal_handle *handl
 int free_extents_add(struct free_extents *extents, struct journal_handle *handle, uint64_t block,
                      uint64_t count);
 
-// Once in a handle, before its first take or add: brings the reserve back to its middle, from the
-// ends of a few free extents that are not busy, or into the tree. -EAGAIN if the reserve is so low
-// that the tree could not grow, and what could fill it is busy.
+// Before a take or add: brings the reserve back to its middle, from the ends of a few free extents
+// that are not busy, or into the tree. A change that the reserve cannot serve gives -EAGAIN.
 int free_extents_balance(struct free_extents *extents, struct journal_handle *handle);
+// Blocks of the reserve that can become nodes now.
+unsigned free_extents_ready_count(const struct free_extents *extents);
+// Whether the tree may release nodes, and the reserve has no room for `node_count` of them.
+bool free_extents_may_overflow(const struct free_extents *extents, unsigned node_count);
 
 // Blocks that a balance may take from the tree.
 uint64_t free_extents_balance_need(const struct free_extents *extents);

@@ -3,8 +3,7 @@
 // second tree, keyed by their first block, with the number of owners, 2 at least. A used block that
 // no item covers has one owner. Items never overlap; neighbours of equal count are one.
 //
-// The tree's nodes come from the group's reserve, as those of the free extents do; whoever changes
-// either has balanced the reserve before (free_extents_balance). The caller holds the group's lock
+// The tree's nodes may lie in any group (allocator_borrow.c). The caller holds the group's lock
 // EXCLUSIVE. Functions may wait for reads of nodes.
 #pragma once
 

@@ -25,6 +25,7 @@ const char *space_use_name(enum space_use use)
         [SPACE_SLOT] = "blocks of slot",
         [SPACE_SHARED] = "shared data of inode",
         [SPACE_ASIDE] = "space for the data of removed LUN",
+        [SPACE_LENT] = "reference count tree of group",
     };
     return names[use];
 }

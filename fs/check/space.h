@@ -23,6 +23,7 @@ enum space_use {
     SPACE_SLOT = 9,        // an added slot, its journal included; likewise
     SPACE_SHARED = 10,     // data that others may own, too
     SPACE_ASIDE = 11,      // set aside for an indirect LUN; the owner is its number
+    SPACE_LENT = 12,       // a node of another group's reference tree; the owner is that group
 };
 
 // "the reserve of group 3", "data of inode 8241"
@@ -42,6 +43,7 @@ struct space_group {
     bool is_initialised;
     bool is_unreadable; // its header or free tree is damaged: what is free is not known
     bool needs_rebuild; // its free tree is not what it should be
+    bool has_borrowed;  // its reference tree has nodes in other groups
 };
 
 struct space {
@@ -62,6 +64,11 @@ static inline enum space_use space_run_use(const struct space_run *run)
 static inline uint64_t space_run_owner(const struct space_run *run)
 {
     return run->owner_and_use >> 8;
+}
+
+static inline void space_run_set_use(struct space_run *run, enum space_use use)
+{
+    run->owner_and_use = space_run_owner(run) << 8 | use;
 }
 
 // `count` blocks from `block` on, inside one group (CHECKed), belong to `owner`.

@@ -2,6 +2,7 @@
 #include "fs/data/block_exchange.h"
 
 #include "base/sabotage.h"
+#include "fs/structures/map_reserve.h"
 #include "fs/structures/transaction.h"
 #include "journal/journal.h"
 
@@ -49,10 +50,11 @@ int block_exchange_run(const struct block_exchange *exchange)
     if (result != 0)
         return result;
     transaction_init(&t, inode->volume, inode->number);
-    allocator_allow_margin(&t.space);
+    t.is_owed = true; // the file gets no more data
     transaction_add_credits(&t, 1);
     // In the file, and behind it.
     transaction_add_cost(&t, extent_map_change_cost(inode, 5 * exchange->count));
     transaction_add_cost(&t, extent_map_change_cost(inode, 4 * exchange->count));
-    return transaction_run(&t, exchange_all, &change);
+    return exchange->is_owed ? map_reserve_run(&t, inode, exchange_all, &change)
+                             : transaction_run(&t, exchange_all, &change);
 }

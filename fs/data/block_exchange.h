@@ -11,6 +11,7 @@ struct block_exchange {
     const struct extent *old; // parts of extents that follow each other in the file, in order
     unsigned count;
     struct extent spare; // as many blocks, among the spare ones
+    bool is_owed;        // the write was acknowledged: the map's reserve may be used
 };
 
 // The new blocks are written or not as the old ones were. LOCK_INODE is held EXCLUSIVE, and nobody

@@ -150,8 +150,8 @@ int file_clone_blocks(const struct file_clone *clone)
     int result = 0;
     while (result == 0 && at < end) {
         result = run_step(clone, &at, count_max);
-        // Too much for the journal, or for the reserves of the groups.
-        while ((result == -ERROR_JOURNAL_FULL || result == -EAGAIN) && count_max > 1) {
+        // Too much for the journal, or for the last blocks of the volume.
+        while ((result == -ERROR_JOURNAL_FULL || result == -ENOSPC) && count_max > 1) {
             count_max /= 2;
             result = run_step(clone, &at, count_max);
         }

@@ -58,7 +58,11 @@ int copy_on_write_claim(struct inode *inode, struct open_inode *open, struct ext
     struct claim claim = {inode, run};
     struct transaction t;
     uint64_t sole;
-    int result = allocator_count_sole(inode->volume, run->volume_block, run->block_count, &sole);
+    struct volume *volume = inode->volume;
+    int result =
+        allocator_is_exhausted(volume) && !SABOTAGE(space_copies_when_full)
+            ? allocator_count_sole_waiting(volume, run->volume_block, run->block_count, &sole)
+            : allocator_count_sole(volume, run->volume_block, run->block_count, &sole);
     if (result != 0 || sole == 0)
         return result;
     run->block_count = sole;
@@ -70,14 +74,17 @@ int copy_on_write_claim(struct inode *inode, struct open_inode *open, struct ext
             return 0;
     }
     transaction_init(&t, inode->volume, inode->number);
-    allocator_allow_margin(&t.space);
+    allocator_set_optional(&t.space);
+    t.is_owed = true;
     transaction_add_credits(&t, 1);
     transaction_add_cost(&t, extent_map_change_cost(inode, 4));
     result = transaction_run(&t, change_claim, &claim);
-    if (result != 0)
+    if (result != 0 && result != -ENOSPC)
         return result;
+    // Without a node the flag stays. The blocks are the file's own all the same, until a clone.
     run->is_shared = false;
-    let_lanes_in(open, run);
+    if (result == 0)
+        let_lanes_in(open, run);
     return 0;
 }
 
@@ -189,7 +196,7 @@ static int write_copy(struct copy *copy, uint64_t size, uint64_t *end)
 
 static int run_exchange(const struct copy *copy)
 {
-    struct block_exchange exchange = {copy->inode, &copy->old, 1, copy->spare};
+    struct block_exchange exchange = {copy->inode, &copy->old, 1, copy->spare, false};
     return block_exchange_run(&exchange);
 }
 
@@ -298,7 +305,8 @@ bool copy_on_write_plan_again(struct inode *inode, struct open_inode *open,
         (struct copy){.inode = inode, .volume = inode->volume, .patch = patch, .old = first->spare};
     copy->old.file_block = first->file_block;
     if (!is_replaced_by_patch(copy) || spare_blocks_find(inode, &copy->spare) != 0 ||
-        copy->spare.block_count < copy->old.block_count)
+        copy->spare.block_count < copy->old.block_count ||
+        !spare_blocks_cover(inode, open, SPARE_BLOCKS_ITEMS_OF_A_RECORD))
         return false;
     copy->spare.block_count = copy->old.block_count;
     spare_blocks_note_use(open, &copy->spare);
@@ -335,7 +343,7 @@ static int map_pending(struct inode *inode, const struct pending_copy *copy)
         if (result != 0)
             return result;
         old.block_count = old.block_count < left ? old.block_count : left;
-        struct block_exchange exchange = {inode, &old, 1, copy->spare};
+        struct block_exchange exchange = {inode, &old, 1, copy->spare, true};
         exchange.spare.file_block += done;
         exchange.spare.volume_block += done;
         exchange.spare.block_count = old.block_count;
@@ -384,17 +392,20 @@ static bool has_right(const struct open_inode *open)
     return is_ours;
 }
 
-static int return_locked(struct open_inode *open, bool *has_more)
+static int run_locked(struct open_inode *open, unsigned flags,
+                      int (*run)(struct open_inode *open, struct inode *inode, bool *answer),
+                      bool *answer)
 {
     struct inode inode;
     LOCK_SET(set);
+    set.flags = flags;
     lock_set_add(&set, lock_name_inode(open->number), LOCK_EXCLUSIVE);
     int result = lock_set_acquire(&set, open->volume);
     if (result != 0)
         return result;
     result = inode_load(&inode, open->volume, open->number);
     if (result == 0) {
-        result = return_some(open, &inode, has_more);
+        result = run(open, &inode, answer);
         inode_unload(&inode);
     }
     lock_set_release(&set);
@@ -405,7 +416,7 @@ void copy_on_write_return_past(struct open_inode *open)
 {
     bool has_more = true;
     while (has_more && has_right(open) && volume_check(open->volume) == 0) {
-        if (return_locked(open, &has_more) != 0)
+        if (run_locked(open, 0, return_some, &has_more) != 0)
             return;
         coroutine_pause(open->volume->scheduler);
     }
@@ -420,12 +431,41 @@ int copy_on_write_return_all(struct open_inode *open, struct inode *inode)
     return file_blocks_remove_aside(inode);
 }
 
+// A node that is away may have acknowledged writes into the spare blocks (rule 76).
+static int return_unused(struct open_inode *open, struct inode *inode, bool *has_returned)
+{
+    uint64_t behind;
+    int result = extent_map_end(inode, FORMAT_FILE_SPARE_BLOCK, FORMAT_FILE_BLOCKS_END, &behind);
+    if (result != 0 || behind == FORMAT_FILE_SPARE_BLOCK || intent_flag_is_foreign(open, inode) ||
+        open_inode_is_shut_out(open, inode))
+        return result;
+    result = open_inode_flush(open, inode); // no record names them after it
+    if (result == 0)
+        result = copy_on_write_return_all(open, inode);
+    open->spare_batch.block_count = 0;
+    *has_returned = result == 0;
+    return result;
+}
+
+// The caller may be writing a page back for which the lock's demotion waits.
+bool copy_on_write_return_unused(struct open_inode *open)
+{
+    bool has_returned = false;
+    if (open->has_aside && has_right(open))
+        run_locked(open, LOCK_TRY, return_unused, &has_returned);
+    return has_returned;
+}
+
 int copy_on_write_end(struct open_inode *open, struct inode *inode)
 {
     open_inode_drain(open);
     int result = end_pending(open, inode);
-    if (result == 0 && (!intent_flag_is_foreign(open, inode) || SABOTAGE(resume_spares_freed)))
+    if (result != 0)
+        return result;
+    if (!intent_flag_is_foreign(open, inode) || SABOTAGE(resume_spares_freed))
         result = file_blocks_remove_aside(inode);
+    if (result == -ENOSPC) // no data is at stake: they stay, as after a crash
+        result = 0;
     if (result == 0 && open != NULL)
         open->has_aside = false;
     return result;

@@ -21,7 +21,8 @@ struct volume;
 enum { COPY_UNIT_BLOCKS = 16 }; // 64 KiB: what one small write copies
 
 // A shared run, as file_map_lookup found it: if its first blocks certainly have no other owner any
-// more, they become the file's own and `run` becomes these. `open` may be NULL. 0 or an error.
+// more, they become the file's own and `run` becomes these. Once a copy has failed for lack of
+// space, it waits for the group's lock to find that out. `open` may be NULL. 0 or an error.
 int copy_on_write_claim(struct inode *inode, struct open_inode *open, struct extent *run);
 
 struct copy_patch {
@@ -46,8 +47,8 @@ struct copy {
     uint8_t *buffer;     // NULL: the patch has all of the data
 };
 // Chooses the blocks, within the units of the patch, and reserves spare ones. The caller holds the
-// block range of these units, which lie wholly inside the file. 0; -ENOSPC and other errors with
-// nothing done.
+// block range of these units, which lie wholly inside the file, and has called spare_blocks_cover.
+// 0; -ENOSPC and other errors with nothing done.
 int copy_on_write_plan(struct inode *inode, struct open_inode *open, const struct copy_patch *patch,
                        struct copy *copy);
 // A patch that covers a pending copy can go to other spare blocks, which saves the commit before a
@@ -64,6 +65,9 @@ int copy_on_write_map_pending(struct open_inode *open, struct inode *inode);
 // Past blocks go back to their groups if this node has the right to the inode anyway: many times
 // some, LOCK_INODE is taken for each. An error leaves them where they are.
 void copy_on_write_return_past(struct open_inode *open);
+// The same for the spare blocks too, because the volume is full, unless the lock is in use. True if
+// it had any.
+bool copy_on_write_return_unused(struct open_inode *open);
 // Spare and past blocks go back while lanes go on. `open` may be NULL. 0 or an error.
 int copy_on_write_return_all(struct open_inode *open, struct inode *inode);
 // Spare and past blocks go back; lanes are drained. `open` may be NULL. 0 or an error.

@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "base/runtime/coroutine.h"
+#include "fs/allocator/allocator_usage.h"
 #include "fs/files/file_map.h"
 #include "fs/volume/volume.h"
 
@@ -15,6 +16,7 @@ struct allocation {
     uint64_t file_block, least, block_count;
     uint64_t room; // free blocks that the groups must have; 0: as many as are wanted are better
     uint64_t goal, alignment;
+    bool is_optional;
     struct block_run run; // what was had
 };
 
@@ -48,6 +50,8 @@ static int allocate(struct allocation *allocation, uint64_t *allocated)
     allocator_want_data(&t.space, allocation->room > 0 ? allocation->room : allocation->least,
                         allocation->room > 0 ? allocation->room : allocation->block_count);
     allocator_allow_interrupt(&t.space);
+    if (allocation->is_optional)
+        allocator_set_optional(&t.space);
     transaction_add_cost(&t, extent_map_insert_cost(inode));
     transaction_add_space_changes(&t, 1);
     int result = transaction_run(&t, change_allocation, allocation);
@@ -55,17 +59,30 @@ static int allocate(struct allocation *allocation, uint64_t *allocated)
     return result;
 }
 
-int file_blocks_allocate(struct inode *inode, uint64_t file_block, uint64_t block_count,
-                         uint64_t *allocated)
+static int allocate_at(struct inode *inode, uint64_t file_block, uint64_t block_count,
+                       bool is_optional, uint64_t *allocated)
 {
     struct allocation allocation = {
         .inode = inode,
         .file_block = file_block,
         .least = 1,
         .block_count = block_count < EXTENT_BLOCKS_MAX ? block_count : EXTENT_BLOCKS_MAX,
+        .is_optional = is_optional,
     };
     int result = file_map_goal(inode, file_block, &allocation.goal);
     return result != 0 ? result : allocate(&allocation, allocated);
+}
+
+int file_blocks_allocate(struct inode *inode, uint64_t file_block, uint64_t block_count,
+                         uint64_t *allocated)
+{
+    return allocate_at(inode, file_block, block_count, false, allocated);
+}
+
+int file_blocks_allocate_ahead(struct inode *inode, uint64_t file_block, uint64_t block_count,
+                               uint64_t *allocated)
+{
+    return allocate_at(inode, file_block, block_count, true, allocated);
 }
 
 int file_blocks_allocate_spare(struct inode *inode, uint64_t block_count, uint64_t goal,
@@ -164,51 +181,121 @@ static int change_removal(struct transaction *t, void *context)
     return apply_some(t, step->inode, &step->applied);
 }
 
-static int remove_some(struct inode *inode, uint64_t file_block, uint64_t block_count,
-                       unsigned step_max, bool *has_more)
+struct remover {
+    struct inode *inode;
+    uint64_t first, end;
+    bool is_discard;
+    unsigned step_max;
+    bool has_more;
+    struct extent last; // of the step's plan
+};
+
+static bool has_shared(const struct extent_removal *removal)
+{
+    for (unsigned i = 0; i < removal->count; i++) {
+        if (removal->runs[i].is_shared)
+            return true;
+    }
+    return false;
+}
+
+static int remove_some(struct remover *remover, bool spares_margin)
 {
     struct transaction t;
+    struct inode *inode = remover->inode;
     struct removal_step step = {.inode = inode};
     transaction_init(&t, inode->volume, inode->number);
-    int result = file_blocks_plan_removal(&t, inode, file_block, block_count, step_max, &step.plan);
-    *has_more = false;
+    int result = file_blocks_plan_removal(&t, inode, remover->first, remover->end - remover->first,
+                                          remover->step_max, &step.plan);
+    remover->has_more = false;
     if (result != 0 || step.plan.count == 0)
         return result;
+    remover->last = step.plan.runs[0];
+    if (spares_margin && has_shared(&step.plan)) {
+        allocator_set_purpose(&t.space, ALLOCATOR_FOR_METADATA);
+        t.is_owed = true;
+    }
     transaction_add_credits(&t, 1);
     result = transaction_run(&t, change_removal, &step);
-    *has_more = result == 0 && step.applied.has_more;
+    remover->has_more = result == 0 && step.applied.has_more;
     return result;
 }
 
-// As much as the journal has room for, which `*step_max` remembers.
-static int remove_what_fits(struct inode *inode, uint64_t file_block, uint64_t block_count,
-                            unsigned *step_max, bool *has_more)
+// The flag of an extent outlives its other owners.
+static int discard_if_it_frees(struct remover *remover)
 {
-    int result;
-    while ((result = remove_some(inode, file_block, block_count, *step_max, has_more)) ==
-               -ERROR_JOURNAL_FULL &&
-           *step_max > 1)
-        *step_max /= 2;
-    return result;
+    const struct extent *run = &remover->last;
+    uint64_t shared;
+    int result = allocator_count_shared(remover->inode->volume, run->volume_block, run->block_count,
+                                        &shared);
+    if (result != 0)
+        return result;
+    return shared < run->block_count ? remove_some(remover, false) : -ENOSPC;
+}
+
+// As much as the journal and the volume have room for, which `step_max` remembers.
+static int remove_what_fits(struct remover *remover)
+{
+    int result = remove_some(remover, remover->is_discard);
+    while ((result == -ERROR_JOURNAL_FULL || result == -ENOSPC) && remover->step_max > 1) {
+        remover->step_max /= 2;
+        result = remove_some(remover, remover->is_discard);
+    }
+    bool may_free = result == -ENOSPC && remover->is_discard && remover->last.is_shared;
+    return may_free ? discard_if_it_frees(remover) : result;
 }
 
 int file_blocks_remove_some(struct inode *inode, uint64_t file_block, uint64_t block_count,
                             bool *has_more)
 {
-    unsigned step_max = EXTENT_MAP_STEP_MAX;
-    return remove_what_fits(inode, file_block, block_count, &step_max, has_more);
+    struct remover remover = {inode, file_block, file_block + block_count,
+                              .step_max = EXTENT_MAP_STEP_MAX};
+    int result = remove_what_fits(&remover);
+    *has_more = remover.has_more;
+    return result;
+}
+
+// -ENOSPC if it has passed over an extent.
+static int remove_in_one_pass(struct remover remover, bool *has_removed)
+{
+    int refusal = 0;
+    *has_removed = false;
+    do {
+        int result = remove_what_fits(&remover);
+        if (result == -ENOSPC) {
+            refusal = result;
+            remover.end = remover.last.file_block;
+            remover.has_more = remover.end > remover.first;
+        } else if (result != 0) {
+            return result;
+        }
+        *has_removed |= result == 0 && remover.last.block_count > 0;
+        remover.last.block_count = 0;
+        coroutine_pause(remover.inode->volume->scheduler);
+    } while (remover.has_more);
+    return refusal;
+}
+
+static int remove_all(struct inode *inode, uint64_t file_block, uint64_t block_count,
+                      bool is_discard)
+{
+    struct remover remover = {inode, file_block, file_block + block_count, is_discard,
+                              .step_max = EXTENT_MAP_STEP_MAX};
+    bool has_removed = true;
+    int result = -ENOSPC;
+    while (result == -ENOSPC && has_removed)
+        result = remove_in_one_pass(remover, &has_removed);
+    return result;
 }
 
 int file_blocks_remove(struct inode *inode, uint64_t file_block, uint64_t block_count)
 {
-    unsigned step_max = EXTENT_MAP_STEP_MAX;
-    bool has_more = true;
-    int result = 0;
-    while (result == 0 && has_more) {
-        result = remove_what_fits(inode, file_block, block_count, &step_max, &has_more);
-        coroutine_pause(inode->volume->scheduler);
-    }
-    return result;
+    return remove_all(inode, file_block, block_count, false);
+}
+
+int file_blocks_discard(struct inode *inode, uint64_t file_block, uint64_t block_count)
+{
+    return remove_all(inode, file_block, block_count, true);
 }
 
 int file_blocks_remove_aside(struct inode *inode)

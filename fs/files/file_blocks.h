@@ -13,14 +13,23 @@
 int file_blocks_allocate(struct inode *inode, uint64_t file_block, uint64_t block_count,
                          uint64_t *allocated);
 
+// The same for blocks that the caller can do without (allocator_set_optional).
+int file_blocks_allocate_ahead(struct inode *inode, uint64_t file_block, uint64_t block_count,
+                               uint64_t *allocated);
+
 // The same for spare blocks, all in one run near `goal` (0: anywhere), where at least `room` blocks
 // are free. -ENOSPC if there is no such run.
 int file_blocks_allocate_spare(struct inode *inode, uint64_t block_count, uint64_t goal,
                                uint64_t room);
 
 // Takes away everything of [file_block, file_block + block_count), from the end towards the front,
-// in as many transactions as it takes: a crash leaves the front. Shared blocks lose an owner.
+// in as many transactions as it takes: a crash leaves the front. Shared blocks lose an owner. An
+// extent whose removal needs a node that the volume lacks waits for the others, which may free one;
+// -ENOSPC if it is left in the end.
 int file_blocks_remove(struct inode *inode, uint64_t file_block, uint64_t block_count);
+// The same for a discard. It leaves the margin for freeing alone where other owners keep all of the
+// blocks, because a guest can repeat that without end.
+int file_blocks_discard(struct inode *inode, uint64_t file_block, uint64_t block_count);
 // The same of all that the inode owns besides (FORMAT_FILE_SPARE_BLOCK on). Costs little if there
 // is nothing.
 int file_blocks_remove_aside(struct inode *inode);

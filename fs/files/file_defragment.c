@@ -99,6 +99,15 @@ static int take_spare(struct inode *inode, const struct stretch *stretch, uint64
     return result;
 }
 
+// Another node may have made room since this one last looked.
+static bool is_short(struct volume *volume)
+{
+    struct allocator_summary summary;
+    if (allocator_is_short(volume))
+        allocator_summary_get(volume, &summary);
+    return allocator_is_short(volume);
+}
+
 int file_defragment_plan(struct inode *inode, struct defragment_window *window)
 {
     struct stretch stretch;
@@ -108,7 +117,7 @@ int file_defragment_plan(struct inode *inode, struct defragment_window *window)
     window->at = window->end = stretch.run_count > 1 ? stretch.first : EXTENT_FILE_BLOCKS;
     if (result != 0 || stretch.run_count < 2)
         return result;
-    if (allocator_is_short(inode->volume))
+    if (is_short(inode->volume))
         return -ENOSPC;
     result = take_spare(inode, &stretch, &count);
     if (result == 0)
@@ -184,7 +193,7 @@ static int copy_data(struct volume *volume, struct move *move, uint64_t volume_b
 // As many of the parts as the journal has room for.
 static int exchange(struct inode *inode, struct move *move, const struct extent *spare)
 {
-    struct block_exchange exchange = {inode, move->parts, move->count, *spare};
+    struct block_exchange exchange = {inode, move->parts, move->count, *spare, false};
     int result;
     while ((result = block_exchange_run(&exchange)) == -ERROR_JOURNAL_FULL && exchange.count > 1)
         exchange.count /= 2;

@@ -209,7 +209,7 @@ static int shrink(struct inode *inode, struct open_inode *open, uint64_t size)
     struct size_change change = {.inode = inode, .size = size};
     open_inode_drain(open);
     int result = shrink_at_once(&change);
-    if (result == -ERROR_JOURNAL_FULL)
+    if (result == -ERROR_JOURNAL_FULL || result == -ENOSPC)
         result = shrink_with_intent(&change);
     if (result == 0 && open != NULL)
         open_inode_cut(open, size);

@@ -249,8 +249,11 @@ int inode_free(struct inode *inode)
         result = file_blocks_remove_aside(inode);
     if (result == 0)
         result = free_with_list(inode);
-    if (result == -ERROR_JOURNAL_FULL) {
+    // What is freed on the way may give the rest the nodes that it lacks.
+    if (result == -ERROR_JOURNAL_FULL || result == -ENOSPC) {
         result = file_blocks_remove(inode, 0, EXTENT_FILE_BLOCKS);
+        if (result == 0)
+            result = file_blocks_remove_aside(inode);
         if (result == 0)
             result = free_with_list(inode);
     }

@@ -399,6 +399,21 @@ static void return_past_blocks(struct inode_table *table)
     }
 }
 
+bool inode_table_return_unused(struct inode_table *table)
+{
+    struct open_inode *open, *next;
+    size_t seen = 0;
+    bool has_returned = false;
+    if (table->volume->journal == NULL || !freeze_lets_write(table->volume->freeze))
+        return false;
+    for (open = table->by_number; open != NULL; open = next) {
+        open_inode_get(open);
+        has_returned |= !table->is_stopping && copy_on_write_return_unused(open);
+        next = leave_for_next(open, seen++);
+    }
+    return has_returned;
+}
+
 static void flush_in_background(void *argument)
 {
     struct inode_table *table = argument;

@@ -8,6 +8,7 @@
 //     pass_leave: 0 ──drained──►     goes on: what was written is complete, its time is noted
 #include "fs/files/open_inode.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 #include "base/block/block_device.h"
@@ -572,6 +573,7 @@ void open_inode_discard(struct open_inode *open, int error)
     open->receipt_round++;
     open->recorded_size = open->tail_size = 0;
     open->has_size = false;
+    // Front ends repeat a request that lacked space, and the second fsync would succeed.
     if (error != 0)
-        open->write_error = error;
+        open->write_error = error == -ENOSPC || error == -EDQUOT ? -EIO : error;
 }

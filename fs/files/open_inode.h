@@ -41,6 +41,12 @@ struct spare_batch {
     uint64_t early_first, early_ticket;
 };
 
+// What the map's reserve must cover (fs/files/spare_blocks.h): changes of the map that a flush, or
+// the next worker, may still have to make.
+struct map_debt {
+    uint64_t place_count, item_count;
+};
+
 struct open_inode {
     UT_hash_handle by_number;
     struct inode_table *table;
@@ -82,6 +88,7 @@ struct open_inode {
     bool may_have_flag;     // the last close must look
     bool has_written;       // since this node got LOCK_INODE: the intent flag is its own
     struct spare_batch spare_batch;
+    struct map_debt map_debt;
 
     struct block_ranges block_ranges; // of writes under way in the core
     unsigned writes_in_flight;        // of these, the ones that hold no lock

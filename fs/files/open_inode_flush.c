@@ -8,6 +8,8 @@
 // and a crash leaves a file that was written up to somewhere.
 #include "fs/files/open_inode.h"
 
+#include <sys/param.h>
+
 #include "base/block/block_device.h"
 #include "base/error.h"
 #include "base/runtime/coroutine.h"
@@ -17,6 +19,7 @@
 #include "fs/files/file_map.h"
 #include "fs/files/receipts.h"
 #include "fs/files/write_offers.h"
+#include "fs/files/zero_fill.h"
 #include "fs/lanes/first_writes.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
@@ -35,6 +38,7 @@ struct flush_step {
     struct open_inode *open;
     struct inode *inode;
     unsigned range_count_max;
+    uint64_t end_block;                          // of what it may mark
     struct written_range ranges[RANGES_AT_ONCE]; // what became written
     unsigned range_count;
     uint64_t modified_ns, accessed_ns; // folded in; 0: none
@@ -50,11 +54,11 @@ static int mark_ranges(struct transaction *t, struct flush_step *step)
     while (step->range_count < step->range_count_max &&
            written_ranges_find(&step->open->written, from, &range)) {
         uint64_t done;
+        from = range.file_block + range.block_count;
         int result = extent_map_mark_written(step->inode, t->handle, range.file_block,
-                                             range.block_count, &done);
+                                             MIN(from, step->end_block) - range.file_block, &done);
         if (result != 0)
             return result;
-        from = range.file_block + range.block_count;
         if (done < from)
             range.block_count = done - range.file_block;
         if (range.block_count > 0)
@@ -144,20 +148,24 @@ static void settle_step(struct flush_step *step)
     forget_time(&open->pass.accessed_ns, step->accessed_ns);
 }
 
-static int run_step(struct open_inode *open, struct inode *inode, unsigned range_count_max)
+static int run_step(struct open_inode *open, struct inode *inode, unsigned range_count_max,
+                    uint64_t end_block, enum allocator_purpose purpose)
 {
     struct flush_step step = {
         .open = open,
         .inode = inode,
         .range_count_max = range_count_max,
+        .end_block = end_block,
         .modified_ns = atomic_load(&open->pass.modified_ns),
         .accessed_ns = atomic_load(&open->pass.accessed_ns),
     };
     struct tree_cost cost = extent_map_mark_cost(inode);
     struct transaction t;
     transaction_init(&t, open->volume, inode->number);
-    // What was acknowledged must not fail for want of a node's block.
-    allocator_allow_margin(&t.space);
+    allocator_set_purpose(&t.space, purpose);
+    if (purpose == ALLOCATOR_FOR_METADATA && !SABOTAGE(space_no_zero_fill))
+        allocator_set_optional(&t.space);
+    t.is_owed = true;
     transaction_add_credits(&t, 1);
     for (unsigned i = 0; i < step.range_count_max; i++)
         transaction_add_cost(&t, cost);
@@ -167,15 +175,38 @@ static int run_step(struct open_inode *open, struct inode *inode, unsigned range
     return result;
 }
 
-// As many ranges at once as the journal has room for: what a range costs depends on the state of
-// the groups, too.
+static bool lacks_room(int result)
+{
+    return result == -ENOSPC || result == -ERROR_JOURNAL_FULL;
+}
+
+// What was acknowledged must not fail for want of a node (rule 86).
+static int flush_widened(struct open_inode *open, struct inode *inode)
+{
+    static const uint64_t widths[] = {ZERO_FILL_BLOCKS, ZERO_FILL_WHOLE};
+    int result = -ENOSPC;
+    for (size_t i = 0; i < sizeof(widths) / sizeof(widths[0]) && lacks_room(result); i++) {
+        uint64_t end_block;
+        result = zero_fill_widen(open, inode, widths[i], &end_block);
+        if (result == 0)
+            result = run_step(open, inode, 1, end_block, ALLOCATOR_FOR_WRITTEN);
+    }
+    return result;
+}
+
+// As many ranges at once as the journal and the volume have room for: what a range costs depends on
+// the state of the groups, too.
 static int flush_step(struct open_inode *open, struct inode *inode)
 {
-    size_t count = open->written.count < RANGES_AT_ONCE ? open->written.count : RANGES_AT_ONCE;
+    unsigned count = MIN(open->written.count, RANGES_AT_ONCE);
     int result;
-    while ((result = run_step(open, inode, (unsigned)count)) == -ERROR_JOURNAL_FULL && count > 1)
+    while (lacks_room(
+               result = run_step(open, inode, count, EXTENT_FILE_BLOCKS, ALLOCATOR_FOR_METADATA)) &&
+           count > 1)
         count /= 2;
-    return result;
+    return lacks_room(result) && count == 1 && !SABOTAGE(space_no_zero_fill)
+               ? flush_widened(open, inode)
+               : result;
 }
 
 // --- all of it -----------------------------------------------------------------------------------
@@ -228,6 +259,8 @@ static int flush_receipts(struct open_inode *open, struct inode *inode)
             receipt_count = RECEIPTS_MAX;
         if (open->receipts != NULL && !SABOTAGE(receipt_never_cleared)) // the claim may have ended
             first_writes_drop_receipts(write_offers_of(open), open->receipts, receipt_count);
+        if (commits)
+            open->map_debt = (struct map_debt){0, 0};
         open->receipt_round++;
         open->lacks_receipts = false;
         open->recorded_size = open->tail_size = 0;

@@ -16,6 +16,7 @@
 #include "base/error.h"
 #include "base/hash_limit.h"
 #include "base/log.h"
+#include "base/memory.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
 #include "base/sabotage.h"
@@ -42,6 +43,7 @@ static const uint64_t open_lock_patience_ns = 1000000000, poll_period_ns = 10000
 // The longest gap within a series, and the longest wait for a full batch.
 static const uint64_t gather_ns = 100000000;
 static const uint64_t answer_patience_ns = 100000000;
+static const uint64_t starved_retry_ns = 10000000000;
 
 _Static_assert((int)BATCH_MAX <= (int)LOCK_SET_MAX, "a batch is locked as one set");
 
@@ -64,8 +66,10 @@ struct reaper {
     bool is_gathering;                     // it is armed
     struct volume *volume;
     struct doomed_list queue;
-    struct doomed *waiting;    // by number
-    struct doomed_list parked; // would wait, but WAITERS_MAX others do
+    struct doomed *waiting;     // by number
+    struct doomed_list parked;  // would wait, but WAITERS_MAX others do
+    struct doomed_list starved; // lacked a block for a tree node; tried again by the timer
+    struct environment_timer starved_timer;
     unsigned worker_count, waiter_count;
     uint64_t added_count, handled_count; // ever in the queue; freed, given up or left to a waiter
     uint64_t taken_count;                // out of the queue
@@ -80,6 +84,7 @@ struct reaper {
 };
 
 static void on_gathered(struct environment_timer *timer);
+static void on_starved_timer(struct environment_timer *timer);
 
 struct reaper *reaper_new(struct volume *volume)
 {
@@ -89,6 +94,8 @@ struct reaper *reaper_new(struct volume *volume)
     reaper->gather_timer.fire = on_gathered;
     TAILQ_INIT(&reaper->queue);
     TAILQ_INIT(&reaper->parked);
+    TAILQ_INIT(&reaper->starved);
+    reaper->starved_timer.fire = on_starved_timer;
     wait_queue_init(&reaper->ended);
     wait_queue_init(&reaper->progressed);
     return reaper;
@@ -121,11 +128,42 @@ static bool load_doomed(struct volume *volume, const struct doomed *doomed, stru
     return false;
 }
 
+static void starve(struct reaper *reaper, uint64_t number, uint64_t generation)
+{
+    struct environment *environment = reaper->volume->environment;
+    struct doomed *doomed = memory_new(sizeof(*doomed));
+    *doomed = (struct doomed){.number = number, .generation = generation};
+    if (TAILQ_EMPTY(&reaper->starved))
+        environment_timer_arm(environment, &reaper->starved_timer,
+                              environment_boot_ns(environment) + starved_retry_ns);
+    TAILQ_INSERT_TAIL(&reaper->starved, doomed, link);
+}
+
+static void end_starving(struct reaper *reaper, bool tries_again)
+{
+    struct doomed *doomed = TAILQ_FIRST(&reaper->starved), *next;
+    TAILQ_INIT(&reaper->starved);
+    for (; doomed != NULL; doomed = next) {
+        next = TAILQ_NEXT(doomed, link);
+        if (tries_again)
+            reaper_add(reaper, doomed->number, doomed->generation);
+        free(doomed);
+    }
+}
+
+static void on_starved_timer(struct environment_timer *timer)
+{
+    end_starving((struct reaper *)((char *)timer - offsetof(struct reaper, starved_timer)), true);
+}
+
 static void free_loaded(struct volume *volume, struct inode *inode)
 {
-    uint64_t number = inode->number;
+    struct reaper *reaper = inode_table_reaper(volume);
+    uint64_t number = inode->number, generation = inode_generation(inode);
     int result = inode_free(inode);
-    if (result != 0 && volume_check(volume) == 0)
+    if (result == -ENOSPC && !reaper->is_stopping)
+        starve(reaper, number, generation);
+    else if (result != 0 && volume_check(volume) == 0)
         log_error(volume->log, error_is_check(result) ? -result : 0,
                   "cannot free unlinked inode %llu, which stays on the orphan list: %s",
                   (unsigned long long)number, error_text(result));
@@ -434,6 +472,9 @@ void reaper_stop(struct reaper *reaper)
 {
     struct doomed *doomed, *next;
     reaper->is_stopping = true;
+    if (!TAILQ_EMPTY(&reaper->starved))
+        environment_timer_disarm(reaper->volume->environment, &reaper->starved_timer);
+    end_starving(reaper, false);
     end_gathering(reaper);
     HASH_ITER (by_number, reaper->waiting, doomed, next) {
         if (doomed->waiter != NULL &&

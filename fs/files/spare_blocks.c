@@ -2,11 +2,15 @@
 #include "fs/files/spare_blocks.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 #include "base/sabotage.h"
+#include "fs/files/copy_on_write.h"
 #include "fs/files/file_blocks.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_inode.h"
+#include "fs/lanes/receipt_table.h"
+#include "fs/structures/map_reserve.h"
 #include "fs/structures/transaction.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
@@ -17,6 +21,8 @@ enum {
     BATCH_GROWTH = 4,
     BATCH_VOLUME_SHARE = 64,
     BATCH_RUNS_MAX = 32,
+    RESERVE_GROWTH = 4,
+    RESERVE_AHEAD_MAX = 4096, // 16 MiB
 };
 
 static int find_from(struct inode *inode, uint64_t file_block, struct extent *spare)
@@ -44,6 +50,8 @@ int spare_blocks_find(struct inode *inode, struct extent *spare)
 {
     uint64_t first = first_unreserved(inode);
     int result = find_from(inode, first, spare);
+    if (result == 0 && spare->file_block >= FORMAT_FILE_RESERVE_BLOCK)
+        return -ENOENT;
     if (result == 0 && spare->file_block < first)
         skip_blocks(spare, first - spare->file_block);
     return result;
@@ -78,23 +86,25 @@ static uint64_t next_batch(struct open_inode *open)
     uint64_t most = share < BATCH_BLOCKS_MAX ? share : BATCH_BLOCKS_MAX;
     uint64_t wanted = open->spare_batch.block_count * BATCH_GROWTH;
     wanted = wanted < most ? wanted : most;
-    open->spare_batch.block_count = wanted > BATCH_BLOCKS_MIN ? wanted : BATCH_BLOCKS_MIN;
+    wanted = MIN(MAX(wanted, BATCH_BLOCKS_MIN), allocator_ahead_max(open->volume));
+    open->spare_batch.block_count = MAX(wanted, COPY_UNIT_BLOCKS);
     return open->spare_batch.block_count;
 }
 
 // 0 if it got any. One allocation stays inside a group, and a small volume has small groups.
-static int allocate_batch(struct inode *inode, struct open_inode *open, uint64_t first)
+static int allocate_batch(struct inode *inode, struct open_inode *open, uint64_t first,
+                          bool is_needed)
 {
     uint64_t wanted = next_batch(open), done = 0;
     for (unsigned runs = 0; done < wanted && runs < BATCH_RUNS_MAX; runs++) {
         uint64_t allocated;
-        int result = file_blocks_allocate(inode, first + done, wanted - done, &allocated);
+        int result = is_needed && done == 0 ? file_blocks_allocate(inode, first, wanted, &allocated)
+                                            : file_blocks_allocate_ahead(inode, first + done,
+                                                                         wanted - done, &allocated);
         if (result != 0)
             return done == 0 ? result : 0;
         open_inode_note_aside(open);
         done += allocated;
-        if (allocator_is_short(inode->volume))
-            break;
     }
     return 0;
 }
@@ -104,7 +114,7 @@ int spare_blocks_provide_batch(struct inode *inode, struct open_inode *open, str
     int result = spare_blocks_find(inode, spare);
     if (result != -ENOENT)
         return result;
-    result = allocate_batch(inode, open, first_unreserved(inode));
+    result = allocate_batch(inode, open, first_unreserved(inode), true);
     return result != 0 ? result : spare_blocks_find(inode, spare);
 }
 
@@ -124,14 +134,47 @@ uint64_t spare_blocks_provide_early(struct inode *inode, struct open_inode *open
     uint64_t end, owed_ticket = open->owed_ticket;
     journal_status_get(inode->volume->journal, &status);
     if (batch->block_count <= BATCH_BLOCKS_MIN || batch->early_ticket > status.ticket_durable ||
-        allocator_is_short(inode->volume) || spare_blocks_find(inode, &spare) != 0 ||
-        extent_map_end(inode, spare.file_block, FORMAT_FILE_PAST_BLOCK, &end) != 0 ||
-        end - spare.file_block > batch->block_count / 2 || allocate_batch(inode, open, end) != 0)
+        spare_blocks_find(inode, &spare) != 0 ||
+        extent_map_end(inode, spare.file_block, FORMAT_FILE_RESERVE_BLOCK, &end) != 0 ||
+        end - spare.file_block > batch->block_count / 2 ||
+        allocate_batch(inode, open, end, false) != 0)
         return 0;
     batch->early_first = end;
     batch->early_ticket = open->ticket;
     open->owed_ticket = owed_ticket;
     return batch->early_ticket;
+}
+
+// Each growth makes the writes wait for a commit, so it is by a multiple.
+static int grow_reserve(struct inode *inode, struct open_inode *open, uint64_t needed)
+{
+    uint64_t count, end, allocated;
+    int result = map_reserve_find(inode, &count, &end);
+    if (result != 0 || count >= needed)
+        return result;
+    uint64_t ahead = MIN(needed * (RESERVE_GROWTH - 1), RESERVE_AHEAD_MAX);
+    uint64_t wanted = needed + MIN(ahead, allocator_ahead_max(inode->volume) / RESERVE_GROWTH);
+    for (unsigned runs = 0; count < wanted && runs < BATCH_RUNS_MAX; runs++) {
+        if (file_blocks_allocate_ahead(inode, end, wanted - count, &allocated) != 0)
+            break;
+        open_inode_note_aside(open);
+        count += allocated;
+        end += allocated;
+    }
+    return count >= needed ? 0 : -ENOSPC;
+}
+
+// The next worker repeats a placing record by record, so a table of them bounds the items too.
+bool spare_blocks_cover(struct inode *inode, struct open_inode *open, uint64_t item_count)
+{
+    struct map_debt debt = {open->map_debt.place_count + 1,
+                            MIN(open->map_debt.item_count + item_count,
+                                (uint64_t)SPARE_BLOCKS_ITEMS_OF_A_RECORD * RECEIPTS_MAX)};
+    uint64_t needed = map_reserve_need(inode, debt.place_count, debt.item_count);
+    if (!SABOTAGE(space_no_map_reserve) && grow_reserve(inode, open, needed) != 0)
+        return false;
+    open->map_debt = debt;
+    return true;
 }
 
 struct placing {
@@ -154,11 +197,10 @@ static int place(struct placing placing)
     struct inode *inode = placing.inode;
     struct transaction t;
     transaction_init(&t, inode->volume, placing.spare->volume_block);
-    if (placing.was_granted)
-        allocator_allow_margin(&t.space);
     transaction_add_cost(&t, extent_map_remove_cost(inode, 1));
     transaction_add_cost(&t, extent_map_insert_cost(inode));
-    return transaction_run(&t, change_placing, &placing);
+    return placing.was_granted ? map_reserve_run(&t, inode, change_placing, &placing)
+                               : transaction_run(&t, change_placing, &placing);
 }
 
 int spare_blocks_place(struct inode *inode, const struct extent *spare, uint64_t file_block)

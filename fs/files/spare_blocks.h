@@ -4,6 +4,7 @@
 // quota, and go back at the last close. LOCK_INODE is held EXCLUSIVE; all functions wait.
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "fs/structures/extent_map.h"
@@ -16,7 +17,7 @@ int spare_blocks_find(struct inode *inode, struct extent *spare);
 // The same; if there is none, up to `wanted` blocks are allocated. -ENOSPC.
 int spare_blocks_provide(struct inode *inode, uint64_t wanted, struct extent *spare);
 // The same for a disk that continues to use them: a batch grows from 1 MiB to 64 MiB, or to a 64th
-// of the volume, because the writes wait for one commit with each.
+// of the volume, because the writes wait for one commit with each. It shrinks as the volume fills.
 int spare_blocks_provide_batch(struct inode *inode, struct open_inode *open, struct extent *spare);
 // Allocates the next batch if less than half of one is left, without making other writes wait for
 // its commit. Returns the ticket that the caller should commit after it has released the lock, or
@@ -27,6 +28,14 @@ void spare_blocks_note_use(struct open_inode *open, const struct extent *spare);
 // The run of at most `count` of them from `volume_block` on, reserved or not. 0; -ENOENT.
 int spare_blocks_locate(struct inode *inode, uint64_t volume_block, uint64_t count,
                         struct extent *spare);
+
+// What one write can add to the map: its own item, the rest of the extent that it splits, the same
+// among the spare blocks, and the past blocks.
+enum { SPARE_BLOCKS_ITEMS_OF_A_RECORD = 4 };
+// Before spare blocks get a place in the file that is not committed when the write is acknowledged:
+// makes the map's reserve large enough for that place too, which may become `item_count` items
+// (rule 86). False: there is no space for it, and the write must wait for its commit.
+bool spare_blocks_cover(struct inode *inode, struct open_inode *open, uint64_t item_count);
 
 // Moves `spare`, a run or a part of one, into the hole at `file_block`, unwritten. 0; -EDQUOT,
 // -ENOSPC and other errors with nothing changed.

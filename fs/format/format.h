@@ -66,13 +66,16 @@ enum {
     FORMAT_SYMLINK_BYTES_MAX = 4095,
 };
 
-#define FORMAT_FILE_BYTES_MAX   ((uint64_t)1 << 62)
+#define FORMAT_FILE_BYTES_MAX     ((uint64_t)1 << 62)
 // Extents of a file from these of its blocks on are no part of it: blocks that copies go to, and
 // blocks that it gave up and that are still to be given back (docs/internals/clones.md).
-#define FORMAT_FILE_SPARE_BLOCK (FORMAT_FILE_BYTES_MAX >> FORMAT_BLOCK_SHIFT)
-#define FORMAT_FILE_PAST_BLOCK  (FORMAT_FILE_SPARE_BLOCK + FORMAT_FILE_SPARE_BLOCK / 2)
-#define FORMAT_FILE_BLOCKS_END  (FORMAT_FILE_SPARE_BLOCK * 2)
-#define FORMAT_BLOCK_COUNT_MAX  ((uint64_t)1 << 48) // 1 EiB
+#define FORMAT_FILE_SPARE_BLOCK   (FORMAT_FILE_BYTES_MAX >> FORMAT_BLOCK_SHIFT)
+#define FORMAT_FILE_PAST_BLOCK    (FORMAT_FILE_SPARE_BLOCK + FORMAT_FILE_SPARE_BLOCK / 2)
+// The last half of the places for spare blocks has those that are kept for the map's own nodes
+// (fs/structures/map_reserve.h). To older releases they are spare blocks like the others.
+#define FORMAT_FILE_RESERVE_BLOCK (FORMAT_FILE_SPARE_BLOCK + FORMAT_FILE_SPARE_BLOCK / 4)
+#define FORMAT_FILE_BLOCKS_END    (FORMAT_FILE_SPARE_BLOCK * 2)
+#define FORMAT_BLOCK_COUNT_MAX    ((uint64_t)1 << 48) // 1 EiB
 
 // --- the header of every metadata block ------------------------------------------------------
 
@@ -124,13 +127,17 @@ enum {
     FEATURE_INCOMPAT_LUN_MOVES = 1u << 11,  // a LUN leaves the volume, or has left it
     FEATURE_INCOMPAT_STRIPES = 1u << 12,    // it is striped over its first LUNs
     FEATURE_INCOMPAT_INDIRECT = 1u << 13,   // one of its LUNs is no device, but a table
+    FEATURE_INCOMPAT_BORROWING = 1u << 14,  // a reference tree may have nodes in other groups
 };
+// Set by the first operation that needs them, so a copy of the superblock may lack them.
+#define FEATURE_INCOMPAT_AT_FIRST_USE                                                              \
+    ((uint64_t)FEATURE_INCOMPAT_CLONES | (uint64_t)FEATURE_INCOMPAT_BORROWING)
 #define FEATURE_INCOMPAT_KNOWN                                                                     \
     ((uint64_t)FEATURE_INCOMPAT_PROTECTION | (uint64_t)FEATURE_INCOMPAT_PROJECTS |                 \
      (uint64_t)FEATURE_INCOMPAT_CLONES | (uint64_t)FEATURE_INCOMPAT_GROWN |                        \
      (uint64_t)FEATURE_INCOMPAT_ADDED_SLOTS | (uint64_t)FEATURE_INCOMPAT_LUNS |                    \
      (uint64_t)FEATURE_INCOMPAT_LUN_MOVES | (uint64_t)FEATURE_INCOMPAT_STRIPES |                   \
-     (uint64_t)FEATURE_INCOMPAT_INDIRECT)
+     (uint64_t)FEATURE_INCOMPAT_INDIRECT | (uint64_t)FEATURE_INCOMPAT_BORROWING)
 // Read-only compatible: a program that does not know a bit may read the volume.
 enum {
     FEATURE_RO_COMPAT_QUOTA_BLOCKS = 1u << 0, // every slot has a quota bucket and a ledger
@@ -277,8 +284,10 @@ enum heartbeat_state {
 // Feature bit in `boot_ns`: its low 32 bits are the writer's I/O bound in milliseconds, and the
 // writer may renew a lease that has expired (rule 47). The bound is not in `reserved` because the
 // fsck and the scrub of older releases report reserved bytes that are in use as damage.
-#define HEARTBEAT_HAS_BOUND    (UINT64_C(1) << 63)
-#define HEARTBEAT_IO_UNBOUNDED UINT32_MAX
+#define HEARTBEAT_HAS_BOUND       (UINT64_C(1) << 63)
+#define HEARTBEAT_IO_UNBOUNDED    UINT32_MAX
+// Another one there: the writer knows FEATURE_INCOMPAT_BORROWING (rule 88). No clock reaches it.
+#define HEARTBEAT_KNOWS_BORROWING (UINT64_C(1) << 62)
 
 struct heartbeat_disk {
     struct block_header_disk header; // 0    owner: the slot

@@ -42,8 +42,8 @@ bool spread_copy_is_current(const void *bytes, uint64_t block, const struct geom
         return false;
     copy.state = g->state;
     copy.feature_ro_compat = g->feature_ro_compat;
-    copy.feature_incompat &= ~(uint64_t)FEATURE_INCOMPAT_CLONES;
-    copy.feature_incompat |= g->feature_incompat & FEATURE_INCOMPAT_CLONES;
+    copy.feature_incompat &= ~FEATURE_INCOMPAT_AT_FIRST_USE;
+    copy.feature_incompat |= g->feature_incompat & FEATURE_INCOMPAT_AT_FIRST_USE;
     struct superblock_disk found, wanted;
     format_superblock_encode(&found, &copy, block);
     format_superblock_encode(&wanted, g, block);

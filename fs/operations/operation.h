@@ -252,7 +252,8 @@ int operation_statfs_of(struct volume *volume, uint64_t inode, struct statvfs *o
 // now: try again.
 bool operation_reclaim(struct volume *volume);
 // The same for an operation that began after `mark` was taken: also true if a file was freed while
-// the operation ran. Waits briefly for files whose open lock another node still caches.
+// the operation ran, or open files had spare blocks to give back. Waits briefly for files whose
+// open lock another node still caches.
 uint64_t operation_reclaim_mark(struct volume *volume);
 bool operation_reclaim_since(struct volume *volume, uint64_t mark);
 // Ends an operation that `coroutine` is in with -EINTR, if it waits for other nodes (its locks, a

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/runtime/coroutine.h"
 #include "base/sabotage.h"
+#include "fs/data/data_io.h"
 #include "fs/data/file_inline.h"
 #include "fs/data/written_ranges.h"
 #include "fs/files/ahead_seek.h"
@@ -83,9 +84,7 @@ static void take_back(struct allocating *a)
 // A volume that cannot hold it is not tried: its last blocks would be locked, taken, given back.
 static int check_space(struct allocating *a, uint64_t first, uint64_t end)
 {
-    struct allocator_summary summary;
-    allocator_summary_get(a->open->volume, &summary);
-    uint64_t available = summary.available_block_count, missing = 0;
+    uint64_t missing = 0;
     for (uint64_t block = first; block < end;) {
         struct extent run;
         int result = file_map_lookup(a->inode, a->open, block, &run);
@@ -94,12 +93,10 @@ static int check_space(struct allocating *a, uint64_t first, uint64_t end)
         uint64_t count = run.block_count < end - block ? run.block_count : end - block;
         if (run.state == EXTENT_HOLE)
             missing += count;
-        if (missing > available + (available >> 4))
-            return -ENOSPC;
         block += count;
         pause_after_many(a);
     }
-    return 0;
+    return allocator_check_room(a->open->volume, missing);
 }
 
 static int allocate_range(struct allocating *a)
@@ -131,7 +128,7 @@ static int zero_bytes(struct volume *volume, uint64_t block, size_t from, size_t
 
 // The block around `offset`, which is not its beginning, becomes the file's own. -ENOSPC: it could
 // not.
-static int own_block(struct allocating *a, uint64_t offset)
+static int try_own_block(struct allocating *a, uint64_t offset)
 {
     struct copy_patch nothing = {.offset = offset, .length = 0};
     struct extent run;
@@ -141,6 +138,13 @@ static int own_block(struct allocating *a, uint64_t offset)
     if (result != 0 || !run.is_shared)
         return result;
     return copy_on_write(a->inode, a->open, &nothing, open_inode_size(a->open, a->inode), &offset);
+}
+
+// After a failed copy, copy_on_write_claim looks more closely.
+static int own_block(struct allocating *a, uint64_t offset)
+{
+    int result = try_own_block(a, offset);
+    return result == -ENOSPC ? try_own_block(a, offset) : result;
 }
 
 // Zeros [offset, end), which lies in one block of the file's own; passes are drained.
@@ -182,7 +186,7 @@ static int punch_range(struct allocating *a)
     uint64_t first = block_behind(a->offset), end = a->end / BLOCK_BYTES;
     int result = zero_edges(a);
     if (result == 0 && first < end)
-        result = file_blocks_remove(a->inode, first, end - first);
+        result = file_blocks_discard(a->inode, first, end - first);
     return result;
 }
 
@@ -201,6 +205,7 @@ static int change_to_unwritten(struct transaction *t, void *context)
     for (unsigned i = 0; result == 0 && i < u->removal.count; i++) {
         struct extent extent = u->removal.runs[i];
         extent.state = EXTENT_UNWRITTEN_RUN;
+        extent.is_shared = false;
         result = extent_map_insert(u->inode, t->handle, &extent);
     }
     return result;
@@ -217,7 +222,11 @@ static int unwrite_run(struct inode *inode, const struct extent *run, uint64_t c
     transaction_add_credits(&t, 1);
     transaction_add_cost(&t, extent_map_remove_cost(inode, u.removal.count));
     transaction_add_cost(&t, extent_map_insert_cost(inode));
-    return transaction_run(&t, change_to_unwritten, &u);
+    allocator_set_optional(&t.space);
+    result = transaction_run(&t, change_to_unwritten, &u);
+    // The map has no room for another item, but the blocks are the file's own (rule 86).
+    bool lacks_node = result == -ENOSPC || result == -EDQUOT;
+    return lacks_node ? data_io_zero(inode->volume, run->volume_block, count) : result;
 }
 
 // Blocks that others may own go, and new ones come in their place if there is space: else the range
@@ -225,10 +234,26 @@ static int unwrite_run(struct inode *inode, const struct extent *run, uint64_t c
 static int replace_shared(struct inode *inode, const struct extent *run, uint64_t count)
 {
     uint64_t end = run->file_block + count, allocated;
-    int result = file_blocks_remove(inode, run->file_block, count);
+    int result = file_blocks_discard(inode, run->file_block, count);
+    if (result != 0)
+        return result;
     for (uint64_t block = run->file_block; result == 0 && block < end; block += allocated)
         result = file_blocks_allocate(inode, block, end - block, &allocated);
     return result == -ENOSPC || result == -EDQUOT ? 0 : result;
+}
+
+// The flag of an extent outlives its other owners. A thick disk keeps such blocks, because a full
+// volume might not give it others.
+static int find_own_part(struct allocating *a, struct extent *run)
+{
+    uint64_t sole;
+    int result =
+        allocator_count_sole_waiting(a->open->volume, run->volume_block, run->block_count, &sole);
+    if (result == 0 && sole > 0) {
+        run->block_count = sole;
+        run->is_shared = false;
+    }
+    return result;
 }
 
 static int unwrite_blocks(struct allocating *a, uint64_t first, uint64_t end)
@@ -237,6 +262,8 @@ static int unwrite_blocks(struct allocating *a, uint64_t first, uint64_t end)
     for (uint64_t block = first; result == 0 && block < end;) {
         struct extent run;
         result = file_map_lookup(a->inode, NULL, block, &run);
+        if (result == 0 && run.is_shared)
+            result = find_own_part(a, &run);
         if (result != 0)
             break;
         uint64_t count = run.block_count < end - block ? run.block_count : end - block;

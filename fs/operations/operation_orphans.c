@@ -6,6 +6,7 @@
 
 #include "base/runtime/coroutine.h"
 #include "base/sabotage.h"
+#include "fs/allocator/allocator.h"
 #include "fs/files/file_size.h"
 #include "fs/files/inode_free.h"
 #include "fs/files/inode_table.h"
@@ -77,5 +78,6 @@ bool operation_reclaim_since(struct volume *volume, uint64_t mark)
     struct reaper *reaper = inode_table_reaper(volume);
     reaper_catch_up(reaper);
     reaper_wait_for_other_nodes(reaper);
-    return reaper_freed_count(reaper) != mark;
+    return reaper_freed_count(reaper) != mark ||
+           (allocator_is_exhausted(volume) && inode_table_return_unused(volume->inodes));
 }

@@ -241,12 +241,13 @@ static int run_rename(struct renaming *r)
     transaction_add_credits(&t, 2);
     transaction_add_cost(&t, directory_change_cost(r->from.directory));
     transaction_add_cost(&t, directory_change_cost(r->to.directory));
+    // Deleting a snapshot or a VM begins with a rename, and one name takes the place of another.
+    allocator_allow_margin(&t.space);
+    t.must_fit = is_exchange(r) || r->to.item.inode == 0;
     if (is_exchange(r))
         return transaction_run(&t, change_exchange, r);
-    if (r->to.item.inode != 0) {
-        allocator_allow_margin(&t.space);
+    if (r->to.item.inode != 0)
         transaction_add_cost(&t, orphan_list_cost(&r->orphans));
-    }
     return transaction_run(&t, change_rename, r);
 }
 

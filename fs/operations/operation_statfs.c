@@ -22,7 +22,7 @@ int operation_statfs(struct volume *volume, struct statvfs *out)
         .f_bavail = summary.available_block_count,
         .f_files = summary.block_count, // an inode is a block
         .f_ffree = summary.free_block_count,
-        .f_favail = summary.available_block_count,
+        .f_favail = summary.available_inode_count,
         .f_namemax = FORMAT_NAME_BYTES_MAX,
         .f_flag = volume->options.read_only ? ST_RDONLY : 0,
     };

@@ -63,6 +63,7 @@ struct writing {
     bool is_part;                // of blocks: lanes are kept out
     bool is_growing;             // the file
     bool defers_copy;            // of shared blocks, if it comes to one
+    bool has_met_shared;         // it has come to one
     bool extends_tail;           // appends to a last block that has a record of its own
     bool is_unlocked;            // the lock went before the data
     struct extent runs[RUNS_MAX];
@@ -115,21 +116,22 @@ static int allocate(struct writing *w, uint64_t block, uint64_t wanted, uint64_t
     struct open_inode *open = w->open;
     struct extent spare;
     *allocated = 0;
-    int result = takes_spare(w) ? spare_blocks_find(&w->inode, &spare) : -ENOENT;
-    if (result == -ENOENT && (!takes_spare(w) || allocator_is_short(open->volume)))
+    if (!takes_spare(w))
         return file_blocks_allocate(&w->inode, block, wanted, allocated);
     uint64_t owed_ticket = open->owed_ticket;
-    if (result == -ENOENT)
-        result = spare_blocks_provide_batch(&w->inode, open, &spare);
+    int result = spare_blocks_provide_batch(&w->inode, open, &spare);
     if (result != 0)
         return result;
     open_inode_note_aside(open);
     spare.block_count = spare.block_count < wanted ? spare.block_count : wanted;
     spare_blocks_note_use(open, &spare);
+    // Each block may get a record, which the next worker would place by itself.
+    bool is_covered = spare_blocks_cover(&w->inode, open, 2 * spare.block_count);
     if (!SABOTAGE(receipt_for_unowned))
         owed_ticket = open->owed_ticket;
     result = spare_blocks_place(&w->inode, &spare, block);
-    open->owed_ticket = owed_ticket;
+    if (is_covered)
+        open->owed_ticket = owed_ticket;
     if (result != 0)
         return result;
     if (block != open->placed_end)
@@ -364,8 +366,7 @@ static void unlock(struct writing *w)
 // Whether the data may go to the device without the lock: then others may plan their writes.
 static bool can_unlock(const struct writing *w)
 {
-    return !w->is_growing && !w->is_part && !allocator_is_short(w->open->volume) &&
-           !open_inode_is_long(w->open);
+    return !w->is_growing && !w->is_part && !open_inode_is_long(w->open);
 }
 
 // Every block with data around the range's that was written keeps lanes out while it is read,
@@ -447,12 +448,7 @@ static int finish_locked(struct writing *w)
 {
     struct open_inode *open = w->open;
     open_inode_grow(open, &w->inode, end_of(w));
-    if (allocator_is_short(open->volume) || open_inode_is_long(open)) {
-        int result = open_inode_flush(open, &w->inode);
-        if (result != 0)
-            return result;
-    }
-    return 0;
+    return open_inode_is_long(open) ? open_inode_flush(open, &w->inode) : 0;
 }
 
 static int end_unlocked(struct writing *w, int result)
@@ -545,7 +541,7 @@ static int end_receipts(struct writing *w)
 static int offer_neighbours(struct writing *w)
 {
     if (!takes_spare(w) || w->runs[0].state != EXTENT_UNWRITTEN_RUN ||
-        (w->offset | w->length) % BLOCK_BYTES != 0 || allocator_is_short(w->open->volume))
+        (w->offset | w->length) % BLOCK_BYTES != 0)
         return 0;
     return write_offers_make(w->open, &w->inode, w->first_block, w->end_block);
 }
@@ -566,6 +562,9 @@ static int write_range(struct writing *w)
         result = zero_old_tail(w);
     if (result == 0)
         result = map_blocks(w, &is_shared);
+    if (result == 0 && is_shared && w->defers_copy)
+        w->defers_copy = spare_blocks_cover(&w->inode, w->open, SPARE_BLOCKS_ITEMS_OF_A_RECORD);
+    w->has_met_shared = is_shared;
     if (result == 0 && leaves_records(w, is_shared))
         result = intent_flag_raise(w->open, &w->inode);
     if (result == 0 && !is_shared)
@@ -595,8 +594,7 @@ static int acquire_range(struct writing *w)
     uint64_t first = w->first_block / COPY_UNIT_BLOCKS * COPY_UNIT_BLOCKS;
     uint64_t end = (w->end_block + COPY_UNIT_BLOCKS - 1) / COPY_UNIT_BLOCKS * COPY_UNIT_BLOCKS;
     struct extent run = {.is_shared = false};
-    if (open->receipts != NULL && end <= inode_size(&w->inode) / BLOCK_BYTES &&
-        !allocator_is_short(open->volume)) {
+    if (open->receipts != NULL && end <= inode_size(&w->inode) / BLOCK_BYTES) {
         int result = file_map_lookup(&w->inode, open, w->first_block, &run);
         if (result != 0)
             return result;
@@ -617,7 +615,9 @@ static int write_held_range(struct writing *w)
     struct copy copy;
     if (takes_spare(w) && copy_on_write_plan_again(&w->inode, w->open, &patch, &copy))
         return transfer_copy(w, &copy);
-    return write_range(w);
+    int result = write_range(w);
+    // There is no space for a copy. Perhaps none is needed, which is now worth waiting to know.
+    return result == -ENOSPC && w->has_met_shared && !w->is_unlocked ? write_range(w) : result;
 }
 
 static int write_blocks(struct writing *w)

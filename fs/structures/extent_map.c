@@ -338,17 +338,37 @@ int extent_map_insert(struct inode *inode, struct journal_handle *handle,
     return 0;
 }
 
+// A whole item gets other flags. Nothing is inserted, so this needs no node (rule 86).
+static int restate(struct inode *inode, struct journal_handle *handle, const struct extent *extent)
+{
+    struct extent merged = *extent, left = {0}, right = {0};
+    int result = extent_map_find(inode, extent_end(extent), &right);
+    if (result == 0 && continues(&merged, &right)) {
+        merged.block_count += right.block_count;
+        result = tree_delete(&inode->tree, handle, key_of(right.file_block));
+    }
+    if ((result == 0 || result == -ENOENT) && extent->file_block > 0)
+        result = extent_map_find(inode, extent->file_block - 1, &left);
+    if (result != 0 && result != -ENOENT)
+        return result;
+    if (!continues(&left, &merged))
+        return replace_item(inode, handle, &merged);
+    left.block_count += merged.block_count;
+    result = tree_delete(&inode->tree, handle, key_of(extent->file_block));
+    return result != 0 ? result : replace_item(inode, handle, &left);
+}
+
 // [from, to) of an extent is written from now on, and shared or not.
 static int write_part(struct inode *inode, struct journal_handle *handle,
                       const struct extent *extent, uint64_t from, uint64_t to, bool is_shared)
 {
-    int result = trim(inode, handle, extent, from, to);
-    if (result != 0)
-        return result;
     struct extent written = part_of(extent, from, to);
     written.state = EXTENT_WRITTEN_RUN;
     written.is_shared = is_shared;
-    return put(inode, handle, &written);
+    if (written.block_count == extent->block_count)
+        return restate(inode, handle, &written);
+    int result = trim(inode, handle, extent, from, to);
+    return result != 0 ? result : put(inode, handle, &written);
 }
 
 int extent_map_set_shared(struct inode *inode, struct journal_handle *handle, uint64_t file_block,

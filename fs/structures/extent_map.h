@@ -71,7 +71,7 @@ int extent_map_insert(struct inode *inode, struct journal_handle *handle,
                       const struct extent *extent);
 // Makes unwritten blocks of [file_block, file_block + count) written. Holes and written blocks in
 // it stay. `*done` is the block behind the last one looked at: less than the end if there is more
-// to do.
+// to do. Extents that lie wholly in the range need no new node.
 int extent_map_mark_written(struct inode *inode, struct journal_handle *handle, uint64_t file_block,
                             uint64_t count, uint64_t *done);
 

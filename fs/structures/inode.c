@@ -10,6 +10,7 @@
 #include "fs/format/format_decode.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/attributes.h"
+#include "fs/structures/map_reserve.h"
 #include "fs/structures/quota_charge.h"
 #include "fs/tree/tree_node.h"
 #include "fs/volume/volume.h"
@@ -33,7 +34,8 @@ static int node_allocate(struct tree_nodes *nodes, struct journal_handle *handle
 {
     struct inode *inode = inode_of_nodes(nodes);
     CHECK(inode->space != NULL);
-    int result = allocator_allocate_node(inode->space, handle, block);
+    bool is_drawn = inode->draw != NULL && map_reserve_draw_block(inode->draw, block);
+    int result = is_drawn ? 0 : allocator_allocate_node(inode->space, handle, block);
     if (result != 0)
         return result;
     inode_change(inode, handle);

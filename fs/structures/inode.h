@@ -23,6 +23,7 @@
 struct allocator_reservation;
 struct attributes;
 struct disk_claim;
+struct map_reserve_draw;
 struct quota_charge;
 struct volume;
 
@@ -34,6 +35,7 @@ struct inode {
     struct tree_nodes nodes;
     struct allocator_reservation *space; // what changes of the tree allocate from and free to
     struct quota_charge *charge;         // of the transaction that changes it; may be NULL
+    struct map_reserve_draw *draw;       // new nodes come from there first; may be NULL
 };
 
 // Reads inode `number` and verifies its fields: 0; -ERROR_BLOCK_*; -ERROR_BLOCK_RANGE if the number

@@ -154,7 +154,7 @@ static int wait_or_take(struct transaction *transaction, int result, void *conte
     upcalls->quota_charge_end(quota, &transaction->charge);
     result = result == TRANSACTION_WAIT ? transaction->wait(transaction, context)
                                         : take_shares(transaction);
-    transaction->space.retry_count = 0;
+    transaction->space.retry_count = transaction->space.commit_count = 0;
     return result != 0 ? result : upcalls->quota_charge_begin(quota, &transaction->charge);
 }
 
@@ -162,7 +162,7 @@ static int wait_or_take(struct transaction *transaction, int result, void *conte
 static bool goes_on(struct transaction *transaction, int *result, void *context)
 {
     if (*result != TRANSACTION_WAIT && *result != TRANSACTION_SHORT)
-        return allocator_must_retry(&transaction->space, *result);
+        return allocator_must_retry(&transaction->space, result);
     *result = wait_or_take(transaction, *result, context);
     return *result == 0;
 }
@@ -172,7 +172,9 @@ int transaction_run(struct transaction *transaction,
 {
     const struct volume_upcalls *upcalls = transaction->volume->upcalls;
     struct quota *quota = transaction->volume->quota;
-    transaction->charge.is_unrefusable = transaction->space.uses_margin && !transaction->must_fit;
+    transaction->charge.is_unrefusable =
+        transaction->is_owed ||
+        (transaction->space.purpose == ALLOCATOR_FOR_FREEING && !transaction->must_fit);
     int result = transaction_check_writable(transaction->volume);
     if (result == 0)
         result = upcalls->quota_charge_begin(quota, &transaction->charge);

@@ -43,6 +43,7 @@ struct transaction {
     struct quota_charge charge; // what owners use more or less, of the open handle
     unsigned take_count;        // how often shares were taken for it
     bool must_fit;              // is refused by quotas even if it may use the last blocks
+    bool is_owed;               // completes what was acknowledged: quotas do not refuse it
 };
 
 enum {

@@ -37,6 +37,9 @@ struct volume_upcalls {
     void (*lun_copier_settle)(struct lun_copier *copier);
     void (*quota_look_again)(struct quota *quota);
 
+    // From the allocator: a full group needs a node for its reference tree.
+    int (*volume_allow_borrowing)(struct volume *volume);
+
     // From a transaction: open files and quotas follow its changes.
     void (*inode_table_note_change)(struct volume *volume, uint64_t number, uint64_t ticket);
     int (*quota_charge_begin)(struct quota *quota, struct quota_charge *charge);

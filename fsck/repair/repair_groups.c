@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/memory.h"
 #include "fs/check/block_reader.h"
 #include "fs/check/check.h"
 #include "fs/format/spread_copies.h"
@@ -27,20 +28,31 @@ static void deinit_node_blocks(struct node_blocks *nodes)
     free(nodes->blocks);
 }
 
-// At most `wanted`; fewer if the group is that full.
-static void find_node_blocks(const struct check *check, uint32_t ag, size_t wanted,
-                             struct node_blocks *nodes)
+static void add_node_blocks(const struct check *check, uint32_t ag, size_t wanted,
+                            bool (*keeps)(const struct space_run *run), struct node_blocks *nodes)
 {
     struct space_gaps gaps;
     uint64_t first = geometry_ag_first_block(&check->geometry, ag);
-    *nodes = (struct node_blocks){.blocks = calloc(wanted + 1, sizeof(uint64_t))};
-    CHECK(nodes->blocks != NULL);
-    space_gaps_find(&check->space, ag, space_run_is_referenced, &gaps);
+    nodes->count = 0;
+    space_gaps_find(&check->space, ag, keeps, &gaps);
     for (uint32_t i = 0; i < gaps.count; i++) {
         for (uint32_t k = 0; k < gaps.gaps[i].count && nodes->count < wanted; k++)
             nodes->blocks[nodes->count++] = first + gaps.gaps[i].start + k;
     }
     space_gaps_deinit(&gaps);
+}
+
+// At most `wanted`; fewer if the group is that full. The nodes of its old trees are overwritten
+// only if it has nothing else: a repair that is cut off then leaves damaged trees, which the next
+// one builds from the files again.
+static void find_node_blocks(const struct check *check, uint32_t ag, size_t wanted,
+                             struct node_blocks *nodes)
+{
+    *nodes = (struct node_blocks){.blocks = calloc(wanted + 1, sizeof(uint64_t))};
+    CHECK(nodes->blocks != NULL);
+    add_node_blocks(check, ag, wanted, space_run_is_referenced, nodes);
+    if (nodes->count + RESERVE_WANTED < wanted)
+        add_node_blocks(check, ag, wanted, space_run_stays, nodes);
 }
 
 // --- free extents ----------------------------------------------------------------------------
@@ -99,6 +111,8 @@ struct group_build {
     struct check *check;
     uint32_t ag;
     struct node_blocks nodes;
+    struct node_blocks *borrowed; // for the reference tree; none: it takes the group's
+    struct node_blocks *source;   // of the tree that is being built
     bool keeps_first; // of `nodes`: for the reserve's first entry, where a spread copy is stored
 };
 
@@ -106,9 +120,9 @@ static int write_node(struct tree_build *build, struct tree_block_disk *disk, ui
 {
     struct group_build *group = build->context;
     struct check *check = group->check;
-    if (group->nodes.used == group->nodes.count)
+    if (group->source->used == group->source->count)
         return -ENOSPC;
-    *block = group->nodes.blocks[group->nodes.used++];
+    *block = group->source->blocks[group->source->used++];
     struct block_expectation is = {
         .format_id = check->geometry.format_id,
         .address = *block,
@@ -152,9 +166,11 @@ static int build_trees(struct group_build *group, struct ag_header_disk *disk)
 {
     struct tree_build_items items;
     list_references(group->check, group->ag, &items);
+    group->source = group->borrowed->count > 0 ? group->borrowed : &group->nodes;
     int result = build_tree(group, disk->reference_root, sizeof(disk->reference_root), &items);
     if (result != 0)
         return result;
+    group->source = &group->nodes;
     uint64_t free_count = list_free(group->check, group->ag, &group->nodes, &items);
     result = build_tree(group, disk->free_root, sizeof(disk->free_root), &items);
     if (result == 0)
@@ -162,28 +178,35 @@ static int build_trees(struct group_build *group, struct ag_header_disk *disk)
     return result;
 }
 
+static size_t reference_node_count(const struct check *check, uint32_t ag)
+{
+    struct tree_build_items items;
+    list_references(check, ag, &items);
+    size_t count =
+        tree_build_node_count(&items, sizeof(((struct ag_header_disk *)0)->reference_root));
+    tree_build_items_deinit(&items);
+    return count;
+}
+
 // How many blocks to take out of the free ones: nodes for the trees as they are before these are
 // taken (which makes that of the free ones smaller, if anything), and the reserve.
-static size_t blocks_wanted(const struct check *check, uint32_t ag)
+static size_t blocks_wanted(const struct check *check, uint32_t ag, bool borrows)
 {
     struct tree_build_items items;
     struct node_blocks none = {.count = 0};
     list_free(check, ag, &none, &items);
     size_t nodes = tree_build_node_count(&items, sizeof(((struct ag_header_disk *)0)->free_root));
     tree_build_items_deinit(&items);
-    list_references(check, ag, &items);
-    nodes += tree_build_node_count(&items, sizeof(((struct ag_header_disk *)0)->reference_root));
-    tree_build_items_deinit(&items);
-    return nodes + RESERVE_WANTED;
+    return nodes + (borrows ? 0 : reference_node_count(check, ag)) + RESERVE_WANTED;
 }
 
-static int rebuild_group(struct check *check, uint32_t ag)
+static int rebuild_group(struct check *check, uint32_t ag, struct node_blocks *borrowed)
 {
     CLEANUP_FREE struct ag_header_disk *disk = malloc(sizeof(*disk));
     CHECK(disk != NULL);
-    struct group_build group = {.check = check, .ag = ag};
+    struct group_build group = {.check = check, .ag = ag, .borrowed = borrowed};
     format_ag_header_init(disk, &check->geometry, ag, 0);
-    size_t wanted = blocks_wanted(check, ag);
+    size_t wanted = blocks_wanted(check, ag, borrowed->count > 0);
     find_node_blocks(check, ag, wanted, &group.nodes);
     group.keeps_first = group.nodes.count > wanted - RESERVE_WANTED &&
                         spread_copy_is_place(&check->geometry, group.nodes.blocks[0]);
@@ -215,12 +238,107 @@ int repair_group_initialise(struct check *check, uint32_t ag)
     return 0;
 }
 
-int repair_groups(struct check *check)
+// --- reference trees that do not fit in their group (rule 87) ----------------------------------
+
+struct group_plan {
+    bool is_planned;
+    struct node_blocks borrowed;
+};
+
+// The old tree's nodes in other groups become free there, like those in its own.
+static void return_borrowed(struct check *check, uint32_t borrower)
+{
+    for (uint32_t ag = 0; ag < check->geometry.ag_count; ag++) {
+        struct space_group *group = &check->space.groups[ag];
+        for (uint32_t i = 0; i < group->run_count; i++) {
+            struct space_run *run = &group->runs[i];
+            if (space_run_use(run) != SPACE_LENT || space_run_owner(run) != borrower)
+                continue;
+            space_run_set_use(run, SPACE_FREE_TREE);
+            group->needs_rebuild = true;
+        }
+    }
+}
+
+// The lender keeps what its own new trees take.
+static void borrow_from(struct check *check, const struct group_plan *plans, uint32_t lender,
+                        bool (*keeps)(const struct space_run *run), uint32_t borrower,
+                        size_t wanted, struct node_blocks *borrowed)
+{
+    size_t kept = blocks_wanted(check, lender, plans[lender].borrowed.count > 0);
+    size_t most = kept + wanted - borrowed->count;
+    struct node_blocks found = {.blocks = memory_new(most * sizeof(uint64_t))};
+    add_node_blocks(check, lender, most, keeps, &found);
+    for (size_t i = kept; i < found.count; i++) {
+        borrowed->blocks[borrowed->count++] = found.blocks[i];
+        space_add(&check->space, found.blocks[i], 1, SPACE_LENT, borrower);
+        check->space.groups[lender].needs_rebuild = true;
+    }
+    space_group_sort(&check->space.groups[lender]);
+    deinit_node_blocks(&found);
+}
+
+static int borrow(struct check *check, struct group_plan *plans, uint32_t ag)
+{
+    bool (*const keeps[])(const struct space_run *run) = {space_run_is_referenced, space_run_stays};
+    struct node_blocks *borrowed = &plans[ag].borrowed;
+    size_t wanted = reference_node_count(check, ag);
+    borrowed->blocks = memory_new((wanted + 1) * sizeof(uint64_t));
+    for (size_t i = 0; i < sizeof(keeps) / sizeof(keeps[0]); i++) {
+        for (uint32_t lender = 0; lender < check->geometry.ag_count; lender++) {
+            if (borrowed->count < wanted && lender != ag &&
+                check->space.groups[lender].is_initialised)
+                borrow_from(check, plans, lender, keeps[i], ag, wanted, borrowed);
+        }
+    }
+    if (borrowed->count > 0)
+        check->geometry.feature_incompat |= FEATURE_INCOMPAT_BORROWING;
+    return borrowed->count == wanted ? 0 : -ENOSPC;
+}
+
+static int plan_group(struct check *check, struct group_plan *plans, uint32_t ag)
+{
+    struct node_blocks own;
+    plans[ag].is_planned = true;
+    if (check->space.groups[ag].has_borrowed)
+        return_borrowed(check, ag);
+    size_t wanted = blocks_wanted(check, ag, false);
+    find_node_blocks(check, ag, wanted, &own);
+    bool fits = own.count + RESERVE_WANTED >= wanted;
+    deinit_node_blocks(&own);
+    return fits ? 0 : borrow(check, plans, ag);
+}
+
+static bool is_to_rebuild(const struct check *check, uint32_t ag)
+{
+    return check->space.groups[ag].needs_rebuild && check->space.groups[ag].is_initialised;
+}
+
+// A lender is rebuilt too, and may itself have borrowed.
+static int plan_groups(struct check *check, struct group_plan *plans)
 {
     int result = 0;
-    for (uint32_t ag = 0; ag < check->geometry.ag_count && result == 0; ag++) {
-        if (check->space.groups[ag].needs_rebuild && check->space.groups[ag].is_initialised)
-            result = rebuild_group(check, ag);
+    for (bool has_planned = true; has_planned && result == 0;) {
+        has_planned = false;
+        for (uint32_t ag = 0; ag < check->geometry.ag_count && result == 0; ag++) {
+            if (!is_to_rebuild(check, ag) || plans[ag].is_planned)
+                continue;
+            result = plan_group(check, plans, ag);
+            has_planned = true;
+        }
+    }
+    return result;
+}
+
+int repair_groups(struct check *check)
+{
+    uint32_t count = check->geometry.ag_count;
+    CLEANUP_FREE struct group_plan *plans = memory_new(count * sizeof(*plans));
+    int result = plan_groups(check, plans);
+    for (uint32_t ag = 0; ag < count; ag++) {
+        if (result == 0 && is_to_rebuild(check, ag))
+            result = rebuild_group(check, ag, &plans[ag].borrowed);
+        deinit_node_blocks(&plans[ag].borrowed);
     }
     return result;
 }

@@ -125,7 +125,17 @@ static const struct lock_hooks lock_hooks[LOCK_TYPE_COUNT] = {
     [LOCK_AG] = {.forget = allocator_group_forget},
 };
 
+static int allow_borrowing(struct volume *volume)
+{
+    const struct structure_world *world = (const struct structure_world *)volume->environment;
+    if (world->has_old_node)
+        return -EBUSY;
+    volume->geometry.feature_incompat |= FEATURE_INCOMPAT_BORROWING;
+    return 0;
+}
+
 static const struct volume_upcalls upcalls = {
+    .volume_allow_borrowing = allow_borrowing,
     .cache_grow = cache_grow,
     .allocator_grow = allocator_grow,
     .lock_hooks = lock_hooks,
@@ -262,7 +272,7 @@ int structure_change_run(struct structure_change *change, struct structure_world
             break;
         result = change_once(change);
         allocator_release(&change->space);
-    } while (allocator_must_retry(&change->space, result));
+    } while (allocator_must_retry(&change->space, &result));
     return result;
 }
 

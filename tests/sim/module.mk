@@ -148,6 +148,23 @@ tests/sabotage-ring2_LIBRARIES := $(RING2_SIM_LIBRARIES)
 tests/sabotage-ring2_LDLIBS    := -lz
 endif
 
+# The same nodes on volumes whose groups and margins run out.
+SPACE_SIM_SOURCES := tests/sim/space/space_filler.c tests/sim/space/space_history.c tests/sim/space/space_model.c \
+                     tests/sim/node/ring2_fsck.c tests/sim/node/ring2_interrupt.c tests/sim/node/ring2_node.c \
+                     tests/sim/lib/disk.c tests/sim/lib/disk_pages.c tests/sim/lib/world.c tests/sim/mutation/sabotage_switch.c
+
+TEST_PROGRAMS += tests/space-sim
+tests/space-sim_SOURCES   := tests/sim/space/space_sim.c $(SEEDS_SOURCES) $(SPACE_SIM_SOURCES)
+tests/space-sim_LIBRARIES := $(RING2_SIM_LIBRARIES)
+tests/space-sim_LDLIBS    := -lz
+
+ifneq ($(SABOTAGE),)
+TEST_PROGRAMS += tests/sabotage-space
+tests/sabotage-space_SOURCES   := tests/sim/mutation/sabotage_space.c tests/sim/mutation/sabotage_hunt.c $(SPACE_SIM_SOURCES)
+tests/sabotage-space_LIBRARIES := $(RING2_SIM_LIBRARIES)
+tests/sabotage-space_LDLIBS    := -lz
+endif
+
 # Ring 3: whole nodes on one LUN. Its own heartbeat, transport, corosync and event loop come first, so
 # that the libraries' are not linked.
 RING3_SIM_SOURCES := tests/sim/cluster/checks/ring3_check.c tests/sim/cluster/checks/ring3_check_fenced.c tests/sim/cluster/checks/ring3_check_frozen.c \

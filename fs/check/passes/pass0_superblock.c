@@ -39,8 +39,8 @@ static bool is_left_behind(const struct geometry *copy, const struct geometry *c
     geometry.feature_incompat |= chosen->feature_incompat & changed;
     geometry.feature_ro_compat &= ~FEATURE_RO_COMPAT_KNOWN;
     geometry.feature_ro_compat |= chosen->feature_ro_compat & FEATURE_RO_COMPAT_KNOWN;
-    geometry.feature_incompat &= ~(uint64_t)FEATURE_INCOMPAT_CLONES;
-    geometry.feature_incompat |= chosen->feature_incompat & FEATURE_INCOMPAT_CLONES;
+    geometry.feature_incompat &= ~FEATURE_INCOMPAT_AT_FIRST_USE;
+    geometry.feature_incompat |= chosen->feature_incompat & FEATURE_INCOMPAT_AT_FIRST_USE;
     geometry.state &= ~(uint32_t)SUPERBLOCK_STATE_DAMAGED;
     geometry.state |= chosen->state & SUPERBLOCK_STATE_DAMAGED;
     return memcmp(&geometry, chosen, sizeof(geometry)) == 0;

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/memory.h"
 #include "fs/check/block_reader.h"
 #include "fs/check/check.h"
 #include "fs/check/passes/passes.h"
@@ -59,16 +60,37 @@ struct free_walk {
     uint64_t found;
 };
 
+static bool is_in_group(const struct check *check, uint64_t block, uint32_t wanted)
+{
+    uint32_t ag;
+    return geometry_ag_of_block(&check->geometry, block, &ag) && ag == wanted;
+}
+
+// A scrub may have read the superblock before the feature was set.
+static bool may_borrow(const struct tree_walk *walk)
+{
+    const struct check *check = walk->check;
+    return walk->problem == PROBLEM_REFERENCE_TREE &&
+           (check->online != NULL ||
+            (check->geometry.feature_incompat & FEATURE_INCOMPAT_BORROWING) != 0);
+}
+
 static bool take_node(struct tree_walk *walk, uint64_t block)
 {
-    const struct free_walk *free_walk = walk->context;
-    uint32_t ag;
-    bool is_ours = geometry_ag_of_block(&walk->check->geometry, block, &ag) && ag == free_walk->ag;
-    if (is_ours)
-        space_add(&walk->check->space, block, 1, SPACE_FREE_TREE, ag);
-    else
-        problem_report(&walk->check->problems, walk->problem, block,
-                       "a tree node of group %u is outside the group", free_walk->ag);
+    struct check *check = walk->check;
+    uint32_t ag = ((const struct free_walk *)walk->context)->ag;
+    if (is_in_group(check, block, ag)) {
+        space_add(&check->space, block, 1, SPACE_FREE_TREE, ag);
+        return true;
+    }
+    check->space.groups[ag].has_borrowed = true;
+    if (check->online == NULL) // else pass2_borrowed
+        space_add(&check->space, block, 1, SPACE_LENT, ag);
+    if (!may_borrow(walk)) {
+        walk->is_damaged = true;
+        problem_report(&check->problems, walk->problem, block,
+                       "a tree node of group %u is outside the group", ag);
+    }
     return true;
 }
 
@@ -234,10 +256,58 @@ void pass2_group(struct check *check, uint32_t ag)
         compare_free_count(check, ag);
 }
 
+static bool take_borrowed(struct tree_walk *walk, uint64_t block)
+{
+    if (!is_in_group(walk->check, block, (uint32_t)walk->owner))
+        space_add(&walk->check->space, block, 1, SPACE_LENT, walk->owner);
+    return true;
+}
+
+static bool skip_item(struct tree_walk *walk, uint64_t block, const struct format_item *item)
+{
+    (void)walk, (void)block, (void)item;
+    return true;
+}
+
+void pass2_borrowed(struct check *check, uint32_t ag)
+{
+    CLEANUP_FREE struct ag_header_disk *disk = memory_new(sizeof(*disk));
+    struct tree_walk references = {
+        .check = check,
+        .root_block = geometry_ag_first_block(&check->geometry, ag),
+        .area = disk->reference_root,
+        .area_bytes = sizeof(disk->reference_root),
+        .owner = ag,
+        .problem = PROBLEM_REFERENCE_TREE,
+        .node = take_borrowed,
+        .item = skip_item,
+    };
+    int result = block_reader_read_verified(check->reader, BLOCK_TYPE_AG_HEADER,
+                                            references.root_block, ag, disk);
+    if (result >= 0) // else pass2_group has reported it
+        tree_walk_run(&references);
+}
+
 void pass2_map(struct check *check)
 {
     for (uint32_t i = 0; i < check->geometry.ag_map_block_count; i++)
         read_map_block(check, i);
+}
+
+bool *pass2_map_now(struct check *check, uint32_t count)
+{
+    CLEANUP_FREE struct ag_map_disk *disk = memory_new(sizeof(*disk));
+    bool *are_in_use = memory_new(count * sizeof(*are_in_use));
+    int result = 0;
+    for (uint32_t ag = 0; ag < count; ag++) {
+        uint32_t bit = ag % AG_MAP_BITS_PER_BLOCK;
+        if (bit == 0)
+            result = block_reader_read_verified(check->reader, BLOCK_TYPE_AG_MAP,
+                                                FORMAT_AG_MAP_BLOCK + ag / AG_MAP_BITS_PER_BLOCK, 0,
+                                                disk);
+        are_in_use[ag] = result >= 0 && (disk->bits[bit / 8] >> (bit % 8) & 1) != 0;
+    }
+    return are_in_use;
 }
 
 void pass2_set_aside(struct check *check)

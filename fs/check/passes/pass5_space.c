@@ -19,7 +19,13 @@ struct sweep {
 static bool is_the_groups(const struct space_run *run)
 {
     enum space_use use = space_run_use(run);
-    return use == SPACE_FREE || use == SPACE_RESERVE || use == SPACE_FREE_TREE;
+    return use == SPACE_FREE || use == SPACE_RESERVE || use == SPACE_FREE_TREE || use == SPACE_LENT;
+}
+
+static void rebuild_borrower(struct check *check, const struct space_run *run)
+{
+    if (space_run_use(run) == SPACE_LENT)
+        check->space.groups[space_run_owner(run)].needs_rebuild = true;
 }
 
 static void report_overlap(const struct sweep *sweep, const struct space_run *before,
@@ -29,6 +35,8 @@ static void report_overlap(const struct sweep *sweep, const struct space_run *be
     bool is_free = is_the_groups(before) || is_the_groups(run);
     uint64_t block = sweep->first_block + run->start;
     check->space.groups[sweep->ag].needs_rebuild = true;
+    rebuild_borrower(check, before);
+    rebuild_borrower(check, run);
     if (!is_free)
         overlaps_add(&check->overlaps, block, count, before, run);
     problem_report(&check->problems, is_free ? PROBLEM_USED_AND_FREE : PROBLEM_USED_TWICE, block,

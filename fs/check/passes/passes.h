@@ -43,6 +43,10 @@ void pass1_slot_state(struct check *check, uint32_t slot);
 void pass2_map(struct check *check);       // after space_init
 void pass2_set_aside(struct check *check); // the space of added slots and of removed LUNs
 void pass2_group(struct check *check, uint32_t ag);
+// For a scrub, in which pass2_group leaves them out: the group's nodes in other groups.
+void pass2_borrowed(struct check *check, uint32_t ag);
+// Which of the first `count` groups are in use by now. The caller frees it.
+bool *pass2_map_now(struct check *check, uint32_t count);
 // The inode and its tree; what a directory names is put into the table. The table grows: `record`
 // is not valid after it.
 void pass3_inode(struct check *check, struct inode_record *record);

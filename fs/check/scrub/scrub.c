@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/runtime/coroutine.h"
 #include "base/sabotage.h"
@@ -251,6 +252,38 @@ static int look_at_groups(struct scrub *scrub)
     return result;
 }
 
+// A lender is compared if it has not changed since its first look, so what it has lent is looked at
+// after that, as files are:
+//
+//   scrub    reads A ─────────────────── reads B ─► a block of B that nobody has
+//   others           A borrows from B
+//
+// A group that was not in use at the first look may have borrowed by now, too.
+static int look_at_borrowed(struct scrub *scrub)
+{
+    struct check *check = &scrub->check;
+    uint32_t count = check->geometry.ag_count;
+    if ((check->geometry.feature_incompat & FEATURE_INCOMPAT_BORROWING) == 0)
+        return 0;
+    int result = scrub_take(scrub, SCRUB_MAP, 0);
+    if (result != 0)
+        return result;
+    CLEANUP_FREE bool *are_in_use = pass2_map_now(check, count);
+    scrub_drop(scrub);
+    scrub_begin(scrub, "borrowed blocks", count);
+    for (uint32_t ag = 0; ag < count && result == 0; ag++) {
+        scrub->status.done = ag;
+        if (!are_in_use[ag])
+            continue;
+        result = scrub_take(scrub, SCRUB_GROUP, ag);
+        if (result != 0)
+            break;
+        pass2_borrowed(check, ag);
+        result = done(scrub);
+    }
+    return result;
+}
+
 // --- inodes --------------------------------------------------------------------------------------
 
 // Whether who named it still does; both are held. The promise is what it says now.
@@ -404,8 +437,8 @@ void scrub_free(struct scrub *scrub)
 int scrub_run(struct scrub *scrub)
 {
     static int (*const looks[])(struct scrub * scrub) = {
-        look_at_superblocks, look_at_slots,        look_at_groups, look_at_quotas,
-        look_at_directories, look_at_orphan_lists, look_at_files,
+        look_at_superblocks, look_at_slots,        look_at_groups,   look_at_quotas,
+        look_at_directories, look_at_orphan_lists, look_at_borrowed, look_at_files,
     };
     int result = 0;
     scrub->begun_ns = environment_boot_ns(scrub->config.environment);

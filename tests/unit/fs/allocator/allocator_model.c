@@ -255,7 +255,7 @@ int model_perform(struct model *model, struct operation *operation)
             break;
         result = attempt(model, operation, &space);
         allocator_release(&space);
-    } while (allocator_must_retry(&space, result));
+    } while (allocator_must_retry(&space, &result));
     return result;
 }
 

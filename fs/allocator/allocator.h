@@ -54,9 +54,10 @@ enum {
 // each later purpose may use more of it (rule 89).
 enum allocator_purpose {
     ALLOCATOR_FOR_DATA,
-    ALLOCATOR_FOR_METADATA, // inodes and tree nodes
-    ALLOCATOR_FOR_WRITTEN,  // nodes that record a long run as written (fs/files/zero_fill.h)
-    ALLOCATOR_FOR_FREEING,  // nodes of an operation that frees space in the end
+    ALLOCATOR_FOR_METADATA,   // inodes and tree nodes
+    ALLOCATOR_FOR_DISCARDING, // nodes for a discard of blocks that other files keep
+    ALLOCATOR_FOR_WRITTEN,    // nodes that record a long run as written (fs/files/zero_fill.h)
+    ALLOCATOR_FOR_FREEING,    // nodes of an operation that frees space in the end
 };
 
 struct allocator *allocator_new(struct volume *volume);

@@ -22,6 +22,7 @@
 #include "fs/volume/volume.h"
 
 enum {
+    HINTS_MAX = 256,      // groups that one step considers; the next time it takes others
     TRIES_MAX = 8,        // locks that one step asks for
     OWN_PROBES_MAX = 8,   // headers that are read for step 1
     OTHER_PROBES_MAX = 32 // and for step 3
@@ -71,7 +72,9 @@ static struct amount with_group(const struct allocator_reservation *space, struc
 
 static bool serves(const struct allocator_reservation *space, struct amount amount, bool at_best)
 {
-    uint64_t data = at_best ? space->data_blocks_wanted : space->data_blocks_min;
+    uint64_t half_group = UINT64_C(1) << (space->volume->geometry.ag_block_shift - 1);
+    uint64_t data =
+        MAX(space->data_blocks_min, at_best ? MIN(space->data_blocks_wanted, half_group) : 0);
     uint64_t nodes = at_best ? space->node_blocks : space->node_blocks_min;
     return amount.data >= data && amount.all >= data + nodes;
 }
@@ -182,12 +185,14 @@ static int try_own(struct allocator_reservation *space)
     struct candidates search = search_begin(space, true);
     uint32_t first = volume->allocator->own_current / volume->geometry.slot_count;
     int result = try_goal_group(&search);
-    for (uint32_t i = 0; i < own_count(volume) && result == -EAGAIN; i++) {
+    for (uint32_t i = 0; i < MIN(own_count(volume), HINTS_MAX) && result == -EAGAIN; i++) {
         uint32_t number = own_group(volume, first + i);
         result = try_candidate(&search, number);
         if (result == 0)
             volume->allocator->own_current = number;
     }
+    if (result == -EAGAIN && own_count(volume) > HINTS_MAX)
+        volume->allocator->own_current = own_group(volume, first + HINTS_MAX);
     return result == -EAGAIN ? take_best(&search) : result;
 }
 
@@ -199,7 +204,7 @@ static int try_some_others(struct allocator_reservation *space, bool are_here)
     struct candidates search = search_begin(space, false);
     uint32_t first = allocator->other_current;
     int result = -EAGAIN;
-    for (uint32_t i = 0; i < group_count(space) && result == -EAGAIN; i++) {
+    for (uint32_t i = 0; i < MIN(group_count(space), HINTS_MAX) && result == -EAGAIN; i++) {
         uint32_t number = (uint32_t)(((uint64_t)first + i) % group_count(space));
         if (allocator_is_own(volume, number) || (allocator->groups[number] != NULL) != are_here)
             continue;
@@ -212,8 +217,13 @@ static int try_some_others(struct allocator_reservation *space, bool are_here)
 
 static int try_others(struct allocator_reservation *space)
 {
+    struct allocator *allocator = space->volume->allocator;
     int result = try_some_others(space, true);
-    return result == -EAGAIN ? try_some_others(space, false) : result;
+    if (result == -EAGAIN)
+        result = try_some_others(space, false);
+    if (result == -EAGAIN && group_count(space) > HINTS_MAX)
+        allocator->other_current = (allocator->other_current + HINTS_MAX) % group_count(space);
+    return result;
 }
 
 // Other nodes free blocks too, so a few hints are renewed each second in which they fail.
@@ -233,8 +243,10 @@ static bool probe(struct allocator_reservation *space, bool own)
             own ? own_group(volume, hints->next_own++) : allocator_hints_next(allocator);
         bool was_useful = may_serve_alone(space, number);
         allocator_hints_read(allocator, number);
-        if (!was_useful && may_serve_alone(space, number))
+        if (!was_useful && may_serve_alone(space, number)) {
+            allocator_begin_at(allocator, number);
             return true;
+        }
     }
     return false;
 }
@@ -279,7 +291,7 @@ static int wait_for_group(struct allocator_reservation *space, uint32_t number)
 {
     int result = allocator_hold_wanted(space, number);
     if (result == 0 && is_served(space, false)) {
-        space->volume->allocator->other_current = number;
+        allocator_begin_at(space->volume->allocator, number);
         return 0;
     }
     allocator_release(space);

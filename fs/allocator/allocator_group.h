@@ -70,15 +70,22 @@ struct allocator_settler {
     bool is_map_changed; // this node has initialised a group
 };
 
+// For groups that nobody has used yet, on a volume of so many groups and slots.
+struct unused_search {
+    uint32_t group_count, slot_count;
+    uint32_t first, passed_count;
+};
+
 struct allocator {
     struct volume *volume;
     struct allocator_group **groups; // by number; NULL: not loaded
     struct allocator_hints hints;
-    uint8_t *states;        // by number: GROUP_*
-    uint32_t own_current;   // the own group that allocations went to last
-    uint32_t other_current; // the same of the other groups
-    bool is_exhausted;      // allocator_is_exhausted
-    bool may_borrow;        // the volume has the feature, and no node lacks it
+    uint8_t *states;                // by number: GROUP_*
+    uint32_t own_current;           // the own group that allocations went to last
+    uint32_t other_current;         // the same of the other groups
+    struct unused_search unused[2]; // among the other groups, and the own ones
+    bool is_exhausted;              // allocator_is_exhausted
+    bool may_borrow;                // the volume has the feature, and no node lacks it
     uint64_t borrowing_refused_until_ns;
     struct allocator_busy_list busy; // of ended handles, oldest first
     uint64_t sequence;
@@ -154,6 +161,8 @@ void allocator_borrow_ask(struct allocator_reservation *space);
 
 // Groups that this node prefers.
 bool allocator_is_own(const struct volume *volume, uint32_t number);
+// The next search among the own groups, or among the others, begins with this one.
+void allocator_begin_at(struct allocator *allocator, uint32_t number);
 bool allocator_is_known(const struct allocator *allocator, uint32_t number);
 // Takes note of what the map says of a group. No group is held. `flags`: of the waits for locks,
 // LOCK_INTERRUPTIBLE or 0. Waits.

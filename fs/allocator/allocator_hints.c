@@ -12,16 +12,20 @@
 #include "fs/locks/lock_types.h"
 #include "fs/volume/volume.h"
 
-// Rule 89 says what each share covers.
+// Rule 89 says what each share covers. Blocks that are freed refill the margin first, and groups
+// that an older release has filled have none, so it stops growing with the group.
 uint64_t allocator_margin(uint64_t block_count, enum allocator_purpose purpose)
 {
-    uint64_t margin = 0;
+    enum { COUNTED_BLOCKS_MAX = 1 << 19 }; // 2 GiB
+    uint64_t counted = MIN(block_count, COUNTED_BLOCKS_MAX), margin = 0;
     if (purpose < ALLOCATOR_FOR_FREEING && !SABOTAGE(space_none_for_freeing))
-        margin += block_count / 512 + 8;
-    if (purpose < ALLOCATOR_FOR_WRITTEN)
-        margin += block_count / 2048 + 4;
+        margin += counted / 1024 + 6;
+    if (purpose < ALLOCATOR_FOR_WRITTEN && !SABOTAGE(space_none_for_freeing))
+        margin += counted / 2048 + 3;
+    if (purpose < ALLOCATOR_FOR_DISCARDING && !SABOTAGE(space_none_for_freeing))
+        margin += counted / 2048 + 3;
     if (purpose < ALLOCATOR_FOR_METADATA)
-        margin += block_count / 1024 + 4;
+        margin += counted / 4096 + 4;
     return margin;
 }
 

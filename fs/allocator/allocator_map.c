@@ -185,16 +185,31 @@ int allocator_map_initialise(struct volume *volume, uint32_t number, unsigned fl
     return result;
 }
 
+void allocator_begin_at(struct allocator *allocator, uint32_t number)
+{
+    if (allocator_is_own(allocator->volume, number))
+        allocator->own_current = number;
+    else
+        allocator->other_current = number;
+}
+
+// Groups never become unused again, so the search goes on where it last ended.
 int allocator_map_add_group(struct volume *volume, bool own, unsigned flags)
 {
-    uint32_t count = volume->geometry.ag_count;
-    uint32_t start = volume->allocator->own_current;
-    for (uint32_t i = 0; i < count; i++) {
-        uint32_t number = (uint32_t)(((uint64_t)start + i) % count);
-        if (allocator_is_known(volume->allocator, number) ||
-            allocator_is_own(volume, number) != own)
+    struct allocator *allocator = volume->allocator;
+    struct unused_search *search = &allocator->unused[own];
+    uint32_t count = volume->geometry.ag_count, slots = volume->geometry.slot_count;
+    if (search->group_count != count || search->slot_count != slots)
+        *search =
+            (struct unused_search){count, slots, own ? volume->slot : allocator->own_current, 0};
+    for (; search->passed_count < count; search->passed_count++) {
+        uint32_t number = (uint32_t)(((uint64_t)search->first + search->passed_count) % count);
+        if (allocator_is_known(allocator, number) || allocator_is_own(volume, number) != own)
             continue;
-        return allocator_map_initialise(volume, number, flags);
+        int result = allocator_map_initialise(volume, number, flags);
+        if (result == 0)
+            allocator_begin_at(allocator, number);
+        return result;
     }
     return -ENOENT;
 }

@@ -212,7 +212,7 @@ static int remove_some(struct remover *remover, bool spares_margin)
         return result;
     remover->last = step.plan.runs[0];
     if (spares_margin && has_shared(&step.plan)) {
-        allocator_set_purpose(&t.space, ALLOCATOR_FOR_METADATA);
+        allocator_set_purpose(&t.space, ALLOCATOR_FOR_DISCARDING);
         t.is_owed = true;
     }
     transaction_add_credits(&t, 1);

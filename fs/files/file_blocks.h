@@ -27,7 +27,7 @@ int file_blocks_allocate_spare(struct inode *inode, uint64_t block_count, uint64
 // extent whose removal needs a node that the volume lacks waits for the others, which may free one;
 // -ENOSPC if it is left in the end.
 int file_blocks_remove(struct inode *inode, uint64_t file_block, uint64_t block_count);
-// The same for a discard. It leaves the margin for freeing alone where other owners keep all of the
+// The same for a discard. It leaves the last margins alone where other owners keep all of the
 // blocks, because a guest can repeat that without end.
 int file_blocks_discard(struct inode *inode, uint64_t file_block, uint64_t block_count);
 // The same of all that the inode owns besides (FORMAT_FILE_SPARE_BLOCK on). Costs little if there

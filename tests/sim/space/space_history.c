@@ -19,6 +19,7 @@ enum {
     GROUPS_OF_A_SLOT = 4,
     JOURNAL_BYTES = 8 << 20,
     SCRUB_BLOCKS_A_SECOND = 2000,
+    WRITES_OF_A_CUT = 1000,
 };
 
 void space_fail(struct space_world *w, const char *format, ...)
@@ -160,6 +161,16 @@ static void age_references(struct space_world *w)
     space_await_freeing(w);
 }
 
+// The old node's slot would count as a node that has died.
+static void on_write(void *context, const struct sim_disk_write *write)
+{
+    struct space_world *w = context;
+    (void)write;
+    if (w->open != NULL && !w->has_old_node && space_goes_on(w) &&
+        space_draw(w, WRITES_OF_A_CUT) == 0)
+        space_cut(w);
+}
+
 static void begin(void *argument)
 {
     struct space_world *w = argument;
@@ -168,6 +179,7 @@ static void begin(void *argument)
                     is_about_references || space_draw(w, 2) == 0);
     w->is_exported = space_draw(w, 3) != 0;
     space_open_disk(w, false);
+    sim_disk_set_hook(w->lun, on_write, w);
     if (is_about_references)
         age_references(w);
     ring2_scrub(&w->nodes[w->node_count - 1], SCRUB_BLOCKS_A_SECOND);

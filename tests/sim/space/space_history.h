@@ -12,6 +12,7 @@
 //
 //   space_history.c  the course of a history      space_model.c  the disk, its snapshots, and
 //   space_filler.c   the file that takes it all                  operations on them
+//   space_cut.c      power cuts in between
 #pragma once
 
 #include <stdbool.h>
@@ -29,7 +30,7 @@ struct space_tally {
     uint64_t borrowing_volumes; // that got the feature
     uint64_t old_node_refusals;
     uint64_t worker_deaths;
-    uint64_t repairs;
+    uint64_t cuts, repairs;
 };
 
 // True if it failed. `trace` may be NULL.

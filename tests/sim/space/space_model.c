@@ -143,7 +143,9 @@ void space_make_disk(struct space_world *w, bool is_thick, bool is_written)
     CHECK(create(w, owner(w), &w->disk, &w->open) == 0);
     CHECK(operation_set_attributes(owner(w), w->disk.inode, &wanted, SET_SIZE, &out) == 0);
     if (is_thick) {
-        CHECK(operation_allocate(owner(w), w->open, 0, 0, w->block_count * BLOCK_BYTES) == 0);
+        uint64_t behind = space_draw(w, 2) * RUN_BLOCKS_MAX; // as a growing file has
+        CHECK(operation_allocate(owner(w), w->open, FALLOC_FL_KEEP_SIZE, 0,
+                                 (w->block_count + behind) * BLOCK_BYTES) == 0);
         CHECK(operation_list_extents(owner(w), w->disk.inode, leave_stale_bytes, w) == 0);
     }
     for (uint64_t block = 0; is_written && block < w->block_count; block += RUN_BLOCKS_MAX)

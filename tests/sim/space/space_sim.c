@@ -48,8 +48,9 @@ static bool report(const void *context, const void *sum, uint64_t first, uint64_
            histories, first, seconds, t->operations, t->refusals, t->old_node_refusals);
     printf("on a full volume %" PRIu64 " writes and %" PRIu64
            " frees that had to succeed, and %" PRIu64 " new workers; %" PRIu64
-           " volumes borrowed, %" PRIu64 " were repaired\n",
-           t->full_writes, t->full_frees, t->worker_deaths, t->borrowing_volumes, t->repairs);
+           " volumes borrowed, %" PRIu64 " were repaired; %" PRIu64 " power cuts\n",
+           t->full_writes, t->full_frees, t->worker_deaths, t->borrowing_volumes, t->repairs,
+           t->cuts);
     for (size_t i = 0; i < NUMBERS; i++)
         is_everything_seen = is_everything_seen && ((const uint64_t *)sum)[i] > 0;
     return histories < HISTORIES_FOR_ALL || is_everything_seen;

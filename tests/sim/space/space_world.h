@@ -78,6 +78,9 @@ void space_await_freeing(struct space_world *w);
 // The disk through the first node, and the snapshots through any.
 void space_verify(struct space_world *w);
 
+// space_cut.c. Also from outside of coroutines.
+void space_cut(struct space_world *w);
+
 // space_filler.c
 void space_fill(struct space_world *w, enum allocator_purpose purpose);
 void space_unfill(struct space_world *w);

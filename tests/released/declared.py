@@ -5,6 +5,7 @@ Prints each thing that the old build offers and the new one does not, and then e
 test-declared prepares the working directory.
 """
 import collections
+import glob
 import json
 import math
 import re
@@ -296,8 +297,8 @@ def compare_events(old, new):
     """Most events take a failure to provoke, so this only looks for their names in the programs."""
     def names_in(build, names):
         programs = b""
-        for program in "lunfs", "lunfsd", "lunvm", "lunvm-plan", "lunvm-import", "lunvm-web":
-            subprocess.run(["objcopy", "-O", "binary", "-j", ".rodata", build.path(program), "strings"], check=True)
+        for program in build.path("lunfs"), build.path("lunfsd"), *glob.glob(glob.escape(build.path("lunvm")) + "*"):
+            subprocess.run(["objcopy", "-O", "binary", "-j", ".rodata", program, "strings"], check=True)
             with open("strings", "rb") as file:
                 programs += file.read()
         return {name for name in names if name.encode() + b"\0" in programs}

@@ -27,6 +27,9 @@ release_select "$FIRST_RELEASE"
 
 is_first_release() { [ "$RELEASE" = "$FIRST_RELEASE" ]; }
 
+# Releases up to 8e960478 have no second engine, kernel module, standby, users or jobs.
+is_before_0_3() { is_first_release || [ "$RELEASE" = 8e960478 ]; }
+
 has_release() {
     git -C "$REPOSITORY" cat-file -e "$RELEASE^{commit}" 2> /dev/null
 }

@@ -38,3 +38,9 @@ list_files() {
 list_scripts() {
     list_files '*' | xargs awk 'FNR == 1 && /^#!/ { print FILENAME } { nextfile }' | grep .
 }
+
+# list_scripts_of INTERPRETER
+list_scripts_of() {
+    # shellcheck disable=SC2016 # awk
+    list_scripts | xargs awk -v name="$1" '$0 ~ "^#!([^ ]*/env )?[^ ]*" name { print FILENAME } { nextfile }'
+}

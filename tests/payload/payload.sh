@@ -24,6 +24,7 @@ payload_ask() {
     local line mark=$RANDOM$RANDOM is_ours=0 said typed
     local keys=$RUN_DIR/keys.$mark
     mkfifo "$keys"
+    # shellcheck disable=SC2094 # a FIFO
     exec {said}< <(node_exec "$1" lunvm console "$vm" < "$keys") {typed}> "$keys"
     rm "$keys"
     printf 'mark 1%s\n%s\n' "$mark" "$2" >&"$typed"

@@ -7,6 +7,8 @@ import subprocess
 
 import table
 
+BASELINE = pathlib.Path(".ci/baseline")
+
 
 def tree_files():
     """Works without git, as in a release archive."""
@@ -37,9 +39,30 @@ def changed_since(commit):
     return [pathlib.Path(name) for name in names + _git("ls-files", "-z", "--others", "--exclude-standard")]
 
 
+def changed_since_baseline() -> list[pathlib.Path] | None:
+    """None if this checkout lacks that commit."""
+    try:
+        return changed_since(BASELINE.read_text().splitlines()[-1])
+    except (table.UsageError, OSError, IndexError):
+        return None
+
+
+def commit_count() -> int:
+    """0 without git."""
+    try:
+        done = subprocess.run(["git", "rev-list", "--count", "HEAD"], capture_output=True, check=True)
+    except (subprocess.CalledProcessError, OSError):
+        return 0
+    return int(done.stdout)
+
+
 def _covers(part, folder):
     return any(str(folder) == covered or covered.endswith("/**") and folder.is_relative_to(covered[:-3])
                for covered in part.covers)
+
+
+def covers_file(part: table.Part, path: pathlib.Path) -> bool:
+    return _covers(part, path.parent) or str(path) in part.covers
 
 
 def _test_scripts():
@@ -71,7 +94,7 @@ def covering(parts, paths):
     chosen = {part for part in candidates if paths and "*" in part.covers}
     scripts = _test_scripts()
     for path in paths:
-        found = [part for part in candidates if _covers(part, path.parent) or str(path) in part.covers]
+        found = [part for part in candidates if covers_file(part, path)]
         if path.parts[0] == "tests":
             found += _of_test_file(candidates, path, scripts)
         found += [part for part in candidates if any(step.name in part.needs for step in found)]
@@ -84,7 +107,8 @@ def covering(parts, paths):
 def uncovered_folders(parts, skips):
     """The folders of the product that no part of CI covers, also without KVM. A module.mk is not the product."""
     need_kvm = {skip.part for skip in skips if "/dev/kvm" in skip.reason}
-    in_ci = [part for part in parts.values() if part.kind in ("check", "ci") and part.name not in need_kvm]
+    in_ci = [part for part in parts.values() if part.name not in need_kvm
+             and (part.kind in ("check", "ci") or "watched" in part.flags)]
     folders = {path.parent for path in tree_files()
                if len(path.parts) > 1 and path.parts[0] not in ("tests", "docs", ".ci") and path.name != "module.mk"}
     return sorted(str(folder) for folder in folders if not any(_covers(part, folder) for part in in_ci))

@@ -7,11 +7,12 @@ import sys
 
 import changes
 import results
+import rotation
 import table
 import work
 
-# On two cores. CI has 55 minutes, of which the packages, the build and `make check` take about 17.
-# Its host can be a fifth slower than the table's.
+# On two cores. CI has 55 minutes, of which the packages, the build and `make check` take about 15.
+# Its host can be a quarter slower than the table's.
 MINUTES_MAX = {"check": 10, "ci": 32}
 
 
@@ -26,9 +27,17 @@ def missing_paths(parts):
     return sorted(path for path in paths if not pathlib.Path(path).exists())
 
 
+def folders_not_described() -> list[str]:
+    readme = pathlib.Path("tests/README.md")
+    text = readme.read_text() if readme.exists() else ""
+    return [str(path) for path in sorted(pathlib.Path("tests").glob("*/"))
+            if path.is_dir() and f"| `{path.name}` |" not in text]
+
+
 def overlong_suites(parts):
+    runs = {"check": [table.of_suite(parts, "check")], "ci": rotation.longest_turns(parts)}
     for suite, limit in MINUTES_MAX.items():
-        minutes = work.expected_seconds(table.with_needs(parts, table.of_suite(parts, suite)), 2) / 60
+        minutes = max(work.expected_seconds(table.with_needs(parts, chosen), 2) for chosen in runs[suite]) / 60
         print(f"# {suite}: {minutes:.1f} of {limit} minutes")
         if minutes > limit:
             yield f"the suite {suite} takes {minutes:.0f} minutes"
@@ -40,6 +49,7 @@ def main():
     checks = {
         "every test script is in a part": scripts_in_no_part(parts),
         "a part that CI runs covers every product folder": changes.uncovered_folders(parts, skips),
+        "tests/README.md describes every folder": folders_not_described(),
         "what the parts cover exists": missing_paths(parts),
         "the skips name parts that exist": [skip.part for skip in skips if not fnmatch.filter(parts, skip.part)],
         "check and check-ci fit their time limits": list(overlong_suites(parts)),

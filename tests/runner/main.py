@@ -18,6 +18,7 @@ import time
 import changes
 import progress
 import results
+import rotation
 import table
 import work
 
@@ -45,12 +46,17 @@ class Settings:
 
 def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("suite", choices=[*table.SUITES, "changed"])
+    parser.add_argument("suite", choices=[*table.SUITES, "changed", "slice", "slices"],
+                        help="`slice` is the share of `release` that `ci` includes at this turn; `slices` prints all")
     parser.add_argument("parts", nargs="*", help="run only these, of any suite; * is a wildcard")
     parser.add_argument("--since", default="HEAD", help="the commit for the suite `changed`")
+    parser.add_argument("--turn", type=int, help="for `ci` and `slice`, instead of the number of commits")
     parser.add_argument("--list", action="store_true", help="print the parts instead of running them")
     parser.add_argument("--record", action="store_true", help="write the times of the parts that pass to the table")
-    return parser.parse_intermixed_args()
+    arguments = parser.parse_intermixed_args()
+    if arguments.turn is None:
+        arguments.turn = changes.commit_count()
+    return arguments
 
 
 def choose(parts, arguments, settings):
@@ -58,6 +64,10 @@ def choose(parts, arguments, settings):
         return table.named(parts, arguments.parts)
     if arguments.suite == "changed":
         chosen = changes.covering(parts, changes.changed_since(arguments.since))
+    elif arguments.suite == "ci":
+        chosen = rotation.of_turn(parts, arguments.turn)
+    elif arguments.suite == "slice":
+        chosen = rotation.slice_of(parts, arguments.turn)
     else:
         chosen = table.of_suite(parts, arguments.suite)
     return [part for part in chosen if not (part.is_plain and settings.is_sanitized)]
@@ -95,6 +105,9 @@ def record(finished):
 
 def run(arguments):
     settings, parts = Settings(), table.read(TABLE)
+    if arguments.suite == "slices":
+        print(*rotation.describe(parts, arguments.turn), sep="\n")
+        return 0
     chosen = table.with_needs(parts, choose(parts, arguments, settings))
     if arguments.list:
         print(*(part.name for part in chosen), sep="\n")
@@ -109,6 +122,10 @@ def run(arguments):
         parts, [part for part in chosen if part.name not in finished and part.kind != "step"])
     print(f"{arguments.suite}: {len(left)} parts, about {math.ceil(work.expected_seconds(left, settings.cpus) / 60)}"
           f" min on {settings.cpus} CPUs" + (f"; {len(finished)} were run before a stop" if finished else ""))
+
+    if arguments.suite in ("ci", "slice") and not arguments.parts:
+        print(f"TURN={arguments.turn} repeats this choice. Its slice of the release suite:",
+              *(part.name for part in rotation.slice_of(parts, arguments.turn)))
 
     def report(part, result):
         finished[part.name] = result

@@ -12,7 +12,7 @@ SUITES = {
     "long": ("long",),
 }
 KINDS = ("step", "check", "ci", "release", "long")
-FLAGS = ("plain", "batch")
+FLAGS = ("plain", "batch", "odd", "even", "watched")
 
 
 class UsageError(Exception):
@@ -23,13 +23,24 @@ class UsageError(Exception):
 class Part:
     name: str
     kind: str
-    is_plain: bool
-    is_batch: bool
+    flags: frozenset
     seconds: int
     cpu_seconds: int
     needs: tuple
     covers: frozenset
     command: str
+
+    @property
+    def is_plain(self) -> bool:
+        return "plain" in self.flags
+
+    @property
+    def is_batch(self) -> bool:
+        return "batch" in self.flags or self.kind == "step"
+
+    @property
+    def is_always_in_ci(self) -> bool:
+        return self.kind in ("check", "ci") and self.flags.isdisjoint(("odd", "even"))
 
     @property
     def load(self):
@@ -65,8 +76,8 @@ def _parse_part(line, groups, parts):
     for need in _words(needs):
         if need not in parts:
             raise ValueError(f"{name} needs {need}, which is not listed above it")
-    return Part(name, kind, "plain" in flags, "batch" in flags or kind == "step", int(seconds), int(cpu_seconds),
-                _words(needs), _folders(_words(covers), groups), command)
+    return Part(name, kind, frozenset(flags), int(seconds), int(cpu_seconds), _words(needs),
+                _folders(_words(covers), groups), command)
 
 
 def read(path):

@@ -56,7 +56,7 @@ enum allocator_purpose {
     ALLOCATOR_FOR_DATA,
     ALLOCATOR_FOR_METADATA,   // inodes and tree nodes
     ALLOCATOR_FOR_DISCARDING, // nodes for a discard of blocks that other files keep
-    ALLOCATOR_FOR_WRITTEN,    // nodes that record a long run as written (fs/files/zero_fill.h)
+    ALLOCATOR_FOR_WRITTEN,    // nodes that record a long run as written (rule 86)
     ALLOCATOR_FOR_FREEING,    // nodes of an operation that frees space in the end
 };
 

@@ -448,5 +448,11 @@ int allocator_reserve(struct allocator_reservation *space)
     space->needs_commit = space->needs_retry = false;
     if (result == 0)
         result = check_wanted_known(space);
-    return result != 0 ? result : choose(space);
+    if (result != 0)
+        return result;
+    uint64_t block_count = space->volume->geometry.block_count;
+    result = choose(space);
+    if (result == -ENOSPC && !space->is_optional && allocator_has_grown(space->volume, block_count))
+        result = choose(space);
+    return result;
 }

@@ -177,6 +177,10 @@ int allocator_map_initialise(struct volume *volume, uint32_t number, unsigned fl
 // -ENOENT if there is none. No group is held. Waits.
 int allocator_map_add_group(struct volume *volume, bool own, unsigned flags);
 
+// Whether the volume has more than `block_count` blocks now; reads the superblock. Waits.
+// (allocator_summary.c)
+bool allocator_has_grown(struct volume *volume, uint64_t block_count);
+
 // --- telling (allocator_settle.c) --------------------------------------------------------------
 
 // A group's total changed, or the map did.

@@ -47,6 +47,9 @@ uint64_t allocator_hints_room(const struct allocator *allocator, uint32_t number
                               enum allocator_purpose purpose)
 {
     const struct allocator_group *group = allocator->groups[number];
+    if (allocator->hints.free_counts[number] != HINT_UNKNOWN &&
+        room_by_hint(allocator, number, purpose) == 0)
+        return 0;
     bool is_whole = group != NULL && group->extents.block_count == size_of(allocator, number) &&
                     le64_get(((const struct ag_header_disk *)group->header->bytes)->block_count) ==
                         group->extents.block_count;

@@ -7,6 +7,7 @@
 #include "fs/allocator/allocator_group.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/volume/volume.h"
+#include "fs/volume/volume_look.h"
 
 #define SUMMARY_INTERVAL_NS UINT64_C(1000000000)
 
@@ -121,7 +122,7 @@ static bool may_fit(const struct allocator_hints *hints, uint64_t block_count)
 }
 
 // Hints may be old, so they are trusted only with a wide margin, and never for a refusal.
-int allocator_check_room(struct volume *volume, uint64_t block_count)
+static int check_room(struct volume *volume, uint64_t block_count)
 {
     struct allocator *allocator = volume->allocator;
     const struct allocator_hints *hints = &allocator->hints;
@@ -142,6 +143,22 @@ int allocator_check_room(struct volume *volume, uint64_t block_count)
             return result;
     }
     return may_fit(hints, block_count) ? 0 : -ENOSPC;
+}
+
+// Another node may have grown it a moment ago, and this one not have heard of it yet.
+bool allocator_has_grown(struct volume *volume, uint64_t block_count)
+{
+    volume_look(volume);
+    return volume->geometry.block_count > block_count;
+}
+
+int allocator_check_room(struct volume *volume, uint64_t block_count)
+{
+    uint64_t before = volume->geometry.block_count;
+    int result = check_room(volume, block_count);
+    return result == -ENOSPC && allocator_has_grown(volume, before)
+               ? check_room(volume, block_count)
+               : result;
 }
 
 // --- for writes --------------------------------------------------------------------------------

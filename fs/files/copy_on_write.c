@@ -443,6 +443,7 @@ static int return_unused(struct open_inode *open, struct inode *inode, bool *has
     if (result == 0)
         result = copy_on_write_return_all(open, inode);
     open->spare_batch.block_count = 0;
+    open->has_aside = result != 0;
     *has_returned = result == 0;
     return result;
 }
@@ -451,8 +452,11 @@ static int return_unused(struct open_inode *open, struct inode *inode, bool *has
 bool copy_on_write_return_unused(struct open_inode *open)
 {
     bool has_returned = false;
+    struct lock_name name = lock_name_inode(open->number);
     if (open->has_aside && has_right(open))
         run_locked(open, LOCK_TRY, return_unused, &has_returned);
+    else if (open->has_aside) // another node has read the file: the next call has the lock
+        cluster_lock_prefetch(open->volume->locks, &name, 1, LOCK_EXCLUSIVE, 0);
     return has_returned;
 }
 

@@ -233,10 +233,10 @@ void inode_table_quiesce(struct volume *volume, struct cluster_lock *lock, enum 
     bool was_published = pass_is_published(&open->pass);
     open_inode_get(open);
     open_inode_drain(open);
-    if (cluster_lock_is_cached(lock, LOCK_EXCLUSIVE)) {
+    if (cluster_lock_is_cached(lock, LOCK_EXCLUSIVE))
         flush_or_discard(open);
+    if (keep != RIGHT_SHARED)
         open->has_aside = false; // whoever writes next finds them
-    }
     open->has_written = false;
     if (keep == RIGHT_NONE)
         open->ahead_first = open->ahead_end = 0; // others may allocate there

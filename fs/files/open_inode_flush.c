@@ -8,18 +8,20 @@
 // and a crash leaves a file that was written up to somewhere.
 #include "fs/files/open_inode.h"
 
+#include <errno.h>
 #include <sys/param.h>
 
 #include "base/block/block_device.h"
 #include "base/error.h"
 #include "base/runtime/coroutine.h"
 #include "base/sabotage.h"
+#include "fs/data/data_io.h"
 #include "fs/data/relatime.h"
 #include "fs/files/copy_on_write.h"
+#include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
 #include "fs/files/receipts.h"
 #include "fs/files/write_offers.h"
-#include "fs/files/zero_fill.h"
 #include "fs/lanes/first_writes.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
@@ -175,24 +177,104 @@ static int run_step(struct open_inode *open, struct inode *inode, unsigned range
     return result;
 }
 
+// --- without a node (rule 86) --------------------------------------------------------------------
+//
+// A write into the middle of an unwritten extent makes three items of one. With zeros written
+// around it, it takes fewer for the same number of blocks, or none:
+//
+//   the extent    [······················WW······················]   WW: written
+//   WIDE_BLOCKS   [··············][000000WW000000][··············]   may use a margin
+//   WIDE_WHOLE    [0000000000000000000000WW0000000000000000000000]   needs no node
+
+enum { WIDE_BLOCKS = 4096 }; // 16 MiB
+#define WIDE_WHOLE UINT64_MAX
+
+// Zeros for what was not written of [block, end), which lies in one unwritten extent.
+static int fill_with_zeros(struct open_inode *open, struct inode *inode, uint64_t block,
+                           uint64_t end)
+{
+    struct extent run;
+    for (; block < end; block += run.block_count) {
+        int result = file_map_lookup(inode, open, block, &run);
+        if (result != 0)
+            return result;
+        run.block_count = MIN(run.block_count, end - block);
+        if (run.state != EXTENT_UNWRITTEN_RUN)
+            continue;
+        if (!SABOTAGE(space_zeroes_unwritten))
+            result = data_io_zero(open->volume, run.volume_block, run.block_count);
+        if (result != 0)
+            return result;
+        written_ranges_add(&open->written, block, run.block_count);
+        open->written_changes++;
+        open->is_partly_shown = true; // I/O threads learn of the blocks when they ask
+    }
+    return 0;
+}
+
+// No written extent may reach behind the last block. Shortening an item needs no node.
+static int cut_behind(struct open_inode *open, struct inode *inode, uint64_t first, uint64_t end)
+{
+    uint64_t unheld_end = end;
+    // The caller is itself about to write there, and has not been acknowledged.
+    if (block_ranges_is_held(&open->block_ranges, first, &unheld_end) || unheld_end < end)
+        return -ENOSPC;
+    return file_blocks_remove(inode, first, end - first);
+}
+
+// Widens the first of the written ranges to at least `block_count` blocks of its unwritten extent,
+// as far as that lies inside the file. `*end_block` is the block behind them. No copy is pending.
+static int widen(struct open_inode *open, struct inode *inode, uint64_t block_count,
+                 uint64_t *end_block)
+{
+    struct written_range range;
+    struct extent extent;
+    // The zeros would land on top of a write that is under way.
+    write_offers_end(open);
+    open_inode_end_writes(open);
+    write_offers_collect(open);
+    *end_block = EXTENT_FILE_BLOCKS;
+    if (!written_ranges_find(&open->written, 0, &range))
+        return 0;
+    int result = extent_map_lookup(inode, range.file_block, &extent);
+    if (result != 0)
+        return result;
+    *end_block = extent_end(&extent);
+    if (extent.state != EXTENT_UNWRITTEN_RUN)
+        return 0;
+    uint64_t size_blocks = (open_inode_size(open, inode) + BLOCK_BYTES - 1) / BLOCK_BYTES;
+    uint64_t first = extent.file_block;
+    uint64_t end = MIN(extent_end(&extent), MAX(size_blocks, range.file_block + 1));
+    if (block_count == WIDE_WHOLE && end < extent_end(&extent))
+        result = cut_behind(open, inode, end, extent_end(&extent));
+    if ((end - first) / 2 >= block_count) {
+        first +=
+            MIN((range.file_block - first) / block_count * block_count, end - first - block_count);
+        end = first + block_count;
+    }
+    *end_block = end;
+    return result != 0 ? result : fill_with_zeros(open, inode, first, end);
+}
+
 static bool lacks_room(int result)
 {
     return result == -ENOSPC || result == -ERROR_JOURNAL_FULL;
 }
 
-// What was acknowledged must not fail for want of a node (rule 86).
 static int flush_widened(struct open_inode *open, struct inode *inode)
 {
-    static const uint64_t widths[] = {ZERO_FILL_BLOCKS, ZERO_FILL_WHOLE};
+    static const uint64_t widths[] = {WIDE_BLOCKS, WIDE_WHOLE};
     int result = -ENOSPC;
     for (size_t i = 0; i < sizeof(widths) / sizeof(widths[0]) && lacks_room(result); i++) {
         uint64_t end_block;
-        result = zero_fill_widen(open, inode, widths[i], &end_block);
+        result = widen(open, inode, widths[i], &end_block);
         if (result == 0)
             result = run_step(open, inode, 1, end_block, ALLOCATOR_FOR_WRITTEN);
     }
     return result;
 }
+
+// --- all of it -----------------------------------------------------------------------------------
 
 // As many ranges at once as the journal and the volume have room for: what a range costs depends on
 // the state of the groups, too.
@@ -208,8 +290,6 @@ static int flush_step(struct open_inode *open, struct inode *inode)
                ? flush_widened(open, inode)
                : result;
 }
-
-// --- all of it -----------------------------------------------------------------------------------
 
 static int flush_all(struct open_inode *open, struct inode *inode)
 {

@@ -58,6 +58,7 @@ struct free_walk {
     uint32_t ag;
     uint64_t end_of_last; // of the free extent before
     uint64_t found;
+    bool may_borrow; // the tree that is being walked
 };
 
 static bool is_in_group(const struct check *check, uint64_t block, uint32_t wanted)
@@ -66,19 +67,11 @@ static bool is_in_group(const struct check *check, uint64_t block, uint32_t want
     return geometry_ag_of_block(&check->geometry, block, &ag) && ag == wanted;
 }
 
-// A scrub may have read the superblock before the feature was set.
-static bool may_borrow(const struct tree_walk *walk)
-{
-    const struct check *check = walk->check;
-    return walk->problem == PROBLEM_REFERENCE_TREE &&
-           (check->online != NULL ||
-            (check->geometry.feature_incompat & FEATURE_INCOMPAT_BORROWING) != 0);
-}
-
 static bool take_node(struct tree_walk *walk, uint64_t block)
 {
     struct check *check = walk->check;
-    uint32_t ag = ((const struct free_walk *)walk->context)->ag;
+    const struct free_walk *context = walk->context;
+    uint32_t ag = context->ag;
     if (is_in_group(check, block, ag)) {
         space_add(&check->space, block, 1, SPACE_FREE_TREE, ag);
         return true;
@@ -86,7 +79,7 @@ static bool take_node(struct tree_walk *walk, uint64_t block)
     check->space.groups[ag].has_borrowed = true;
     if (check->online == NULL) // else pass2_borrowed
         space_add(&check->space, block, 1, SPACE_LENT, ag);
-    if (!may_borrow(walk)) {
+    if (!context->may_borrow) {
         walk->is_damaged = true;
         problem_report(&check->problems, walk->problem, block,
                        "a tree node of group %u is outside the group", ag);
@@ -173,6 +166,19 @@ static bool take_reference(struct tree_walk *walk, uint64_t block, const struct 
     return true;
 }
 
+static struct tree_walk reference_walk(struct check *check, const struct ag_header_disk *disk,
+                                       uint32_t ag)
+{
+    return (struct tree_walk){
+        .check = check,
+        .root_block = geometry_ag_first_block(&check->geometry, ag),
+        .area = disk->reference_root,
+        .area_bytes = sizeof(disk->reference_root),
+        .owner = ag,
+        .problem = PROBLEM_REFERENCE_TREE,
+    };
+}
+
 static void walk_trees(struct check *check, const struct ag_header_disk *disk, uint32_t ag,
                        struct free_walk *context)
 {
@@ -188,12 +194,14 @@ static void walk_trees(struct check *check, const struct ag_header_disk *disk, u
         .item = take_free_item,
         .context = context,
     };
-    struct tree_walk references = free_tree;
-    references.area = disk->reference_root;
-    references.area_bytes = sizeof(disk->reference_root);
-    references.problem = PROBLEM_REFERENCE_TREE;
+    struct tree_walk references = reference_walk(check, disk, ag);
+    references.node = take_node;
     references.item = take_reference;
+    references.context = context;
     tree_walk_run(&free_tree);
+    // A scrub may have read the superblock before the feature was set.
+    context->may_borrow = check->online != NULL ||
+                          (check->geometry.feature_incompat & FEATURE_INCOMPAT_BORROWING) != 0;
     tree_walk_run(&references);
     check->space.groups[ag].is_unreadable = free_tree.is_damaged;
     check->space.groups[ag].needs_rebuild = free_tree.is_damaged || references.is_damaged;
@@ -272,16 +280,9 @@ static bool skip_item(struct tree_walk *walk, uint64_t block, const struct forma
 void pass2_borrowed(struct check *check, uint32_t ag)
 {
     CLEANUP_FREE struct ag_header_disk *disk = memory_new(sizeof(*disk));
-    struct tree_walk references = {
-        .check = check,
-        .root_block = geometry_ag_first_block(&check->geometry, ag),
-        .area = disk->reference_root,
-        .area_bytes = sizeof(disk->reference_root),
-        .owner = ag,
-        .problem = PROBLEM_REFERENCE_TREE,
-        .node = take_borrowed,
-        .item = skip_item,
-    };
+    struct tree_walk references = reference_walk(check, disk, ag);
+    references.node = take_borrowed;
+    references.item = skip_item;
     int result = block_reader_read_verified(check->reader, BLOCK_TYPE_AG_HEADER,
                                             references.root_block, ag, disk);
     if (result >= 0) // else pass2_group has reported it

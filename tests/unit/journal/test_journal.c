@@ -506,6 +506,57 @@ static void body_large_transaction(struct fixture *fixture)
     wide_free(&wide);
 }
 
+enum { CROWD = 10000, CROWD_FIRST = 1000 };
+
+static void change_crowd(struct fixture *fixture, struct journal_block *blocks, uint64_t serial)
+{
+    for (uint32_t i = 0; i < CROWD; i++) {
+        struct journal_handle *handle;
+        assert_int_equal(journal_transaction_begin(fixture->journal, 1, &handle), 0);
+        journal_transaction_change(handle, &blocks[i]);
+        test_block_fill((struct test_block *)blocks[i].bytes, blocks[i].address, CROWD_FIRST + i,
+                        serial);
+        journal_transaction_end(handle);
+    }
+}
+
+static void expect_crowd(const struct fixture *fixture, uint64_t serial)
+{
+    for (uint32_t i = 0; i < CROWD; i++)
+        assert_int_equal(serial_on_disk(fixture, CROWD_FIRST + i), serial);
+}
+
+// More blocks and locks than one transaction, one record's retires or one round of writes takes.
+static void body_more_than_any_batch(struct fixture *fixture)
+{
+    struct journal_replay_report report;
+    struct test_block *bytes = block_buffer_new(CROWD * sizeof(*bytes));
+    struct journal_block *blocks = calloc(CROWD, sizeof(*blocks));
+    struct lock_name *names = calloc(CROWD, sizeof(*names));
+    for (uint32_t i = 0; i < CROWD; i++) {
+        uint64_t address = FIRST_ADDRESS + CROWD_FIRST + i;
+        names[i] = lock_of(CROWD_FIRST + i);
+        test_block_fill(&bytes[i], address, CROWD_FIRST + i, 0);
+        journal_block_init(&blocks[i], address, names[i], (uint8_t *)&bytes[i]);
+    }
+    open_new(fixture);
+    change_crowd(fixture, blocks, 1);
+    assert_int_equal(journal_lock_give_up(fixture->journal, names, CROWD), 0);
+    assert_int_equal(status_of(fixture).lock_count, 0);
+    expect_crowd(fixture, 1);
+    change_crowd(fixture, blocks, 2);
+    assert_int_equal(journal_checkpoint(fixture->journal), 0);
+    expect_crowd(fixture, 2);
+    change_crowd(fixture, blocks, 3);
+    assert_int_equal(journal_sync(fixture->journal), 0);
+    crash(fixture);
+    assert_int_equal(replay(fixture, &report), 0);
+    expect_crowd(fixture, 3);
+    free(names);
+    free(blocks);
+    free(bytes);
+}
+
 static void run_checkpoint(void *argument)
 {
     struct fixture *fixture = argument;
@@ -823,6 +874,7 @@ JOURNAL_TEST(sync_ticket, 256)
 JOURNAL_TEST(on_durable, 256)
 JOURNAL_TEST(revoked_is_not_replayed, 256)
 JOURNAL_TEST(large_transaction, 16384)
+JOURNAL_TEST(more_than_any_batch, 32000)
 JOURNAL_TEST(write_back_then_retire, 256)
 JOURNAL_TEST(clean_lock_is_free, 256)
 JOURNAL_TEST(many_locks_share, 256)
@@ -854,6 +906,7 @@ int main(void)
         cmocka_unit_test(on_durable),
         cmocka_unit_test(revoked_is_not_replayed),
         cmocka_unit_test(large_transaction),
+        cmocka_unit_test(more_than_any_batch),
         cmocka_unit_test(write_back_then_retire),
         cmocka_unit_test(clean_lock_is_free),
         cmocka_unit_test(many_locks_share),

@@ -171,8 +171,11 @@ bool spare_blocks_cover(struct inode *inode, struct open_inode *open, uint64_t i
                             MIN(open->map_debt.item_count + item_count,
                                 (uint64_t)SPARE_BLOCKS_ITEMS_OF_A_RECORD * RECEIPTS_MAX)};
     uint64_t needed = map_reserve_need(inode, debt.place_count, debt.item_count);
+    uint64_t owed_ticket = open->owed_ticket;
     if (!SABOTAGE(space_no_map_reserve) && grow_reserve(inode, open, needed) != 0)
         return false;
+    if (SABOTAGE(receipt_copy_unowned))
+        open->owed_ticket = owed_ticket;
     open->map_debt = debt;
     return true;
 }

@@ -237,9 +237,13 @@ static void snapshot(struct guest *guest)
     struct snapshot made;
     if (make_file(guest, &made.inode, &file) != 0)
         return;
-    if (operation_clone(volume, guest->inode, file) == 0 && guest->snapshot.inode == 0 &&
-        sum_zones(guest, file, &made.checksum) && operation_sync_file(volume, file, false) == 0 &&
-        !guest->node.is_stopping)
+    uint64_t write_count = guest->kernel.write_count;
+    bool is_made = operation_clone(volume, guest->inode, file) == 0;
+    if (is_made && !guest->node.is_stopping &&
+        kernel_routes_has_write_before(&guest->kernel, write_count))
+        snprintf(guest->failure, GUEST_LIVES_FAILURE_BYTES, "a write outlasts a clone");
+    if (is_made && guest->snapshot.inode == 0 && sum_zones(guest, file, &made.checksum) &&
+        operation_sync_file(volume, file, false) == 0 && !guest->node.is_stopping)
         guest->snapshot = made;
     operation_release(volume, file);
 }

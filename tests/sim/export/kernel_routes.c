@@ -68,14 +68,29 @@ bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, boo
         pass_routes_add(&kernel->routes, pass, offset, is_write, true);
         return false;
     }
+    struct kernel_write write = {.number = kernel->write_count};
     kernel->transfer_count++;
+    if (is_write)
+        LIST_INSERT_HEAD(&kernel->writes, &write, link);
     if (is_write && kernel->write_count++ % 3 == 0) // a LUN may hold it while a whole clone is made
         environment_sleep(kernel->environment, 200000000);
     int result = is_write ? block_device_write(kernel->lun, kernel->scheduler, place, buffer, bytes)
                           : block_device_read(kernel->lun, kernel->scheduler, place, buffer, bytes);
+    if (is_write)
+        LIST_REMOVE(&write, link);
     kernel->transfer_count--;
     report_drain(kernel);
     return result == 0;
+}
+
+bool kernel_routes_has_write_before(const struct kernel_routes *kernel, uint64_t write_count)
+{
+    const struct kernel_write *write;
+    LIST_FOREACH (write, &kernel->writes, link) {
+        if (write->number < write_count)
+            return true;
+    }
+    return false;
 }
 
 void kernel_routes_start(struct kernel_routes *kernel, struct block_device *lun,

@@ -3,6 +3,8 @@
 // of one disk, and transfers that use it without asking anything else.
 #pragma once
 
+#include <sys/queue.h>
+
 #include "base/block/lun_map.h"
 #include "fs/lanes/lane.h"
 #include "fs/lanes/pass_routes.h"
@@ -13,6 +15,11 @@ struct environment;
 struct scheduler;
 
 enum { KERNEL_ROUTES_BLOCKS = 4096 };
+
+struct kernel_write {
+    LIST_ENTRY(kernel_write) link;
+    uint64_t number;
+};
 
 struct kernel_routes {
     struct route_table table; // first
@@ -29,6 +36,7 @@ struct kernel_routes {
         bool is_writable;
     } blocks[KERNEL_ROUTES_BLOCKS];
     unsigned transfer_count;
+    LIST_HEAD(, kernel_write) writes; // in flight
     bool is_recalled;
 };
 
@@ -40,3 +48,5 @@ void kernel_routes_stop(struct kernel_routes *kernel);
 // In a coroutine. False: the request goes to the daemon, which may have added routes for the next.
 bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, bool is_write,
                             uint64_t offset, void *buffer, size_t bytes);
+// Whether one of the first `write_count` writes is still in flight.
+bool kernel_routes_has_write_before(const struct kernel_routes *kernel, uint64_t write_count);

@@ -10,7 +10,7 @@ LUN=$RUN_DIR/memory/lun
 . "$REPOSITORY/tests/cluster/prologue.sh"
 
 ALL_NODES=(n1 n2 n3)
-VOLUME=$RUN_DIR/volume # for each node NODE.device, and NODE.programs while it is mounted; the model
+VOLUME=$RUN_DIR/volume # has the model, NODE.device, and NODE.programs while that node has it mounted
 
 lun_path() { cat "$VOLUME/$1.device"; }
 
@@ -26,12 +26,15 @@ volume_make() {
     "${PROGRAMS:-$BUILD}/mkfs.lunfs" -q "${@:2}" "$(lun_path n1)"
 }
 
-# volume_grow SIZE: n1 has it mounted.
+_note_free_bytes() { echo $(($(stat --file-system --format '%f * %S' "$(node_path "$1")"))) > "$VOLUME/free"; }
+
+# volume_grow SIZE: n1 has it mounted, and it is empty.
 volume_grow() {
     local node
     truncate --size "$1" "$LUN"
     for node in "${ALL_NODES[@]}"; do losetup --set-capacity "$(lun_path "$node")"; done
     node_exec n1 lunfs grow "$MOUNT"
+    _note_free_bytes n1
 }
 
 # volume_mount NODE...: with the build in $PROGRAMS, or else this one.
@@ -41,6 +44,7 @@ volume_mount() {
         PATH=$programs:$PATH lunfs_mount "$node" || fail "$node does not mount: $(tail -n 3 "$RUN_DIR/$node/log/lunfs")"
         echo "$programs" > "$VOLUME/$node.programs"
         node_exec "$node" cmp "/proc/$(lunfs_main "$node")/exe" "$programs/lunfsd"
+        [ -e "$VOLUME/free" ] || _note_free_bytes "$node"
     done
 }
 
@@ -89,6 +93,9 @@ step() {
     NODES=$nodes MOUNT=$MOUNT SEED=$SEED "$REPOSITORY/tests/ageing/step.py" "$VOLUME/model" "$@"
     echo "$*: $(($(clock_ms) - began)) ms"
 }
+
+# The last node deletes everything, and the volume must have its first free space again.
+volume_empty() { step empty "$(cat "$VOLUME/free")"; }
 
 # run_cases [NAME...]: those of the array CASES, which has a name and a sentence for each; by default all of them.
 # The function of a case is its name with _ for -.

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Steps on a volume that is full."""
 import os
+from collections.abc import Callable
 
 from model import BLOCK, GIB, MIB, Failure
-from volume import Volume, has_space_for
+from volume import Node, Volume, has_space_for
 
 THICK = "thick/disk.raw"
 THICK_BYTES = 4 * GIB
@@ -76,12 +77,16 @@ def things_to_delete(volume: Volume) -> None:
     volume.create(node, "hungry", GIB, is_thick=False)
 
 
-def _trim(volume: Volume) -> None:
-    """Every other piece, so that the extent maps grow. Shared blocks come first: that splits ranges and frees none."""
-    for disk, blocks, count in ("base/disk.raw", SHARED, 1), ("trimmed/disk.raw", range(2 * len(PART)), 4):
-        with volume.guest(volume.nodes[0], disk) as guest:
-            for block in blocks[::2 * count]:
-                guest.discard(block, count)
+def _trim(volume: Volume, disk: str, blocks: range, count: int) -> None:
+    """Every other piece of `count` blocks, so that the extent map grows."""
+    with volume.guest(volume.nodes[0], disk) as guest:
+        for block in blocks[::2 * count]:
+            guest.discard(block, count)
+
+
+def trim_shared(volume: Volume) -> None:
+    """This frees nothing, so it works only while its own part of the margins lasts (rule 89)."""
+    _trim(volume, "base/disk.raw", SHARED, 1)
 
 
 def _write_until_refused(volume: Volume) -> None:
@@ -94,19 +99,26 @@ def _write_until_refused(volume: Volume) -> None:
     raise Failure("a thin disk on a full volume was never refused a write")
 
 
-def free_space(volume: Volume) -> None:
-    """Each way of freeing space starts on a volume that has no block left, not even for an inode."""
+def ways_to_free_space(volume: Volume) -> dict[str, tuple[Node, Callable[[], None]]]:
+    """Of things_to_delete, and on which node. Each frees PART."""
     first, last = volume.nodes[0], volume.nodes[-1]
-    ways = {
+    return {
         "deleting a file": (first, lambda: volume.delete(first, "file/disk.raw")),
         "deleting a snapshot": (last, lambda: volume.delete_snapshot(last, "vm/disk.raw", "old")),
-        "scattered discards": (first, lambda: _trim(volume)),
+        "scattered discards": (first, lambda: _trim(volume, "trimmed/disk.raw", range(2 * len(PART)), 4)),
         "deleting a clone": (last, lambda: volume.delete(last, "clone/disk.raw")),
     }
-    for way, (node, free) in ways.items():
-        volume.fill(first)
+
+
+def free_space(volume: Volume) -> None:
+    """Each way starts on a volume that has just been filled, and another node must get the space."""
+    volume.fill(volume.nodes[0])
+    volume.use_up_inodes(volume.nodes[0])
+    trim_shared(volume)
+    for way, (node, free) in ways_to_free_space(volume).items():
+        volume.fill(volume.nodes[0])
         _write_until_refused(volume)
         volume.use_up_inodes(node)
         free()
         volume.expect_space(volume.after(node), len(PART) * BLOCK // 2, way)
-    volume.verify(last)
+    volume.verify(volume.nodes[-1])

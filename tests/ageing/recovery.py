@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Steps for a volume that release 0.3.0 has run out of space on. The first two need that release, and its faults."""
 import errno
+import os
 
 import ageing
 import filling
-from model import BLOCK, MIB, Failure
-from volume import Volume, snapshot_of
+from model import BLOCK, GIB, MIB, Failure
+from volume import Volume, has_space_for, snapshot_of
 
 
 def exhaust_group(volume: Volume) -> None:
@@ -52,6 +53,16 @@ def exhaust_volume(volume: Volume) -> None:
         raise Failure("the release has not refused a write to the thick disk")
 
 
+def try_exhausted_group(volume: Volume) -> None:
+    """Beside the release, the first node may be refused what the release was (rule 88), but loses nothing."""
+    node, disk = volume.nodes[0], ageing.TEMPLATE
+    volume.images[disk].earlier_tags = dict(volume.images[disk].tags)
+    if not has_space_for(ageing.scatter_discards, volume):
+        print("the discards are still refused")
+    volume.verify(node, [disk])
+    ageing.scatter_writes(volume)
+
+
 def use_exhausted_group(volume: Volume) -> None:
     """The first node does all that the release was refused."""
     node, disk = volume.nodes[0], ageing.TEMPLATE
@@ -61,6 +72,21 @@ def use_exhausted_group(volume: Volume) -> None:
     volume.clone(node, disk, "second-clone")
     volume.revert(node, disk, "old")
     volume.verify(node, [disk, snapshot_of(disk, "new"), "second-clone/disk.raw"])
+
+
+def free_exhausted_volume(volume: Volume) -> None:
+    """The release has left no margins. Freed blocks go there first, and what is freed beyond them to data."""
+    volume.images["base/disk.raw"].earlier_tags = dict(volume.images["base/disk.raw"].tags)
+    if not has_space_for(filling.trim_shared, volume):
+        print("discards of shared blocks are refused")
+    for way, (node, free) in filling.ways_to_free_space(volume).items():
+        before = node.free_bytes()
+        free()
+        volume.wait_for_free_blocks(node, before + len(filling.PART) * BLOCK // 2, way)
+    filler = volume.nodes[0].path("filler")
+    os.truncate(filler, os.stat(filler).st_size - 4 * GIB)
+    volume.expect_space(volume.nodes[-1], 2 * GIB, "truncating a file")
+    volume.verify(volume.nodes[-1])
 
 
 def write_thick_on_first(volume: Volume) -> None:

@@ -27,8 +27,8 @@ def verify(volume: Volume) -> None:
     volume.verify(volume.nodes[-1])
 
 
-def empty(volume: Volume) -> None:
-    volume.empty(volume.nodes[-1])
+def empty(volume: Volume, free_when_new: str) -> None:
+    volume.empty(volume.nodes[-1], int(free_when_new))
 
 
 STEPS = {step.__name__: step for step in (
@@ -36,7 +36,8 @@ STEPS = {step.__name__: step for step in (
     ageing.install, ageing.update_and_revert, ageing.rounds, ageing.scrub,
     costs.thin_disks, costs.first_writes, costs.compare_rounds,
     filling.thick_disk, filling.write_while_filling, filling.write_thick, filling.things_to_delete, filling.free_space,
-    recovery.exhaust_group, recovery.exhaust_volume, recovery.use_exhausted_group, recovery.write_thick_on_first)}
+    recovery.exhaust_group, recovery.exhaust_volume, recovery.try_exhausted_group, recovery.use_exhausted_group,
+    recovery.free_exhausted_volume, recovery.write_thick_on_first)}
 
 
 def main(model_path: str, step: str, *arguments: str) -> str | None:

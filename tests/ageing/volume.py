@@ -54,6 +54,11 @@ class Node:
         status = os.statvfs(self.path())
         return status.f_bavail * status.f_frsize
 
+    def free_bytes(self) -> int:
+        """With the margins, which data may not use."""
+        status = os.statvfs(self.path())
+        return status.f_bfree * status.f_frsize
+
     def total_bytes(self) -> int:
         status = os.statvfs(self.path())
         return status.f_blocks * status.f_frsize
@@ -162,25 +167,29 @@ class Volume:
                 while has_space_for(os.posix_fallocate, filler.fileno(), os.fstat(filler.fileno()).st_size, step):
                     pass
         if (left := node.available_bytes()) > 64 * MIB:
-            self._wait(node, lambda now: now <= 64 * MIB, f"{left >> 20} MiB are available, but cannot be allocated")
+            self._wait(node, lambda: node.available_bytes() <= 64 * MIB, f"{left >> 20} MiB cannot be allocated")
 
     def use_up_inodes(self, node: Node) -> None:
-        """On a full volume: creates empty files until that fails too."""
+        """On a full volume: creates empty files until that fails too, unless its margins hold too many."""
         folder = node.path("empty")
-        if has_space_for(os.makedirs, folder, 0o755, True):
+        if node.free_bytes() < 64 * MIB and has_space_for(os.makedirs, folder, 0o755, True):
             count = len(os.listdir(folder))
             while has_space_for(os.mknod, f"{folder}/{count}"):
                 count += 1
 
-    def _wait(self, node: Node, is_enough: Callable[[int], bool], complaint: str) -> None:
+    def _wait(self, node: Node, is_done: Callable[[], bool], complaint: str) -> None:
         deadline = time.monotonic() + FREEING_SECONDS_MAX
-        while not is_enough(available := node.available_bytes()):
+        while not is_done():
             if time.monotonic() > deadline:
-                raise Failure(f"{node.name}: {complaint} (now {available >> 10} KiB are available)")
+                raise Failure(f"{node.name}: {complaint}; {node.free_bytes() >> 10} KiB are free, and "
+                              f"{node.available_bytes() >> 10} KiB available")
             time.sleep(0.1)
 
     def wait_for_space(self, node: Node, size: int, after: str) -> None:
-        self._wait(node, lambda available: available >= size, f"{size >> 20} MiB should be free after {after}")
+        self._wait(node, lambda: node.available_bytes() >= size, f"{size >> 20} MiB should be available after {after}")
+
+    def wait_for_free_blocks(self, node: Node, size: int, after: str) -> None:
+        self._wait(node, lambda: node.free_bytes() >= size, f"{size >> 20} MiB should be free after {after}")
 
     def expect_space(self, node: Node, size: int, after: str) -> None:
         """statfs must show it, and a file must get it."""
@@ -189,8 +198,8 @@ class Volume:
             if not has_space_for(os.posix_fallocate, filler.fileno(), filler.tell(), size // BLOCK * BLOCK):
                 raise Failure(f"{node.name}: the {size >> 20} MiB that are free after {after} cannot be allocated")
 
-    def empty(self, node: Node) -> None:
-        """Deletes everything. All but a thousandth of the volume must come back; fsck looks for smaller leaks."""
+    def empty(self, node: Node, free_when_new: int) -> None:
+        """Deletes everything. fsck looks for leaks that are too small to show here."""
         for image in [image for image in self.images if "/.snapshots/" in image]:
             folder, _, name, file = image.split("/")
             self.delete_snapshot(node, f"{folder}/{file}", name)
@@ -200,5 +209,4 @@ class Volume:
                 continue
             shutil.rmtree(node.path(name))
         self.images.clear()
-        self._wait(node, lambda available: available >= node.total_bytes() * 0.999 - 64 * MIB,
-                   "the volume should be empty")
+        self.wait_for_free_blocks(node, free_when_new - MIB, "deleting everything")

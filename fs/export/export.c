@@ -598,10 +598,11 @@ static int end(struct export *export)
     if (export_is_block(&export->options))
         return end_block(export, export->keeps ? BLOCKDEV_KEEP_DEVICE : BLOCKDEV_REMOVE_DEVICE);
     export->is_ending = export->served.core.is_ending = true;
-    if (!export->keeps)
-        atomic_store(&export->served.disk.space.is_waited_for, false);
-    else
+    // A supervisor deletes an export to serve the disk from another file, perhaps one with space.
+    if (export->keeps)
         remember_access(export);
+    else if (export->options.lock[0] == '\0')
+        atomic_store(&export->served.disk.space.is_waited_for, false);
     vhost_server_end(export->server);
     wait_for_server(export);
     if (export->block != NULL)

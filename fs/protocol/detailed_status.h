@@ -8,4 +8,5 @@
 enum {
     DETAILED_STATUS_UNFINISHED = 10, // no result in time; the operation continues
     DETAILED_STATUS_BUSY = 11,       // any other EBUSY, such as for a disk that another node owns
+    DETAILED_STATUS_NO_SPACE = 12,   // `lunfs clone` of a file: the volume or a quota is full
 };

@@ -241,7 +241,11 @@ static bool take_snapshot(struct run *run)
         return false;
     }
     bool is_wanted = run->now >= job_next_period(&times);
-    return (!is_wanted || (check_not_emptied(run) && create(run))) && prune(run);
+    if (is_wanted && !check_not_emptied(run))
+        return false;
+    // Also without a new one: a lower limit must free space on a volume that is too full for it.
+    bool is_created = !is_wanted || create(run);
+    return prune(run) && is_created;
 }
 
 // --- runs ----------------------------------------------------------------------------------------

@@ -12,6 +12,7 @@
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/json.h"
+#include "base/space/full_volume.h"
 #include "base/text.h"
 #include "fs/trees/tool_tree_lock.h"
 
@@ -145,7 +146,8 @@ bool schedule_save(const struct schedule *schedule, struct text *why)
                                                       &content.length);
     if (!tool_lock_check(schedule->lock, folder, name_of(schedule, "lock").bytes, why))
         return false;
-    return draft_replace(folder->fd, name.bytes, &content) == 0 ||
+    int result = draft_replace(folder->fd, name.bytes, &content);
+    return full_volume_settle(folder->fd, name.bytes, schedule->record, result) == 0 ||
            tool_tree_fail(why, folder, NULL, "cannot save the schedule");
 }
 
@@ -154,6 +156,7 @@ bool schedule_remove(const struct schedule *schedule, struct text *why)
     const struct tool_directory *folder = &schedule->store->folder;
     if (unlinkat(folder->fd, name_of(schedule, "json").bytes, 0) != 0 && errno != ENOENT)
         return tool_tree_fail(why, folder, NULL, "cannot remove the schedule");
+    full_volume_remove_spare(folder->fd, name_of(schedule, "json").bytes);
     unlinkat(folder->fd, name_of(schedule, "next").bytes, 0);
     unlinkat(folder->fd, name_of(schedule, "lock").bytes, 0);
     return tool_tree_sync(folder, why);

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
@@ -12,9 +13,11 @@
 
 #include "base/cleanup.h"
 #include "base/host/descriptors.h"
+#include "base/space/full_volume.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/clone_request.h"
+#include "fs/protocol/detailed_status.h"
 #include "fs/trees/tool_attributes.h"
 #include "fs/trees/tool_clone_tree.h"
 #include "fs/trees/tool_path.h"
@@ -26,6 +29,7 @@ struct request {
     const char *name;
     struct tool_locks locks;
     struct text *why;
+    bool lacks_space; // for the clone of a file
 };
 
 static bool fail(const struct request *request, const char *what, const char *cause)
@@ -162,7 +166,11 @@ static bool clone_any(struct request *request)
     if (!tool_clone_check_mount(&request->parent, request->why) ||
         !tool_clone_check_free(&request->parent, request->name, request->why))
         return false;
-    return S_ISDIR(status.st_mode) ? clone_directory(request) : clone_file(request, found);
+    if (S_ISDIR(status.st_mode))
+        return clone_directory(request);
+    bool is_made = clone_file(request, found);
+    request->lacks_space = !is_made && full_volume_is_cause(errno);
+    return is_made;
 }
 
 static int run_clone(const struct cli_call *call)
@@ -178,7 +186,10 @@ static int run_clone(const struct cli_call *call)
         tool_tree_open(target.parent, false, &request.parent, &why) && clone_any(&request);
     tool_tree_close(&request.parent);
     tool_locks_deinit(&request.locks);
-    return is_made ? TOOL_EXIT_OK : tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+    bool is_detailed = request.lacks_space && getenv(DETAILED_STATUS_VARIABLE) != NULL;
+    return is_made ? TOOL_EXIT_OK
+                   : tool_fail(is_detailed ? DETAILED_STATUS_NO_SPACE : TOOL_EXIT_FAILURE, "%s",
+                               why.bytes);
 }
 
 const struct cli_command tool_clone_command = {

@@ -16,6 +16,7 @@
 #include "base/host/descriptors.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
+#include "base/space/full_volume.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/file_identity.h"
@@ -215,14 +216,28 @@ static bool refuse_missing(const struct snapshot *snapshot)
                             "no such snapshot: %s", snapshot->name);
 }
 
-// Locks the snapshots and opens the one that was named.
-static bool open_named(struct snapshot *snapshot, struct tool_directory *named)
+// The first release has made no lock files, and a full volume may have no space for one. No other
+// command has the lock then.
+static bool lock_if_possible(struct snapshot *snapshot)
+{
+    if (lock_and_clean_up(snapshot))
+        return true;
+    if (snapshot->lock >= 0 || !full_volume_is_cause(errno) ||
+        has_entry(&snapshot->snapshots, TOOL_SNAPSHOT_LOCK))
+        return false;
+    text_init(snapshot->why, snapshot->why->bytes, snapshot->why->capacity);
+    return true;
+}
+
+// Locks the snapshots with `lock` and opens the one that was named.
+static bool open_named(struct snapshot *snapshot, bool (*lock)(struct snapshot *snapshot),
+                       struct tool_directory *named)
 {
     if (!open_snapshots(snapshot))
         return false;
     if (snapshot->snapshots.fd < 0)
         return refuse_missing(snapshot);
-    if (!lock_and_clean_up(snapshot))
+    if (!lock(snapshot))
         return false;
     if (!has_entry(&snapshot->snapshots, snapshot->name))
         return refuse_missing(snapshot);
@@ -237,7 +252,7 @@ static bool delete_one(struct snapshot *snapshot)
     struct tool_clone_name doomed = tool_clone_hidden_name(snapshot->name, TOOL_CLONE_PARTIAL);
     struct text *why = snapshot->why;
     TOOL_DIRECTORY(named);
-    if (!open_named(snapshot, &named))
+    if (!open_named(snapshot, lock_if_possible, &named))
         return false;
     if (snapshot->only != NULL && !holds_nothing_but(&named, snapshot->only))
         return tool_tree_refuse(
@@ -250,13 +265,15 @@ static bool delete_one(struct snapshot *snapshot)
     if (renameat2(snapshots->fd, snapshot->name, snapshots->fd, doomed.bytes, RENAME_NOREPLACE) !=
         0)
         return tool_tree_fail(why, &named, NULL, "cannot delete it");
+    if (snapshot->lock < 0 && !lock_if_possible(snapshot)) // a revert to it may have begun since
+        return false;
     return tool_tree_remove(snapshots, doomed.bytes, true, why) && tool_tree_sync(snapshots, why);
 }
 
 static bool revert(struct snapshot *snapshot)
 {
     TOOL_DIRECTORY(named);
-    if (!open_named(snapshot, &named))
+    if (!open_named(snapshot, lock_and_clean_up, &named))
         return false;
     if (!cli_has(snapshot->call, "ignore-vms") &&
         !tool_snapshot_vm_check_revert(&snapshot->directory, &named, snapshot->only, snapshot->why))

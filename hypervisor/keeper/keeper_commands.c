@@ -260,7 +260,7 @@ static int switch_disk(struct keeper *keeper, struct json_object *arguments, con
         return -code_or(&text, CODE_NO_VOLUME);
     keeper_order(keeper, ORDER_EXPECT_LOSS, true);
     bool is_done = leave_direct_path(keeper, &text) &&
-                   disk_switch(keeper->vm, &keeper->exports, (unsigned)index, target, &text);
+                   disk_switch(keeper->vm, &keeper->exports, (unsigned)index, target, NULL, &text);
     keeper_order(keeper, ORDER_EXPECT_LOSS, false);
     return is_done ? 0 : -code_or(&text, CODE_STORAGE);
 }

@@ -30,9 +30,10 @@ static bool is_described(const struct vm *vm, unsigned index)
 
 // If it is not certain which of both vm.json names, neither is served: they stay the same.
 bool disk_switch(struct vm *vm, struct disk_exports *exports, unsigned index, const char *target,
-                 struct text *why)
+                 struct vhd_progress *progress, struct text *why)
 {
-    struct mirror mirror = {.source = vm->disks[index], .target = target, .why = why};
+    struct mirror mirror = {
+        .source = vm->disks[index], .target = target, .progress = progress, .why = why};
     struct foreign_disk foreign;
     if (vm_access_check(vm, mirror.source, why) == VM_ACCESS_DENIED ||
         !disk_serials_inherit(vm, mirror.source, target, why) || !vm_access_grant(vm, target, why))

@@ -5,9 +5,11 @@
 
 #include "hypervisor/vm/disk_exports.h"
 
+struct vhd_progress;
+
 // For whoever holds the machine's lock. The disk, which has been mirrored (mirror.h), becomes
 // `target`, and the mirror's files are removed. `exports`: of a machine that runs, whose requests
 // wait meanwhile; else NULL. False with one sentence in `why`, and vm->disks says which of both it
-// is.
+// is. `progress` may be NULL.
 bool disk_switch(struct vm *vm, struct disk_exports *exports, unsigned index, const char *target,
-                 struct text *why);
+                 struct vhd_progress *progress, struct text *why);

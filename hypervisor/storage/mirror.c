@@ -17,6 +17,7 @@
 #include "base/error.h"
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
+#include "fs/protocol/detailed_status.h"
 #include "fs/protocol/file_identity.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/image_changes.h"
@@ -47,6 +48,7 @@ struct round {
     char partial[PATH_BYTES], clones[2][PATH_BYTES];
     int source;
     int file; // the partial one
+    bool is_last, has_no_clone;
     struct mark_disk mark;
     struct image_changes changes;
     struct change_map map; // closed, unless the source has one
@@ -185,7 +187,8 @@ static bool open_source(struct round *r, uint64_t round)
         changes_init_foreign(&changes->files, r->source);
         return open_image(r, r->mirror->source, &changes->after);
     }
-    const char *after = r->clones[round % 2], *before = round > 1 ? r->clones[1 - round % 2] : NULL;
+    const char *after = r->has_no_clone ? r->mirror->source : r->clones[round % 2];
+    const char *before = round > 1 ? r->clones[1 - round % 2] : NULL;
     return open_image(r, after, &changes->after) &&
            (before == NULL || open_image(r, before, &changes->before)) &&
            changes_init(&changes->files, before, after, r->mirror->why);
@@ -225,6 +228,27 @@ static bool finish_round(struct round *r)
     return is_done && check(r, r->partial, result);
 }
 
+// No birth time is recorded for a clone that is missing, so nobody resumes such a round.
+static bool clone_source(struct round *r, uint64_t round)
+{
+    struct mirror *mirror = r->mirror;
+    const char *clone = r->clones[round % 2];
+    TEXT(problem, 2 * PATH_MAX);
+    path_named_unlink(clone);
+    int status = program_run_for_status(
+        (const char *const[]){"lunfs", "clone", mirror->source, clone, NULL}, &problem);
+    r->mark.born_ns[round % 2] = le64_make(status == 0 ? born_ns(clone) : 0);
+    if (status == 0)
+        return true;
+    r->has_no_clone = status == DETAILED_STATUS_NO_SPACE && r->is_last;
+    if (r->has_no_clone) // its extent map must show every write
+        return check(r, mirror->source, fsync(r->source) == 0 ? 0 : -errno);
+    mirror->lacks_space = status == DETAILED_STATUS_NO_SPACE;
+    text_fail(mirror->why, mirror->lacks_space ? CODE_VOLUME_FULL : problem.code, "%s",
+              problem.bytes);
+    return false;
+}
+
 static bool begin_round(struct round *r)
 {
     uint64_t round = le64_get(r->mark.round) + 1;
@@ -235,14 +259,7 @@ static bool begin_round(struct round *r)
         r->mark.epochs[round % 2] = le32_make(0);
         return true;
     }
-    const char *clone = r->clones[round % 2];
-    path_named_unlink(clone);
-    if (!program_run_quietly(
-            (const char *const[]){"lunfs", "clone", r->mirror->source, clone, NULL},
-            r->mirror->why))
-        return false;
-    r->mark.born_ns[round % 2] = le64_make(born_ns(clone));
-    return true;
+    return clone_source(r, round);
 }
 
 // --- all of them ---------------------------------------------------------------------------------
@@ -322,8 +339,9 @@ static int open_partial(const char *path)
 // Nobody else clones this source, or moves to this target, meanwhile.
 static bool run(struct mirror *mirror, bool publishes)
 {
-    struct round r = {.mirror = mirror};
+    struct round r = {.mirror = mirror, .is_last = publishes};
     name_files(&r, mirror);
+    mirror->lacks_space = false;
     bool rests = mirror->is_foreign && mirror->changes == NULL;
     // No device that is mounted.
     int flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK | (rests ? O_EXCL : 0);

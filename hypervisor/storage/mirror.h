@@ -11,6 +11,9 @@
 // clones. While it is served its change map says what a round copies, and all begins anew with
 // another map; else it takes one round, which begins anew if its time of change is another.
 //
+// On a volume that is too full for a clone, the last round reads the source itself, which is at
+// rest by then. If that round is interrupted, all begins anew.
+//
 // What returns false has put one sentence into `why`.
 #pragma once
 
@@ -21,6 +24,7 @@ struct mirror {
     struct vhd_progress *progress; // may be NULL
     struct text *why;
     uint64_t copied_bytes; // in the last round
+    bool lacks_space;      // the last call has failed because the source could not be cloned
     bool is_foreign;       // the source
     const char *changes;   // its change map; NULL: nobody serves it
 };

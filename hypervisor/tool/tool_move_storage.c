@@ -46,6 +46,23 @@ static bool report(struct vhd_progress *progress, uint64_t done_bytes, uint64_t 
     return !stop_request_has_come(&moving->stop);
 }
 
+// Without a clone, the last round copies the `bytes` that are left. A guest waits for that.
+static bool leave_to_last_round(const struct moving *moving, struct mirror *mirror, uint64_t bytes)
+{
+    struct stat found;
+    if (bytes == UINT64_MAX && stat(mirror->source, &found) == 0)
+        bytes = (uint64_t)found.st_blocks * S_BLKSIZE;
+    text_init(mirror->why, mirror->why->bytes, mirror->why->capacity);
+    if (!moving->runner.is_running || bytes <= STILL_BEARABLE_BYTES || moving->options->is_forced)
+        return true;
+    text_fail(mirror->why, CODE_VOLUME_FULL,
+              "%s: the volume is too full to copy the disk while the guest uses it; stop the VM, "
+              "or use --force to suspend its I/O for the remaining ",
+              mirror->source);
+    text_add_size(mirror->why, bytes);
+    return false;
+}
+
 // While the rounds get shorter.
 static bool converge(struct moving *moving, struct mirror *mirror)
 {
@@ -57,7 +74,7 @@ static bool converge(struct moving *moving, struct mirror *mirror)
         bool is_done = mirror_catch_up(mirror);
         progress_clear(&moving->bar);
         if (!is_done)
-            return false;
+            return mirror->lacks_space && leave_to_last_round(moving, mirror, before);
     } while (mirror->copied_bytes > LITTLE_BYTES && mirror->copied_bytes < before / 10 * 9);
     if (mirror->copied_bytes <= STILL_BEARABLE_BYTES || moving->options->is_forced)
         return true;
@@ -68,10 +85,23 @@ static bool converge(struct moving *moving, struct mirror *mirror)
     return false;
 }
 
-static bool switch_over(struct vm *vm, unsigned index, const struct mirror *mirror)
+// The last round is long only if it is the first too.
+static bool switch_stopped(struct moving *moving, unsigned index, const struct mirror *mirror)
 {
+    if (!mirror->lacks_space)
+        return disk_switch(moving->vm, NULL, index, mirror->target, NULL, mirror->why);
+    progress_begin(&moving->bar, strrchr(mirror->source, '/') + 1, "B");
+    bool is_done =
+        disk_switch(moving->vm, NULL, index, mirror->target, &moving->progress, mirror->why);
+    progress_clear(&moving->bar);
+    return is_done;
+}
+
+static bool switch_over(struct moving *moving, unsigned index, const struct mirror *mirror)
+{
+    struct vm *vm = moving->vm;
     if (vm->lock >= 0)
-        return disk_switch(vm, NULL, index, mirror->target, mirror->why);
+        return switch_stopped(moving, index, mirror);
     struct json_object *arguments = json_object_new_object();
     json_add_text(arguments, "device", mirror->source);
     json_add_text(arguments, "target", mirror->target);
@@ -131,7 +161,7 @@ static int move_disk(struct moving *moving, unsigned index)
             CODE_NO_VOLUME,
             "%s is not on a lunfs volume; run this command on %s, where the VM is running",
             source.bytes, moving->runner.node);
-    if (!converge(moving, &mirror) || !switch_over(moving->vm, index, &mirror))
+    if (!converge(moving, &mirror) || !switch_over(moving, index, &mirror))
         return tool_fail(
             code_or(&why, CODE_STORAGE),
             "%s; repeat the command to continue, or add --abandon to discard the partial copy",

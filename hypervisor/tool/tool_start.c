@@ -169,6 +169,7 @@ static int take_and_start(struct vm *vm, const struct tool_options *options)
     warn_of_bridges(&vm->machine);
     record_lost_run(vm);
     stale_claims_ask_last_host(vm);
+    vm_prepare_for_full_volume(vm);
     return vm_mark_running(vm, &why) ? tool_launch(vm, NULL) : tool_fail_why(CODE_START, &why);
 }
 

@@ -15,6 +15,7 @@
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "base/space/full_volume.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/foreign_disk.h"
@@ -58,7 +59,8 @@ static bool store(const struct vm *vm, struct json_object *record, struct text *
                               record, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE));
     CHECK(length >= 0);
     const struct draft_content content = {text, (size_t)length, 0644, .temporary = next.bytes};
-    if (folder >= 0 && draft_replace(folder, VM_SERIALS, &content) == 0)
+    if (folder >= 0 && full_volume_settle(folder, VM_SERIALS, record,
+                                          draft_replace(folder, VM_SERIALS, &content)) == 0)
         return true;
     text_fail(why, code_of_errno(errno), "%s/" VM_SERIALS ": %s", vm->directory,
               path_beneath_error_text(-errno));

@@ -19,10 +19,12 @@
 #include "base/cli/value.h"
 #include "base/host/draft.h"
 #include "base/host/path_beneath.h"
+#include "base/space/full_volume.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/name_lock.h"
 #include "hypervisor/vm/signal_cleanup.h"
+#include "hypervisor/vm/vm.h"
 
 static bool fail(struct text *why, const char *path)
 {
@@ -143,8 +145,26 @@ bool machine_directory_make(const char *target,
     return is_made;
 }
 
-static bool remove_locked(const char *directory, bool is_partial_only, struct text *why)
+// A command that locks the VM loads it again by its path. So one that creates the lock file after
+// this check has failed, and one that was earlier gets its VM back.
+static bool check_still_unlocked(const char *directory, const char *partial, struct text *why)
 {
+    struct stat found;
+    TEXT(lock, PATH_MAX + 32);
+    text_add(&lock, "%s/" VM_LOCK, partial);
+    if (lstat(lock.bytes, &found) != 0 && errno == ENOENT)
+        return true;
+    if (!rename_beside(partial, directory, RENAME_NOREPLACE))
+        return fail(why, partial);
+    text_fail(why, CODE_BUSY, "%s: another command has begun to use this VM; try again", directory);
+    return false;
+}
+
+enum removal { REMOVE_VM, REMOVE_UNLOCKED_VM, REMOVE_PARTIAL };
+
+static bool remove_locked(const char *directory, enum removal removal, struct text *why)
+{
+    bool is_partial_only = removal == REMOVE_PARTIAL;
     TEXT(partial, PATH_MAX + 16);
     TEXT(warm, PATH_MAX + 16);
     struct name_lock lock;
@@ -152,14 +172,16 @@ static bool remove_locked(const char *directory, bool is_partial_only, struct te
     machine_directory_name_warm(directory, &warm);
     // A full volume has no room for the lock file, and deleting a VM must work there.
     bool is_locked = name_lock_acquire(&lock, directory, why);
-    if (!is_locked && lock.file != -ENOSPC && lock.file != -EDQUOT)
+    if (!is_locked && !full_volume_is_cause(lock.file))
         return false;
     text_init(why, why->bytes, why->capacity);
     bool is_removed =
         throw_away(partial.bytes, why) && (!is_partial_only || throw_away(warm.bytes, why));
     if (is_removed && !is_partial_only)
-        is_removed = (rename_beside(directory, partial.bytes, 0) || fail(why, directory)) &&
-                     throw_away(partial.bytes, why);
+        is_removed =
+            (rename_beside(directory, partial.bytes, 0) || fail(why, directory)) &&
+            (removal == REMOVE_VM || check_still_unlocked(directory, partial.bytes, why)) &&
+            throw_away(partial.bytes, why);
     if (is_locked)
         name_lock_release(&lock);
     return is_removed;
@@ -167,12 +189,17 @@ static bool remove_locked(const char *directory, bool is_partial_only, struct te
 
 bool machine_directory_remove(const char *directory, struct text *why)
 {
-    return remove_locked(directory, false, why);
+    return remove_locked(directory, REMOVE_VM, why);
+}
+
+bool machine_directory_remove_unlocked(const char *directory, struct text *why)
+{
+    return remove_locked(directory, REMOVE_UNLOCKED_VM, why);
 }
 
 bool machine_directory_remove_partial(const char *directory, struct text *why)
 {
-    return remove_locked(directory, true, why);
+    return remove_locked(directory, REMOVE_PARTIAL, why);
 }
 
 // --- files ---------------------------------------------------------------------------------------

@@ -17,7 +17,9 @@ bool machine_directory_make(const char *target,
                             bool (*fill)(void *context, const char *partial, struct text *why),
                             void *context, struct text *why);
 bool machine_directory_remove(const char *directory, struct text *why);
-// Removes only what one of these two has left beside `directory` when it was killed, and the
+// The same for a VM that has no lock file. It is refused if another command has created one since.
+bool machine_directory_remove_unlocked(const char *directory, struct text *why);
+// Removes only what one of these has left beside `directory` when it was killed, and the
 // folder of a warm import.
 bool machine_directory_remove_partial(const char *directory, struct text *why);
 // The hidden folder beside `target` in which a warm import keeps its disks between two commands.

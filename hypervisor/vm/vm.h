@@ -112,8 +112,10 @@ bool vm_load_file(struct vm *vm, const char *directory, const char *name, struct
 // What vm.json says; the caller's.
 struct json_object *vm_describe(const struct vm *vm);
 // Writes vm.json into `directory`, the machine's or one that will become it: after a crash the old
-// one is there or the new one.
+// one is there or the new one. It also works on a full volume (base/space/full_volume.h).
 bool vm_save(const struct vm *vm, const char *directory, struct text *why);
+// vm_save does this too. It is for a VM that an earlier release, a clone or a revert has written.
+void vm_prepare_for_full_volume(const struct vm *vm);
 
 // Neither is more than its memory, nor the reservation more than the limit. Huge pages are all
 // reserved, and so is the memory of a VM with pass-through.
@@ -178,7 +180,10 @@ bool vm_take(struct vm *vm, struct text *why);
 // Only vm_take refuses a template (vm_labels.h). This is for commands that leave its contents
 // alone.
 bool vm_take_even_template(struct vm *vm, struct text *why);
-// ... behind others who do the same, each for a moment.
+// The same for a deletion, which must work on a full volume. If the lock's file cannot be created,
+// nobody holds the lock, and the VM stays unlocked: see machine_directory_remove_unlocked.
+bool vm_take_to_delete(struct vm *vm, struct text *why);
+// As vm_take, but behind others who do the same, each for a moment.
 bool vm_take_in_turn(struct vm *vm, struct text *why);
 bool vm_reload(struct vm *vm, struct text *why); // one that is locked, and has not settled
 

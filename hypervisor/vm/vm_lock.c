@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/host/node_name.h"
 #include "base/host/path_beneath.h"
@@ -220,6 +221,22 @@ bool vm_mark_running(const struct vm *vm, struct text *why)
 bool vm_take_even_template(struct vm *vm, struct text *why)
 {
     return vm_lock(vm, why) && vm_reload(vm, why);
+}
+
+static bool has_lock_file(const struct vm *vm)
+{
+    CLEANUP_CLOSE int file = vm_open(vm, VM_LOCK, O_PATH, 0);
+    return file != -ENOENT;
+}
+
+bool vm_take_to_delete(struct vm *vm, struct text *why)
+{
+    if (vm_take_even_template(vm, why))
+        return true;
+    if (why->code != CODE_VOLUME_FULL || has_lock_file(vm))
+        return false;
+    text_init(why, why->bytes, why->capacity);
+    return vm_reload(vm, why);
 }
 
 bool vm_take(struct vm *vm, struct text *why)

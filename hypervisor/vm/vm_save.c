@@ -10,6 +10,7 @@
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "base/space/full_volume.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/hardware/pci_places.h"
@@ -168,7 +169,14 @@ static bool write_to(int folder, const struct vm *vm)
         file >= 0 && keep_origin(file, &vm->origin) && draft_write(file, text, strlen(text)) == 0 &&
         draft_write(file, "\n", 1) == 0 && draft_publish(&draft, file, VM_DESCRIPTION, true) == 0;
     draft_discard(&draft);
-    return is_written;
+    return full_volume_settle(folder, VM_DESCRIPTION, json, is_written ? 0 : -errno) == 0;
+}
+
+void vm_prepare_for_full_volume(const struct vm *vm)
+{
+    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
+    if (folder >= 0)
+        full_volume_prepare(folder, VM_DESCRIPTION);
 }
 
 bool vm_save(const struct vm *vm, const char *directory, struct text *why)

@@ -97,7 +97,7 @@ static int delete_vm(struct vm *vm, const struct tool_options *options)
         return tool_fail_why(CODE_CHANGE, &why);
     if (asks && !is_confirmed(vm))
         return tool_fail(CODE_CANCELLED, "%s was not deleted", vm->name);
-    if (!vm_take_even_template(vm, &why) || !vm_uses_check_unshared(vm, &why) ||
+    if (!vm_take_to_delete(vm, &why) || !vm_uses_check_unshared(vm, &why) ||
         !disk_exports_prove_idle(vm, &why))
         return tool_fail_why(CODE_CHANGE, &why);
     const char *written = disk_find_written(vm);
@@ -108,7 +108,8 @@ static int delete_vm(struct vm *vm, const struct tool_options *options)
     card_pool_release(vm);
     struct history_place history;
     bool has_history = history_place_of_vm(&history, vm->directory);
-    if (!machine_directory_remove(vm->directory, &why))
+    if (!(vm->lock >= 0 ? machine_directory_remove
+                        : machine_directory_remove_unlocked)(vm->directory, &why))
         return tool_fail_why(CODE_CHANGE, &why);
     if (has_history)
         history_remove(&history);

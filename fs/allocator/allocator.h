@@ -249,8 +249,7 @@ struct allocator_summary {
 // node writes the totals of its groups in place a second or two after their last change, so on idle
 // nodes all answers are the same. Waits.
 void allocator_summary_get(struct volume *volume, struct allocator_summary *summary);
-// The same from what this node last saw. It reads a fixed number of headers, other ones each time,
-// and all that it has never seen. Waits.
+// The same, but of a large volume it reads all headers only if a sample of them has changed. Waits.
 void allocator_summary_estimate(struct volume *volume, struct allocator_summary *summary);
 // 0 if `block_count` blocks of data may fit, else -ENOSPC, or the error of an interrupted wait.
 // Reads headers only until that is clear. No group is held. Waits.

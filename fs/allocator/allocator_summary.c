@@ -14,7 +14,8 @@
 enum {
     READERS_MAX = 16,
     GROUPS_OF_A_READER = 64,
-    ESTIMATE_READS = 256,
+    SAMPLE_READS = 128,
+    SAMPLE_CHANGE_SHARE = 32,
     AHEAD_SHARE = 8, // of what is available
 };
 
@@ -22,7 +23,6 @@ enum {
 
 struct reading {
     struct allocator *allocator;
-    bool skips_known; // groups that have a hint
     uint32_t next;
     unsigned reader_count;
     struct wait_queue ended;
@@ -32,20 +32,17 @@ static void read_headers(void *argument)
 {
     struct reading *reading = argument;
     struct allocator *allocator = reading->allocator;
-    while (reading->next < allocator->volume->geometry.ag_count) {
-        uint32_t number = reading->next++;
-        if (!reading->skips_known || allocator->hints.free_counts[number] == HINT_UNKNOWN)
-            allocator_hints_read(allocator, number);
-    }
+    while (reading->next < allocator->volume->geometry.ag_count)
+        allocator_hints_read(allocator, reading->next++);
     reading->reader_count--;
     wait_queue_wake_all(allocator->volume->scheduler, &reading->ended);
 }
 
-static void read_all(struct allocator *allocator, bool skips_known)
+static void read_all(struct allocator *allocator)
 {
     struct volume *volume = allocator->volume;
     unsigned helpers = MIN(volume->geometry.ag_count / GROUPS_OF_A_READER, READERS_MAX - 1);
-    struct reading reading = {allocator, skips_known, .reader_count = helpers + 1};
+    struct reading reading = {allocator, .reader_count = helpers + 1};
     wait_queue_init(&reading.ended);
     allocator_hints_read_map(allocator);
     for (unsigned i = 0; i < helpers; i++)
@@ -72,7 +69,7 @@ static void refresh(struct allocator *allocator)
         return;
     allocator->is_summing = true;
     allocator->summary_at_ns = environment_boot_ns(allocator->volume->environment);
-    read_all(allocator, false);
+    read_all(allocator);
     allocator->is_summing = false;
     allocator->has_summary = true;
     wait_queue_wake_all(scheduler, &allocator->summed);
@@ -106,12 +103,32 @@ void allocator_summary_get(struct volume *volume, struct allocator_summary *summ
     sum_hints(volume, summary);
 }
 
+// Reads a sample of the groups, or of those that had free blocks. True if it has changed by so much
+// that the others will have changed too.
+static bool sample_differs(struct allocator *allocator, bool only_with_room)
+{
+    uint64_t room = 0, change = 0;
+    uint32_t count = allocator->volume->geometry.ag_count;
+    for (uint32_t i = 0, reads = 0; i < count && reads < SAMPLE_READS; i++) {
+        uint32_t number = allocator_hints_next(allocator);
+        uint64_t before = allocator_hints_room(allocator, number, ALLOCATOR_FOR_DATA);
+        if (only_with_room && before == 0)
+            continue;
+        allocator_hints_read(allocator, number);
+        uint64_t after = allocator_hints_room(allocator, number, ALLOCATOR_FOR_DATA);
+        change += MAX(before, after) - MIN(before, after);
+        room += before;
+        reads++;
+    }
+    return change > room / SAMPLE_CHANGE_SHARE;
+}
+
 void allocator_summary_estimate(struct volume *volume, struct allocator_summary *summary)
 {
     struct allocator *allocator = volume->allocator;
-    read_all(allocator, true);
-    for (uint32_t i = 0; i < MIN(volume->geometry.ag_count, ESTIMATE_READS); i++)
-        allocator_hints_read(allocator, allocator_hints_next(allocator));
+    if (volume->geometry.ag_count <= 2 * SAMPLE_READS || !allocator->has_summary ||
+        sample_differs(allocator, true) || sample_differs(allocator, false))
+        refresh(allocator);
     sum_hints(volume, summary);
 }
 

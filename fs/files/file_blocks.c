@@ -5,6 +5,8 @@
 #include "base/runtime/coroutine.h"
 #include "fs/allocator/allocator_usage.h"
 #include "fs/files/file_map.h"
+#include "fs/files/inode_table.h"
+#include "fs/files/open_inode.h"
 #include "fs/volume/volume.h"
 
 enum { ALIGNMENT_BLOCKS = 256 }; // of large runs that continue nothing: 1 MiB
@@ -233,6 +235,38 @@ static int discard_if_it_frees(struct remover *remover)
     return shared < run->block_count ? remove_some(remover, false) : -ENOSPC;
 }
 
+static int change_to_past(struct transaction *t, void *context)
+{
+    const struct remover *remover = context;
+    uint64_t past_block;
+    transaction_change_inode(t, remover->inode);
+    int result =
+        extent_map_end(remover->inode, FORMAT_FILE_PAST_BLOCK, FORMAT_FILE_BLOCKS_END, &past_block);
+    return result != 0 ? result
+                       : extent_map_move(remover->inode, t->handle, &remover->last, past_block,
+                                         EXTENT_WRITTEN_RUN);
+}
+
+// Its group cannot lower the count yet, for lack of a node. As past blocks the run can wait for
+// that, while the file is rid of it.
+static int put_aside(struct remover *remover)
+{
+    struct inode *inode = remover->inode;
+    struct open_inode *open = open_inode_find(inode->volume, inode->number);
+    struct transaction t;
+    transaction_init(&t, inode->volume, inode->number);
+    allocator_set_purpose(&t.space,
+                          remover->is_discard ? ALLOCATOR_FOR_DISCARDING : ALLOCATOR_FOR_FREEING);
+    t.is_owed = true;
+    transaction_add_cost(&t, extent_map_remove_cost(inode, 1));
+    transaction_add_cost(&t, extent_map_insert_cost(inode));
+    int result = transaction_run(&t, change_to_past, remover);
+    if (result == 0 && open != NULL)
+        open_inode_note_aside(open);
+    remover->has_more = result == 0;
+    return result;
+}
+
 // As much as the journal and the volume have room for, which `step_max` remembers.
 static int remove_what_fits(struct remover *remover)
 {
@@ -241,8 +275,13 @@ static int remove_what_fits(struct remover *remover)
         remover->step_max /= 2;
         result = remove_some(remover, remover->is_discard);
     }
-    bool may_free = result == -ENOSPC && remover->is_discard && remover->last.is_shared;
-    return may_free ? discard_if_it_frees(remover) : result;
+    if (result != -ENOSPC || !remover->last.is_shared)
+        return result;
+    if (remover->is_discard)
+        result = discard_if_it_frees(remover);
+    bool is_in_use =
+        inode_link_count(remover->inode) > 0 && remover->last.file_block < EXTENT_FILE_BLOCKS;
+    return result == -ENOSPC && is_in_use ? put_aside(remover) : result;
 }
 
 int file_blocks_remove_some(struct inode *inode, uint64_t file_block, uint64_t block_count,

@@ -223,9 +223,10 @@ static int cut_behind(struct open_inode *open, struct inode *inode, uint64_t fir
 }
 
 // Widens the first of the written ranges to at least `block_count` blocks of its unwritten extent,
-// as far as that lies inside the file. `*end_block` is the block behind them. No copy is pending.
+// or to all of it if that has at most `whole_blocks_max`, as far as it lies inside the file.
+// `*end_block` is the block behind them. No copy is pending.
 static int widen(struct open_inode *open, struct inode *inode, uint64_t block_count,
-                 uint64_t *end_block)
+                 uint64_t whole_blocks_max, uint64_t *end_block)
 {
     struct written_range range;
     struct extent extent;
@@ -247,7 +248,7 @@ static int widen(struct open_inode *open, struct inode *inode, uint64_t block_co
     uint64_t end = MIN(extent_end(&extent), MAX(size_blocks, range.file_block + 1));
     if (block_count == WIDE_WHOLE && end < extent_end(&extent))
         result = cut_behind(open, inode, end, extent_end(&extent));
-    if ((end - first) / 2 >= block_count) {
+    if (end - first > whole_blocks_max) {
         first +=
             MIN((range.file_block - first) / block_count * block_count, end - first - block_count);
         end = first + block_count;
@@ -261,15 +262,24 @@ static bool lacks_room(int result)
     return result == -ENOSPC || result == -ERROR_JOURNAL_FULL;
 }
 
+// Zeroing a long extent would stop the guest for long, so that comes after the very last margin. A
+// volume that an older release has filled has no other.
 static int flush_widened(struct open_inode *open, struct inode *inode)
 {
-    static const uint64_t widths[] = {WIDE_BLOCKS, WIDE_WHOLE};
+    static const struct {
+        uint64_t block_count, whole_blocks_max;
+        enum allocator_purpose purpose;
+    } ways[] = {
+        {WIDE_BLOCKS, 2 * WIDE_BLOCKS, ALLOCATOR_FOR_WRITTEN},
+        {WIDE_BLOCKS, 16 * WIDE_BLOCKS, ALLOCATOR_FOR_FREEING},
+        {WIDE_WHOLE, WIDE_WHOLE, ALLOCATOR_FOR_WRITTEN},
+    };
     int result = -ENOSPC;
-    for (size_t i = 0; i < sizeof(widths) / sizeof(widths[0]) && lacks_room(result); i++) {
+    for (size_t i = 0; i < sizeof(ways) / sizeof(ways[0]) && lacks_room(result); i++) {
         uint64_t end_block;
-        result = widen(open, inode, widths[i], &end_block);
+        result = widen(open, inode, ways[i].block_count, ways[i].whole_blocks_max, &end_block);
         if (result == 0)
-            result = run_step(open, inode, 1, end_block, ALLOCATOR_FOR_WRITTEN);
+            result = run_step(open, inode, 1, end_block, ways[i].purpose);
     }
     return result;
 }

@@ -221,7 +221,7 @@ void space_write(struct space_world *w, uint64_t block, unsigned count)
 void space_discard(struct space_world *w, uint64_t block, unsigned count, bool keeps_blocks)
 {
     int mode = FALLOC_FL_KEEP_SIZE | (keeps_blocks ? FALLOC_FL_ZERO_RANGE : FALLOC_FL_PUNCH_HOLE);
-    bool may_be_refused = (may_be_shared(w) && (w->is_full || w->has_old_node)) ||
+    bool may_be_refused = (may_be_shared(w) && w->is_full) ||
                           (keeps_blocks ? w->is_full && has_hole(w, block, count)
                                         : w->is_full && w->filled == ALLOCATOR_FOR_FREEING);
     int result = operation_allocate(owner(w), w->open, mode, block * BLOCK_BYTES,

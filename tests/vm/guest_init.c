@@ -10,6 +10,7 @@
 //     GUEST HIGHEST 41             records 1 to 41 are there and whole
 //     GUEST ACK 42                 record 42 is written and its fsync has returned
 //     GUEST DONE 141               asked-for records written, file system unmounted
+//     GUEST SCATTERED 10000        see below
 //     GUEST FAILED what: why       anything else
 //
 // A record is 4 KiB: magic, its number (from 1, without gaps), a seed, a crc over number and
@@ -17,6 +18,9 @@
 // (0, the default, verifies only; -1 writes until the power goes). With guest.rereads, earlier
 // records are read back with O_DIRECT beside the writes, and checked only some records later: a
 // page that the disk has filled and a migration has missed shows then.
+//
+// With guest.scatters=N it mounts nothing. It overwrites N scattered pages of the disk's first GiB,
+// which ruins the file system, and reads them back.
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
@@ -34,6 +38,8 @@ enum {
     RECORD_BYTES = 4096,
     DISK_WAIT_MS_MAX = 10000,
     REREAD_PAGES = 8,
+    SCATTER_PLACES = 1 << 14, // in a GiB
+    SCATTER_PLACE_BYTES = 1 << 16,
 };
 
 #define RECORD_MAGIC UINT64_C(0x6472636572736e75)
@@ -149,13 +155,18 @@ static void mount_kernel_folders(void)
 }
 
 // The disk appears a moment after its driver.
-static void mount_disk(void)
+static void await_disk(void)
 {
     for (int waited_ms = 0; access("/dev/vda", F_OK) != 0; waited_ms++) {
         if (waited_ms == DISK_WAIT_MS_MAX)
             give_up("/dev/vda");
         usleep(1000);
     }
+}
+
+static void mount_disk(void)
+{
+    await_disk();
     if (mount("/dev/vda", "/data", "ext4", MS_NOATIME, NULL) < 0)
         give_up("mount of /dev/vda");
 }
@@ -222,15 +233,54 @@ static void reread_record(int direct, uint64_t highest)
         give_up("read");
 }
 
+// A permutation of the places: each step can be undone, so no two numbers get the same one.
+static off_t scattered_offset(uint32_t number)
+{
+    uint32_t place = number * 40503 % SCATTER_PLACES;
+
+    place = (place ^ place >> 7) * 30011 % SCATTER_PLACES;
+    return (off_t)place * SCATTER_PLACE_BYTES;
+}
+
+static void scatter(uint32_t count)
+{
+    static uint32_t page[RECORD_BYTES / sizeof(uint32_t)] __attribute__((aligned(RECORD_BYTES)));
+    int disk;
+
+    await_disk();
+    disk = open("/dev/vda", O_RDWR | O_DIRECT | O_CLOEXEC);
+    if (disk < 0)
+        give_up("/dev/vda");
+    for (uint32_t number = 1; number <= count; number++) {
+        page[0] = number;
+        if (pwrite(disk, page, RECORD_BYTES, scattered_offset(number)) != RECORD_BYTES)
+            give_up("write");
+    }
+    if (fsync(disk) < 0)
+        give_up("fsync");
+    for (uint32_t number = 1; number <= count; number++) {
+        errno = EBADMSG;
+        if (pread(disk, page, RECORD_BYTES, scattered_offset(number)) != RECORD_BYTES ||
+            page[0] != number)
+            give_up("a page that was read back");
+    }
+    say("GUEST SCATTERED %u", count);
+    power_off();
+}
+
 int main(void)
 {
     uint64_t highest;
+    const char *scatters;
     long asked;
     int file, direct = -1;
 
     mount_kernel_folders();
     load_modules();
     say("GUEST READY");
+    scatters = find_option("guest.scatters=");
+    if (scatters)
+        scatter((uint32_t)strtoul(scatters, NULL, 10));
     mount_disk();
     file = open("/data/records", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (file < 0)

@@ -121,10 +121,21 @@ static int set_feature(struct volume *volume)
     return 0;
 }
 
-// A feature that this node has only read may be in one copy of the superblock alone, if its writer
-// has died, so each node sets it once.
+// Its writer may have died after the first copy, or before the flush.
+static bool is_in_all_copies(struct volume *volume)
+{
+    struct format_superblock_finding found;
+    bool is_set = format_superblock_find(volume->device, volume->scheduler, &found) == 0;
+    for (int i = 0; is_set && i < FORMAT_SUPERBLOCK_COUNT; i++)
+        is_set = !superblock_is_ours(volume, &found.places[i]) ||
+                 (found.places[i].geometry.feature_incompat & FEATURE_INCOMPAT_BORROWING) != 0;
+    return is_set && block_device_flush(volume->device, volume->scheduler) == 0;
+}
+
 int volume_allow_borrowing(struct volume *volume)
 {
+    if (has_feature(volume) && is_in_all_copies(volume))
+        return check_nodes(volume);
     int result = check_nodes(volume);
     if (result == 0)
         result = set_feature(volume);

@@ -431,15 +431,23 @@ int copy_on_write_return_all(struct open_inode *open, struct inode *inode)
     return file_blocks_remove_aside(inode);
 }
 
-// A node that is away may have acknowledged writes into the spare blocks (rule 76).
-static int return_unused(struct open_inode *open, struct inode *inode, bool *has_returned)
+// A node that is away may have acknowledged writes into the spare blocks (rules 12 and 76).
+bool copy_on_write_has_unused(struct open_inode *open, struct inode *inode)
 {
     uint64_t behind;
-    int result = extent_map_end(inode, FORMAT_FILE_SPARE_BLOCK, FORMAT_FILE_BLOCKS_END, &behind);
-    if (result != 0 || behind == FORMAT_FILE_SPARE_BLOCK || intent_flag_is_foreign(open, inode) ||
-        open_inode_is_shut_out(open, inode))
-        return result;
-    result = open_inode_flush(open, inode); // no record names them after it
+    return !intent_flag_is_foreign(open, inode) && !open_inode_is_shut_out(open, inode) &&
+           extent_map_end(inode, FORMAT_FILE_SPARE_BLOCK, FORMAT_FILE_BLOCKS_END, &behind) == 0 &&
+           behind > FORMAT_FILE_SPARE_BLOCK;
+}
+
+static int return_unused(struct open_inode *open, struct inode *inode, bool *has_returned)
+{
+    open->has_left_aside = false;
+    if (!copy_on_write_has_unused(open, inode)) {
+        open->has_aside = false;
+        return 0;
+    }
+    int result = open_inode_flush(open, inode); // no record names them after it
     if (result == 0)
         result = copy_on_write_return_all(open, inode);
     open->spare_batch.block_count = 0;
@@ -448,15 +456,11 @@ static int return_unused(struct open_inode *open, struct inode *inode, bool *has
     return result;
 }
 
-// The caller may be writing a page back for which the lock's demotion waits.
-bool copy_on_write_return_unused(struct open_inode *open)
+bool copy_on_write_return_unused(struct open_inode *open, bool may_wait)
 {
     bool has_returned = false;
-    struct lock_name name = lock_name_inode(open->number);
-    if (open->has_aside && has_right(open))
-        run_locked(open, LOCK_TRY, return_unused, &has_returned);
-    else if (open->has_aside) // another node has read the file: the next call has the lock
-        cluster_lock_prefetch(open->volume->locks, &name, 1, LOCK_EXCLUSIVE, 0);
+    if ((open->has_aside || open->has_left_aside) && (may_wait || has_right(open)))
+        run_locked(open, may_wait ? 0 : LOCK_TRY, return_unused, &has_returned);
     return has_returned;
 }
 

@@ -65,9 +65,11 @@ int copy_on_write_map_pending(struct open_inode *open, struct inode *inode);
 // Past blocks go back to their groups if this node has the right to the inode anyway: many times
 // some, LOCK_INODE is taken for each. An error leaves them where they are.
 void copy_on_write_return_past(struct open_inode *open);
-// The same for the spare blocks too, because the volume is full, unless the lock is in use. True if
-// it had any.
-bool copy_on_write_return_unused(struct open_inode *open);
+// The same for the spare blocks too. Unless `may_wait`, only if the lock is here and not in use.
+// True if there were any.
+bool copy_on_write_return_unused(struct open_inode *open, bool may_wait);
+// Whether the file has such blocks, and this node may free them. LOCK_INODE is held in any mode.
+bool copy_on_write_has_unused(struct open_inode *open, struct inode *inode);
 // Spare and past blocks go back while lanes go on. `open` may be NULL. 0 or an error.
 int copy_on_write_return_all(struct open_inode *open, struct inode *inode);
 // Spare and past blocks go back; lanes are drained. `open` may be NULL. 0 or an error.

@@ -41,6 +41,7 @@ struct inode_table {
     struct environment_timer flush_timer;
     bool flush_is_armed;
     bool flush_is_running;
+    bool returns_unused; // at the next flush in the background
     bool is_stopping;
     struct wait_queue flush_ended;
     struct look_ahead_listing listings[LOOK_AHEAD_LISTINGS];
@@ -235,8 +236,8 @@ void inode_table_quiesce(struct volume *volume, struct cluster_lock *lock, enum 
     open_inode_drain(open);
     if (cluster_lock_is_cached(lock, LOCK_EXCLUSIVE))
         flush_or_discard(open);
-    if (keep != RIGHT_SHARED)
-        open->has_aside = false; // whoever writes next finds them
+    open->has_left_aside |= open->has_aside;
+    open->has_aside = false; // whoever writes next finds them
     open->has_written = false;
     if (keep == RIGHT_NONE)
         open->ahead_first = open->ahead_end = 0; // others may allocate there
@@ -399,18 +400,28 @@ static void return_past_blocks(struct inode_table *table)
     }
 }
 
-bool inode_table_return_unused(struct inode_table *table)
+static bool return_unused(struct inode_table *table, bool may_wait)
 {
     struct open_inode *open, *next;
     size_t seen = 0;
     bool has_returned = false;
-    if (table->volume->journal == NULL || !freeze_lets_write(table->volume->freeze))
-        return false;
     for (open = table->by_number; open != NULL; open = next) {
         open_inode_get(open);
-        has_returned |= !table->is_stopping && copy_on_write_return_unused(open);
+        has_returned |= !table->is_stopping && copy_on_write_return_unused(open, may_wait);
+        table->returns_unused |= !may_wait && (open->has_aside || open->has_left_aside);
         next = leave_for_next(open, seen++);
     }
+    return has_returned;
+}
+
+// The caller may be writing back a page for which a lock's demotion waits, so it waits for no lock.
+bool inode_table_return_unused(struct inode_table *table)
+{
+    if (table->volume->journal == NULL || !freeze_lets_write(table->volume->freeze))
+        return false;
+    bool has_returned = return_unused(table, false);
+    if (table->returns_unused)
+        inode_table_note_dirty(table);
     return has_returned;
 }
 
@@ -419,6 +430,10 @@ static void flush_in_background(void *argument)
     struct inode_table *table = argument;
     inode_table_flush_all(table);
     return_past_blocks(table);
+    if (table->returns_unused) {
+        table->returns_unused = false;
+        return_unused(table, true);
+    }
     table->flush_is_running = false;
     wait_queue_wake_all(table->volume->scheduler, &table->flush_ended);
 }

@@ -62,8 +62,8 @@ struct look_ahead_listing *inode_table_listing(struct volume *volume, uint64_t d
 // Brings what is only in memory of all open inodes into the journal: for syncfs. 0 or the first
 // error. Waits.
 int inode_table_flush_all(struct inode_table *table);
-// The volume is full: open files give their spare and past blocks back. True if one had any. The
-// caller holds no lock. Waits.
+// The volume is full: open files give their spare and past blocks back. True if one had any. Those
+// whose lock is not at hand follow within seconds. The caller holds no lock. Waits.
 bool inode_table_return_unused(struct inode_table *table);
 // Before a freeze: calls in the pages that processes may be changing. Whether there were any: some
 // may have been filled meanwhile, for the kernel waited for them. Waits.

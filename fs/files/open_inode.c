@@ -147,12 +147,17 @@ void open_inode_trim_hole(struct open_inode *open, struct inode *inode, uint64_t
 static int settle_loaded(struct open_inode *open, struct inode *inode, bool changes)
 {
     open->is_unlinked = inode_link_count(inode) == 0;
-    if (!changes)
+    if (!changes) {
+        open->has_left_aside = open->has_left_aside && copy_on_write_has_unused(open, inode);
         return 0;
+    }
     // An unlinked file is flushed, too: another node may have it open.
     int result = open_inode_flush(open, inode);
     if (result == 0)
         result = trim_ahead(open, inode);
+    if (open->has_left_aside && copy_on_write_has_unused(open, inode))
+        open->has_aside = true;
+    open->has_left_aside = false;
     if (result == 0 && open->has_aside)
         result = copy_on_write_end(open, inode);
     if (result == 0)
@@ -211,6 +216,8 @@ int open_inode_close(struct open_inode *open)
     open_inode_get(open);
     if (--open->handles == 0)
         result = settle(open);
+    if (open->handles == 0 && result == 0 && open->has_left_aside)
+        copy_on_write_return_unused(open, true);
     if (result == 0)
         result = open->write_error;
     open_inode_put(open);

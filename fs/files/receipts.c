@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/crc32c.h"
 #include "base/sabotage.h"
@@ -83,9 +84,21 @@ static bool is_in_file(const struct open_inode *open, struct inode *inode,
                                   receipt->block_count);
 }
 
-// 1: the LUN has what was written; 0: it has not; or an error.
-static int verify(struct volume *volume, const struct receipt *receipt)
+// A node that took the file over on a full volume may have written zeros around its own writes,
+// and so over this one (rule 86). -ESTALE if the block may be such a one.
+static int check_not_zeroed(struct inode *inode, uint64_t file_block, const uint8_t *bytes)
 {
+    struct extent run;
+    if (inode_is_claimed(inode) || bytes[0] != 0 || memcmp(bytes, bytes + 1, BLOCK_BYTES - 1) != 0)
+        return 0;
+    int result = file_map_lookup(inode, NULL, file_block, &run);
+    return result == 0 && run.state == EXTENT_WRITTEN_RUN && !run.is_shared ? -ESTALE : result;
+}
+
+// 1: the LUN has what was written; 0: it has not; or an error.
+static int verify(struct inode *inode, const struct receipt *receipt, bool was_acknowledged)
+{
+    struct volume *volume = inode->volume;
     size_t bytes = (size_t)receipt->block_count * BLOCK_BYTES;
     struct data_piece piece = {receipt->volume_block, receipt->block_count,
                                block_buffer_new(bytes)};
@@ -93,6 +106,11 @@ static int verify(struct volume *volume, const struct receipt *receipt)
     if (result == 0)
         result =
             crc32c(0, piece.buffer, bytes) == receipt->checksum || SABOTAGE(receipt_unverified);
+    bool is_first_write = (receipt->flags & RECEIPT_COPY) == 0;
+    for (size_t i = 0;
+         result == 0 && was_acknowledged && is_first_write && i < receipt->block_count; i++)
+        result = check_not_zeroed(inode, receipt->file_block + i,
+                                  (uint8_t *)piece.buffer + i * BLOCK_BYTES);
     free(piece.buffer);
     return result;
 }
@@ -174,7 +192,7 @@ static int restore(struct open_inode *open, struct inode *inode, uint32_t index)
     int result = is_replaced(open, inode, index);
     if (result != 0)
         return result == 1 ? 0 : result;
-    result = verify(open->volume, receipt);
+    result = verify(inode, receipt, is_settled(open->receipts, index));
     return result == 1 ? redeem(open, inode, receipt) : result;
 }
 

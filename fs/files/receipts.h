@@ -35,8 +35,8 @@ void receipts_note_size(struct open_inode *open);
 
 // Makes written what `open->receipts`, those of an earlier worker, prove. LOCK_INODE is held
 // EXCLUSIVE, and the claim is that worker's. May be cut off and repeated. 0; -EPROTO: they are of
-// a later lunfsd; -ESTALE: another node has written the file that they make longer; an error of the
-// volume, with the receipts kept. Waits.
+// a later lunfsd; -ESTALE: another node has written the file that they make longer, or zeroed their
+// blocks; an error of the volume, with the receipts kept. Waits.
 int receipts_redeem(struct open_inode *open, struct inode *inode);
 // The same without the flush that ends them.
 int receipts_restore(struct open_inode *open, struct inode *inode);

@@ -60,7 +60,7 @@ static bool has_header(struct volume *volume, uint32_t number)
     return is_one;
 }
 
-// Takes note of the bits in the block that has the group's; the map's lock is held.
+// Takes note of the group's bit, and of all in its block if that is news. The map's lock is held.
 static int learn(struct volume *volume, uint32_t number, unsigned flags)
 {
     struct cache_block *block;
@@ -70,7 +70,10 @@ static int learn(struct volume *volume, uint32_t number, unsigned flags)
     int result = read_map(volume, number, &block);
     if (result != 0)
         return result;
-    allocator_hints_note_map(volume->allocator, number, block->bytes);
+    bool is_used = (*map_byte(block, number) & map_mask(number)) != 0;
+    if (is_used != allocator_is_known(volume->allocator, number) ||
+        (!is_used && volume->allocator->hints.free_counts[number] == HINT_UNKNOWN))
+        allocator_hints_note_map(volume->allocator, number, block->bytes);
     cache_put(block);
     return 0;
 }

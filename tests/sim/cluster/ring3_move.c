@@ -123,8 +123,33 @@ static int add(struct lun_access *access, const struct geometry *geometry, uint3
     return 0;
 }
 
+static void restore_paths(struct world_event *event)
+{
+    struct ring3 *ring3 = (struct ring3 *)(void *)((char *)event - offsetof(struct ring3, strike));
+    for (unsigned i = 0; i < ring3->machine_count; i++) {
+        struct ring3_life *life = ring3->machines[i].life;
+        if (life != NULL && life->is_mounted && !life->is_killed)
+            ring3_machine_apply_path(life);
+    }
+}
+
+static void hide_superblock(struct ring3_life *life)
+{
+    struct ring3 *ring3 = life->ring3;
+    const struct sim_disk_fault fault = {.operations = 1u << BLOCK_READ,
+                                         .first = FORMAT_SUPERBLOCK_BLOCK * BLOCK_BYTES,
+                                         .last = FORMAT_SUPERBLOCK_BLOCK * BLOCK_BYTES,
+                                         .one_in = 1,
+                                         .error = -EIO};
+    sim_disk_set_fault(life->path, &fault);
+    life->had_errors = true;
+    ring3->strike.fire = restore_paths;
+    ring3_arm_in(ring3, &ring3->strike, 3 * life->lease.lease_ns);
+}
+
 // In a quarter of these histories whoever leads a move dies as soon as somebody knows of the
-// exchange, and a node that does not know yet stands still until the others may have recovered him.
+// exchange. A node that does not know yet stands still, or cannot read the superblock, until the
+// others may have recovered him.
 static void strike(struct world_event *event)
 {
     struct ring3 *ring3 = (struct ring3 *)(void *)((char *)event - offsetof(struct ring3, strike));
@@ -139,7 +164,10 @@ static void strike(struct world_event *event)
     if (life == NULL)
         return;
     ring3_trace(ring3, "life %u dies before life %u knows", leader->number, life->number);
-    ring3_life_pause(life, ring3->world->now_ns + life->lease.lease_ns - 200 * RING3_MS);
+    if (ring3->options.seed / 128 % 2 == 0)
+        ring3_life_pause(life, ring3->world->now_ns + life->lease.lease_ns - 200 * RING3_MS);
+    else
+        hide_superblock(life);
     ring3_life_kill(leader, false);
 }
 

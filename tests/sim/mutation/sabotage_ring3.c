@@ -48,10 +48,9 @@ static bool run_moving(uint64_t seed, void **context, char failure[HUNT_FAILURE_
     return run(8 * seed + 5, context, failure);
 }
 
-// Only about one such history in a thousand shows the switch, so the hunt begins near a known one.
 static bool run_striking(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])
 {
-    return run(32 * (seed + 5280) + 5, context, failure);
+    return run(256 * seed + 133, context, failure);
 }
 
 static bool run_dawdling(uint64_t seed, void **context, char failure[HUNT_FAILURE_BYTES])

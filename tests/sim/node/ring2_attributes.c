@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "fs/format/acl.h"
 #include "fs/operations/operation.h"
+#include "fs/volume/volume.h"
 #include "tests/sim/node/ring2_attempt.h"
 
 enum {
@@ -132,16 +133,15 @@ static void count_set(struct ring2_history *history, int result, uint32_t size)
                                                    : RING2_ROW_xattr_small);
 }
 
-static void set_xattr(struct ring2_client *client, unsigned entry_node, unsigned xattr)
+static int set_value(struct ring2_client *client, unsigned entry_node, unsigned xattr,
+                     uint32_t size, int flags)
 {
-    static const int all_flags[] = {0, 0, 0, XATTR_CREATE, XATTR_REPLACE};
     struct ring2_attempt attempt = {.client = client, .what = "setxattr", .node = entry_node};
-    int flags = all_flags[ring2_choose(client, 5)];
     char *value = malloc(XATTR_BYTES_MAX + 1);
     CHECK(value != NULL);
     client->pending = client->tree;
     uint32_t *in_model = &client->pending.nodes[entry_node].xattr_sizes[xattr];
-    uint32_t size = choose_xattr_size(client, xattr), before = *in_model;
+    uint32_t before = *in_model;
     ring2_attempt_begin(&attempt, answer_of_set(before, flags));
     *in_model = size;
     ring2_text(value, size);
@@ -151,11 +151,24 @@ static void set_xattr(struct ring2_client *client, unsigned entry_node, unsigned
     if (result == -ERROR_JOURNAL_FULL && (size > GUARANTEED_BYTES || before > GUARANTEED_BYTES)) {
         client->has_pending = false;
         ring2_did(client->history, RING2_ROW_xattr_too_large);
-        return;
+        return result;
     }
     ring2_attempt_end(&attempt, result);
     if (ring2_goes_on(client->history))
         count_set(client->history, result, size);
+    return result;
+}
+
+// The smallest journal has room for one largest value, but not for its replacement by another.
+static void set_xattr(struct ring2_client *client, unsigned entry_node, unsigned xattr)
+{
+    static const int all_flags[] = {0, 0, 0, XATTR_CREATE, XATTR_REPLACE};
+    int flags = all_flags[ring2_choose(client, 5)];
+    uint32_t size = choose_xattr_size(client, xattr);
+    if (set_value(client, entry_node, xattr, size, flags) == 0 && size == XATTR_BYTES_MAX &&
+        ring2_goes_on(client->history) &&
+        ring2_volume_of(client)->geometry.journal_block_count == FORMAT_JOURNAL_BLOCKS_MIN)
+        set_value(client, entry_node, xattr, size, 0);
 }
 
 static void get_xattr(struct ring2_client *client, unsigned entry_node, unsigned xattr)

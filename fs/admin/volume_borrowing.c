@@ -125,7 +125,7 @@ static int set_feature(struct volume *volume)
 static bool is_in_all_copies(struct volume *volume)
 {
     struct format_superblock_finding found;
-    bool is_set = format_superblock_find(volume->device, volume->scheduler, &found) == 0;
+    bool is_set = superblock_find_all(volume, &found) == 0;
     for (int i = 0; is_set && i < FORMAT_SUPERBLOCK_COUNT; i++)
         is_set = !superblock_is_ours(volume, &found.places[i]) ||
                  (found.places[i].geometry.feature_incompat & FEATURE_INCOMPAT_BORROWING) != 0;

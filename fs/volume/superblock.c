@@ -50,10 +50,17 @@ static int change_place(struct volume *volume, const struct format_superblock_pl
     return superblock_write(volume, place, &geometry);
 }
 
+int superblock_find_all(struct volume *volume, struct format_superblock_finding *found)
+{
+    int result = format_superblock_find(volume->device, volume->scheduler, found);
+    int first = found->places[0].verified;
+    return result == 0 && !error_is_check(first) ? first : result;
+}
+
 static int change_all(struct volume *volume, const struct feature_change *change)
 {
     struct format_superblock_finding found;
-    int result = format_superblock_find(volume->device, volume->scheduler, &found);
+    int result = superblock_find_all(volume, &found);
     if (result != 0)
         return result;
     if (!superblock_is_ours(volume, &found.places[found.chosen]))

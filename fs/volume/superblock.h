@@ -10,6 +10,9 @@ struct volume;
 
 // Whether the copy can be read and is this volume's. A bad one is left to fsck.lunfs.
 bool superblock_is_ours(const struct volume *volume, const struct format_superblock_place *place);
+// As format_superblock_find, but it fails if the LUN refuses to read the first copy. That copy
+// decides for every host that can read it, so the others cannot stand in for it. Waits.
+int superblock_find_all(struct volume *volume, struct format_superblock_finding *found);
 // Writes `geometry` where the copy stands, and flushes: one by one, so that two are never torn
 // together. Waits.
 int superblock_write(struct volume *volume, const struct format_superblock_place *place,

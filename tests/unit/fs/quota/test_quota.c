@@ -532,6 +532,22 @@ static void test_errors_of_a_path_are_no_damage(void **state)
     }
 }
 
+// Other hosts would go on reading the first copy, without the feature.
+static void switching_without_the_first_superblock(void *argument)
+{
+    struct operation_world *w = argument;
+    fail_reads_of(w, FORMAT_SUPERBLOCK_BLOCK, 1u << BLOCK_READ);
+    assert_int_equal(switch_to(w, true), -EIO);
+    fail_reads_of(w, 0, 0);
+    assert_false(quota_is_on(w->volume->quota));
+    assert_int_equal(switch_to(w, true), 0);
+}
+
+static void test_a_feature_is_not_set_in_the_backups_alone(void **state)
+{
+    operation_world_run(*state, switching_without_the_first_superblock);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -546,6 +562,7 @@ int main(void)
         OPERATION_TEST(test_a_damaged_ledger_stops_nobody),
         OPERATION_TEST(test_a_damaged_bucket_keeps_no_file),
         OPERATION_TEST(test_errors_of_a_path_are_no_damage),
+        OPERATION_TEST(test_a_feature_is_not_set_in_the_backups_alone),
         cmocka_unit_test_setup_teardown(test_deletes_on_a_full_volume, operation_world_setup_small,
                                         operation_world_teardown),
     };

@@ -49,21 +49,37 @@ static void note_writes(struct volume *volume)
     write_log_begin(volume->writes, first * BLOCK_BYTES, end * BLOCK_BYTES);
 }
 
+static int check_room(const struct volume *volume, const struct lun_move_range *move,
+                      struct text *why)
+{
+    uint64_t needed = move->end_block - move->first_block;
+    uint64_t size = volume->device->size_bytes / BLOCK_BYTES;
+    if (size >= move->target_block + needed)
+        return 0;
+    text_add(why, "the new LUN is too small: it can hold ");
+    text_add_size(why, (size - move->target_block) * BLOCK_BYTES);
+    text_add(why, ", but ");
+    text_add_size(why, needed * BLOCK_BYTES);
+    text_add(why, " must be copied to it");
+    return -ENOSPC;
+}
+
 // If another LUN's data moves to this one: what is written there is noted before any beat tells of
-// this one.
-static void begin_move(struct volume *volume, const struct geometry *geometry, uint32_t number)
+// this one. -ENOSPC, and nothing is copied, if this node sees too little of it.
+static int begin_move(struct volume *volume, const struct geometry *geometry, uint32_t number,
+                      struct text *why)
 {
     if (geometry->moving_lun == 0 || number <= geometry_used_lun_count(geometry))
-        return;
+        return 0;
     const struct geometry_lun *target = &geometry->further_luns[number - 1];
     if (volume->writes == NULL || volume->lun_copier == NULL) {
         volume->lost_lun_id = target->id;
-        return;
+        return 0;
     }
     uint32_t lun = geometry->moving_lun - 1u;
     bool is_striped = geometry->moving_lun < geometry->stripe_lun_count;
     uint64_t first = geometry->further_luns[lun].start_block;
-    volume->move = (struct lun_move_range){
+    const struct lun_move_range move = {
         .first_block = first,
         .end_block = geometry_lun_end(geometry, lun),
         .span_first = is_striped ? geometry_head_blocks(geometry) : first,
@@ -71,10 +87,15 @@ static void begin_move(struct volume *volume, const struct geometry *geometry, u
         .target_block = target->start_block,
         .target_id = target->id,
     };
+    int result = check_room(volume, &move, why);
+    if (result != 0)
+        return result;
+    volume->move = move;
     note_writes(volume);
     if (volume->inodes != NULL)
         inode_table_drain_routes(volume->inodes);
     lun_copier_start(volume->lun_copier);
+    return 0;
 }
 
 static struct lun_table_store table_store(const struct volume *volume,
@@ -127,8 +148,15 @@ int volume_luns_open_one(struct volume *volume, const struct geometry *geometry,
         return result;
     block_device_measure(volume->device);
     block_device_measure(volume->recovery_device);
-    begin_move(volume, geometry, number);
+    result = begin_move(volume, geometry, number, why);
     volume->lun_ids[volume->lun_count++] = geometry->further_luns[number - 1].id;
+    if (is_new || result == 0)
+        return result;
+    // The node that leads the move sees enough of it, and learns from the beats that this one
+    // fails.
+    volume->lost_lun_id = volume->lun_ids[number - 1];
+    log_line(volume->log, LOG_LEVEL_WARNING, 0, "%s: on this host, %s", volume->device->name,
+             why->bytes);
     return 0;
 }
 

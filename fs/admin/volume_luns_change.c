@@ -98,22 +98,6 @@ static int run_forget(struct volume *volume, struct forget_change *forget)
     return volume_change_superblock(volume, &forget->change);
 }
 
-// What it has to take must have room there.
-static int check_room(const struct volume *volume, struct text *why)
-{
-    const struct lun_move_range *move = &volume->move;
-    uint64_t needed = move->end_block - move->first_block;
-    uint64_t size = volume->device->size_bytes / BLOCK_BYTES;
-    if (needed == 0 || size >= move->target_block + needed)
-        return 0;
-    text_add(why, "the new LUN is too small: it can hold ");
-    text_add_size(why, (size - move->target_block) * BLOCK_BYTES);
-    text_add(why, ", but ");
-    text_add_size(why, needed * BLOCK_BYTES);
-    text_add(why, " must be copied to it");
-    return -ENOSPC;
-}
-
 // Opened here before anybody else hears of it: what others had on it is cleared away.
 static int open_and_name(struct volume *volume, struct name_change *name)
 {
@@ -130,8 +114,6 @@ static int open_and_name(struct volume *volume, struct name_change *name)
         result = name_lun(name, &named);
     if (result == 0)
         result = volume_luns_open_one(volume, &named, true, name->why);
-    if (result == 0)
-        result = check_room(volume, name->why);
     if (result != 0)
         return result;
     name->change.run = set_name;

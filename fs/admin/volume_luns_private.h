@@ -19,7 +19,7 @@ struct volume_luns {
 };
 
 // Opens LUN `number` of `geometry`, from 1, behind those that are open. 0 or an error with a
-// sentence in `why`. Waits.
+// sentence in `why`. A new one that is too small for a move stays open, with -ENOSPC. Waits.
 int volume_luns_open_one(struct volume *volume, const struct geometry *geometry, bool is_new,
                          struct text *why);
 // Has those open that `geometry` names, and `wanted` of them at least. As volume_luns_open_one.

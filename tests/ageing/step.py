@@ -27,12 +27,16 @@ def verify(volume: Volume) -> None:
     volume.verify(volume.nodes[-1])
 
 
+def delete_all(volume: Volume) -> None:
+    volume.delete_all(volume.nodes[-1])
+
+
 def empty(volume: Volume, free_when_new: str) -> None:
     volume.empty(volume.nodes[-1], int(free_when_new))
 
 
 STEPS = {step.__name__: step for step in (
-    fill_to, verify, empty,
+    fill_to, verify, delete_all, empty,
     ageing.install, ageing.update_and_revert, ageing.rounds, ageing.scrub,
     costs.thin_disks, costs.first_writes, costs.compare_rounds,
     filling.thick_disk, filling.write_while_filling, filling.write_thick, filling.things_to_delete, filling.free_space,

@@ -198,8 +198,7 @@ class Volume:
             if not has_space_for(os.posix_fallocate, filler.fileno(), filler.tell(), size // BLOCK * BLOCK):
                 raise Failure(f"{node.name}: the {size >> 20} MiB that are free after {after} cannot be allocated")
 
-    def empty(self, node: Node, free_when_new: int) -> None:
-        """Deletes everything. fsck looks for leaks that are too small to show here."""
+    def delete_all(self, node: Node) -> None:
         for image in [image for image in self.images if "/.snapshots/" in image]:
             folder, _, name, file = image.split("/")
             self.delete_snapshot(node, f"{folder}/{file}", name)
@@ -209,4 +208,8 @@ class Volume:
                 continue
             shutil.rmtree(node.path(name))
         self.images.clear()
+
+    def empty(self, node: Node, free_when_new: int) -> None:
+        """Deletes everything. fsck looks for leaks that are too small to show here."""
+        self.delete_all(node)
         self.wait_for_free_blocks(node, free_when_new - MIB, "deleting everything")

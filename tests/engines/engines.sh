@@ -14,6 +14,9 @@
 # shellcheck disable=SC2016 # scripts for a node's shell, and for the guest's
 . "$REPOSITORY/tests/moving/moving.sh"
 . "$REPOSITORY/tests/hosts/call.sh"
+. "$REPOSITORY/tests/linux/hide-kvm.sh"
+
+[ -n "${IS_EMULATED_HOST:-}" ] || linux_hide_kvm
 
 ENGINE=${ENGINE:-qemu}
 GUEST=$BUILD/engines-guest

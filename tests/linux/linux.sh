@@ -9,16 +9,10 @@
 #   $LINUX/linux.raw                  the same system as a disk for a BIOS, on which /root is kept
 #
 # With LINUX_JOB=ledger, linux_create makes a ledger guest (tests/ha/guest/writer.h), whose serial port has no login.
+. "$REPOSITORY/tests/linux/hide-kvm.sh"
 . "$REPOSITORY/tests/linux/quick-boot.sh"
 
 LINUX=$BUILD/linux
-
-# Some test hosts have a KVM that cannot boot Linux. Only this mount namespace, and the nodes that start later, lose it.
-linux_hide_kvm() {
-    [ -c /dev/kvm ] || return 0
-    : > "$RUN_DIR/no-kvm"
-    mount --bind "$RUN_DIR/no-kvm" /dev/kvm
-}
 
 linux_prepare() {
     "$REPOSITORY/tests/linux/build" "$LINUX"

@@ -8,6 +8,7 @@ import collections
 import glob
 import json
 import math
+import os
 import re
 import subprocess
 import sys
@@ -297,7 +298,8 @@ def compare_events(old, new):
     """Most events take a failure to provoke, so this only looks for their names in the programs."""
     def names_in(build, names):
         programs = b""
-        for program in build.path("lunfs"), build.path("lunfsd"), *glob.glob(glob.escape(build.path("lunvm")) + "*"):
+        machine_programs = filter(os.path.isfile, glob.glob(glob.escape(build.path("lunvm")) + "*"))
+        for program in build.path("lunfs"), build.path("lunfsd"), *machine_programs:
             subprocess.run(["objcopy", "-O", "binary", "-j", ".rodata", program, "strings"], check=True)
             with open("strings", "rb") as file:
                 programs += file.read()

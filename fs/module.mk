@@ -15,7 +15,7 @@ PURE += fs/export/queue/virtio_block.c
 PURE += $(addprefix fs/export/shares/,share_control.c share_pace.c share_report.c)
 PURE += $(addprefix fs/format/,acl.c format.c format_change.c format_decode.c format_fields.c \
     format_node.c format_quota.c format_text.c format_ticket.c)
-PURE += fs/format/event_block.c fs/format/fence_history.c
+PURE += fs/format/format_map.c fs/format/event_block.c fs/format/fence_history.c
 PURE += fs/fuse/fuse_dialect.c
 PURE += fs/guard/guard_rules.c
 PURE += $(addprefix fs/lanes/,pass.c pass_map.c)

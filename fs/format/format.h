@@ -117,27 +117,30 @@ _Static_assert(sizeof(struct block_header_disk) == 64, "block header");
 
 // Incompatible features: a program that does not know a bit must not touch the volume.
 enum {
-    FEATURE_INCOMPAT_IN_PROGRESS = 1u << 0, // mkfs or a tool of several steps was cut off
-    FEATURE_INCOMPAT_PROTECTION = 1u << 1,  // inodes may have INODE_FLAGS_PROTECTING
-    FEATURE_INCOMPAT_PROJECTS = 1u << 2,    // ... and a project, and INODE_FLAG_PROJECT_DOWN
-    FEATURE_INCOMPAT_CLONES = 1u << 3,      // blocks may have several owners; the first clone's
-    FEATURE_INCOMPAT_GROWN = 1u << 8,       // a group may say that it is shorter than its place
-    FEATURE_INCOMPAT_ADDED_SLOTS = 1u << 9, // some slots do not stand in the slot table
-    FEATURE_INCOMPAT_LUNS = 1u << 10,       // the volume has further LUNs, or one is being added
-    FEATURE_INCOMPAT_LUN_MOVES = 1u << 11,  // a LUN leaves the volume, or has left it
-    FEATURE_INCOMPAT_STRIPES = 1u << 12,    // it is striped over its first LUNs
-    FEATURE_INCOMPAT_INDIRECT = 1u << 13,   // one of its LUNs is no device, but a table
-    FEATURE_INCOMPAT_BORROWING = 1u << 14,  // a reference tree may have nodes in other groups
+    FEATURE_INCOMPAT_IN_PROGRESS = 1u << 0,  // mkfs or a tool of several steps was cut off
+    FEATURE_INCOMPAT_PROTECTION = 1u << 1,   // inodes may have INODE_FLAGS_PROTECTING
+    FEATURE_INCOMPAT_PROJECTS = 1u << 2,     // ... and a project, and INODE_FLAG_PROJECT_DOWN
+    FEATURE_INCOMPAT_CLONES = 1u << 3,       // blocks may have several owners; the first clone's
+    FEATURE_INCOMPAT_GROWN = 1u << 8,        // a group may say that it is shorter than its place
+    FEATURE_INCOMPAT_ADDED_SLOTS = 1u << 9,  // some slots do not stand in the slot table
+    FEATURE_INCOMPAT_LUNS = 1u << 10,        // the volume has further LUNs, or one is being added
+    FEATURE_INCOMPAT_LUN_MOVES = 1u << 11,   // a LUN leaves the volume, or has left it
+    FEATURE_INCOMPAT_STRIPES = 1u << 12,     // it is striped over its first LUNs
+    FEATURE_INCOMPAT_INDIRECT = 1u << 13,    // one of its LUNs is no device, but a table
+    FEATURE_INCOMPAT_BORROWING = 1u << 14,   // a reference tree may have nodes in other groups
+    FEATURE_INCOMPAT_SHARED_MAPS = 1u << 15, // inodes may have INODE_FLAG_MAP_TREE
 };
 // Set by the first operation that needs them, so a copy of the superblock may lack them.
 #define FEATURE_INCOMPAT_AT_FIRST_USE                                                              \
-    ((uint64_t)FEATURE_INCOMPAT_CLONES | (uint64_t)FEATURE_INCOMPAT_BORROWING)
+    ((uint64_t)FEATURE_INCOMPAT_CLONES | (uint64_t)FEATURE_INCOMPAT_BORROWING |                    \
+     (uint64_t)FEATURE_INCOMPAT_SHARED_MAPS)
 #define FEATURE_INCOMPAT_KNOWN                                                                     \
     ((uint64_t)FEATURE_INCOMPAT_PROTECTION | (uint64_t)FEATURE_INCOMPAT_PROJECTS |                 \
      (uint64_t)FEATURE_INCOMPAT_CLONES | (uint64_t)FEATURE_INCOMPAT_GROWN |                        \
      (uint64_t)FEATURE_INCOMPAT_ADDED_SLOTS | (uint64_t)FEATURE_INCOMPAT_LUNS |                    \
      (uint64_t)FEATURE_INCOMPAT_LUN_MOVES | (uint64_t)FEATURE_INCOMPAT_STRIPES |                   \
-     (uint64_t)FEATURE_INCOMPAT_INDIRECT | (uint64_t)FEATURE_INCOMPAT_BORROWING)
+     (uint64_t)FEATURE_INCOMPAT_INDIRECT | (uint64_t)FEATURE_INCOMPAT_BORROWING |                  \
+     (uint64_t)FEATURE_INCOMPAT_SHARED_MAPS)
 // Read-only compatible: a program that does not know a bit may read the volume.
 enum {
     FEATURE_RO_COMPAT_QUOTA_BLOCKS = 1u << 0, // every slot has a quota bucket and a ledger
@@ -344,7 +347,8 @@ enum item_kind {
     ITEM_ORPHAN = 6,    // major: inode number; in slot states
     ITEM_REFERENCE = 7, // major: first shared block; in AG headers
     ITEM_QUOTA = 8, // major: quota_key of the owner; in quota buckets (fs/format/format_quota.h)
-    ITEM_KIND_LAST = ITEM_QUOTA,
+    ITEM_DEBT = 9,  // major: a sequence number; in inodes with a map tree (fs/format/format_map.h)
+    ITEM_KIND_LAST = ITEM_DEBT,
 };
 
 // A node, in a block of its own behind the block header, or embedded in an object's block. Slots
@@ -406,6 +410,14 @@ struct xattr_disk { // ITEM_XATTR: chunk 0 has this in front, further chunks are
 };
 _Static_assert(sizeof(struct xattr_disk) == 8, "xattr");
 
+struct debt_disk { // ITEM_DEBT
+    le64_t node;   // the shared node that was copied, of which the inode is still an owner
+    le64_t
+        paid_blocks;   // of that node's runs, from the first on: the copy is counted as their owner
+    le64_t past_block; // past extents from this place on wait for the debt
+};
+_Static_assert(sizeof(struct debt_disk) == 24, "debt");
+
 struct free_disk { // ITEM_FREE
     le64_t block_count;
 };
@@ -459,6 +471,8 @@ enum {
     INODE_FLAG_IMMUTABLE = 1u << 1, // chattr +i: nothing of it changes, its names included
     INODE_FLAG_APPEND = 1u << 2,    // chattr +a: files only grow, directories only gain names
     INODE_FLAG_PROJECT_DOWN = 1u << 3, // chattr +P: what is made in the directory is of its project
+    INODE_FLAG_MAP_TREE = 1u << 4,     // the file's extents are in the tree of `map_root`
+    INODE_FLAG_MAP_DYING = 1u << 5,    // that tree is being freed, and is not in `block_count`
     INODE_FLAGS_PROTECTING = INODE_FLAG_IMMUTABLE | INODE_FLAG_APPEND,
 };
 
@@ -486,8 +500,13 @@ struct inode_disk {
     le64_t claim_generation;         // 208
     le32_t claim_node_id;            // 216
     le32_t reserved0;                // 220
-    uint8_t reserved1[384 - 224];    // 224
-    uint8_t root[3712];              // 384  embedded root of the inode's tree
+    // All 0 without INODE_FLAG_MAP_TREE (fs/format/format_map.h).
+    uint8_t map_root[64];    // 224  embedded root with one item at most
+    le64_t unwritten_blocks; // 288  that the file owns below `counted_end`
+    le64_t counted_end;      // 296  a file block; FORMAT_FILE_SPARE_BLOCK: all are counted
+    le64_t released_end;     // 304  dying: unwritten extents of shared leaves below it are freed
+    uint8_t reserved1[384 - 312]; // 312
+    uint8_t root[3712];           // 384  embedded root of the inode's tree
 };
 _Static_assert(sizeof(struct inode_disk) == 4096, "inode");
 _Static_assert(offsetof(struct inode_disk, root) == 384, "inode");

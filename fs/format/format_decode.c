@@ -187,7 +187,9 @@ static uint32_t flags_known(const struct geometry *g)
 {
     bool has_protection = (g->feature_incompat & FEATURE_INCOMPAT_PROTECTION) != 0;
     bool has_projects = (g->feature_incompat & FEATURE_INCOMPAT_PROJECTS) != 0;
-    return INODE_FLAG_ORPHAN | (has_protection ? INODE_FLAGS_PROTECTING : 0) |
+    bool has_maps = (g->feature_incompat & FEATURE_INCOMPAT_SHARED_MAPS) != 0;
+    return INODE_FLAG_ORPHAN | (has_maps ? INODE_FLAG_MAP_TREE | INODE_FLAG_MAP_DYING : 0) |
+           (has_protection ? INODE_FLAGS_PROTECTING : 0) |
            (has_projects ? INODE_FLAG_PROJECT_DOWN : 0);
 }
 
@@ -220,6 +222,26 @@ static const char *inode_broken(const struct format_inode *inode, const struct g
     return NULL;
 }
 
+static const char *map_fields_broken(const struct format_inode *inode,
+                                     const struct inode_disk *disk)
+{
+    static const uint8_t zeros[sizeof(disk->map_root)];
+    bool is_dying = (inode->flags & INODE_FLAG_MAP_DYING) != 0;
+    if ((inode->flags & INODE_FLAG_MAP_TREE) == 0) {
+        bool is_used = is_dying || memcmp(disk->map_root, zeros, sizeof(zeros)) != 0 ||
+                       (inode->unwritten_blocks | inode->counted_end | inode->released_end) != 0;
+        return is_used ? reserved_is_used : NULL;
+    }
+    if (!S_ISREG(inode->mode))
+        return "the inode has a flag that is valid only for files";
+    if (is_dying ? inode->link_count != 0 : inode->released_end != 0)
+        return "the extent map of a file in use is marked as freed";
+    if (inode->counted_end > FORMAT_FILE_SPARE_BLOCK ||
+        inode->released_end > FORMAT_FILE_SPARE_BLOCK)
+        return "a position in the extent map is out of range";
+    return NULL;
+}
+
 static void inode_from_disk(const struct inode_disk *disk, struct format_inode *inode)
 {
     *inode = (struct format_inode){
@@ -244,6 +266,9 @@ static void inode_from_disk(const struct inode_disk *disk, struct format_inode *
         .created = time_decode(&disk->created),
         .claim_generation = le64_get(disk->claim_generation),
         .claim_node_id = le32_get(disk->claim_node_id),
+        .unwritten_blocks = le64_get(disk->unwritten_blocks),
+        .counted_end = le64_get(disk->counted_end),
+        .released_end = le64_get(disk->released_end),
     };
     memcpy(inode->claim_export, disk->claim_export, sizeof(inode->claim_export));
 }
@@ -253,6 +278,8 @@ int format_inode_decode(const struct inode_disk *disk, const struct geometry *g,
 {
     inode_from_disk(disk, inode);
     const char *broken = inode_broken(inode, g);
+    if (broken == NULL)
+        broken = map_fields_broken(inode, disk);
     if (broken == NULL && reserved_is_set(disk, BLOCK_TYPE_INODE))
         broken = reserved_is_used;
     return broken == NULL ? 0 : fail(ERROR_CORRUPT_INODE, reason, broken);

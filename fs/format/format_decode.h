@@ -74,6 +74,7 @@ struct format_inode {
     uint8_t claim_export[16];
     uint64_t claim_generation;
     uint32_t claim_node_id;
+    uint64_t unwritten_blocks, counted_end, released_end;
 };
 
 // -ERROR_CORRUPT_INODE.

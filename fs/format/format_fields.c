@@ -195,6 +195,10 @@ static const struct format_field inode_fields[] = {
     FIELD(inode_disk, claim_generation, FIELD_UNSIGNED),
     FIELD(inode_disk, claim_node_id, FIELD_UNSIGNED),
     FIELD(inode_disk, reserved0, FIELD_RESERVED),
+    FIELD(inode_disk, map_root, FIELD_NODE),
+    FIELD(inode_disk, unwritten_blocks, FIELD_UNSIGNED),
+    FIELD(inode_disk, counted_end, FIELD_UNSIGNED),
+    FIELD(inode_disk, released_end, FIELD_UNSIGNED),
     FIELD(inode_disk, reserved1, FIELD_RESERVED),
     FIELD(inode_disk, root, FIELD_NODE),
 };

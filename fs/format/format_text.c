@@ -63,7 +63,7 @@ const char *format_item_kind_name(unsigned kind)
     static const char *const names[] = {
         [ITEM_INLINE] = "inline",       [ITEM_XATTR] = "xattr", [ITEM_EXTENT] = "extent",
         [ITEM_DIRENT] = "dirent",       [ITEM_FREE] = "free",   [ITEM_ORPHAN] = "orphan",
-        [ITEM_REFERENCE] = "reference", [ITEM_QUOTA] = "quota",
+        [ITEM_REFERENCE] = "reference", [ITEM_QUOTA] = "quota", [ITEM_DEBT] = "debt",
     };
     return NAME_IN(names, kind);
 }

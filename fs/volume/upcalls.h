@@ -40,6 +40,10 @@ struct volume_upcalls {
     // From the allocator: a full group needs a node for its reference tree.
     int (*volume_allow_borrowing)(struct volume *volume);
 
+    // From a clone, which holds no lock yet: 0 if files may get map trees. The volume then durably
+    // has the feature, and every node that uses it knows it.
+    int (*volume_allow_shared_maps)(struct volume *volume);
+
     // From a transaction: open files and quotas follow its changes.
     void (*inode_table_note_change)(struct volume *volume, uint64_t number, uint64_t ticket);
     int (*quota_charge_begin)(struct quota *quota, struct quota_charge *charge);

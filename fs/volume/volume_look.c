@@ -64,7 +64,8 @@ void volume_adopt(struct volume *volume, const struct geometry *now)
 {
     memcpy(volume->geometry.label, now->label, sizeof(now->label));
     volume->geometry.feature_compat = now->feature_compat;
-    volume->geometry.feature_incompat |= now->feature_incompat & FEATURE_INCOMPAT_BORROWING;
+    volume->geometry.feature_incompat |=
+        now->feature_incompat & (FEATURE_INCOMPAT_BORROWING | FEATURE_INCOMPAT_SHARED_MAPS);
     if (volume->luns != NULL && !has_named_luns(volume, now))
         volume->upcalls->volume_luns_look(volume->luns);
     if (now->slot_count > volume->geometry.slot_count)

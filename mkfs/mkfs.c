@@ -99,6 +99,8 @@ static int plan(const struct mkfs_options *options, struct mkfs_luns *luns,
     memcpy(layout->geometry.uuid, options->uuid, sizeof(layout->geometry.uuid));
     mkfs_layout_identify(layout);
     layout->geometry.feature_compat |= FEATURE_COMPAT_SPREAD_COPIES;
+    if (options->allows_shared_maps)
+        layout->geometry.feature_compat |= FEATURE_COMPAT_SHARED_MAPS_ALLOWED;
     why->length = 0;
     return mkfs_luns_name(luns, layout->environment, &layout->geometry, why);
 }

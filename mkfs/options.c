@@ -41,6 +41,11 @@ static const struct cli_option own_options[] = {
                 "between the first and the last are used only up to the size of the smallest. A "
                 "striped LUN cannot be removed without a replacement, and slots can be added only "
                 "if the first LUN has space that is not striped."},
+    {.name = "no-shared-maps",
+     .help = "Do not let clones share extent maps until 'lunfs upgrade' enables that",
+     .details =
+         "By default the first clone of a large file enables it, unless a host with an older "
+         "release has the volume mounted. lunfs 0.3.0 and older cannot use the volume afterwards."},
     {.name = "force",
      .letters = "f",
      .help = "Overwrite another file system, a partition table or an unused lunfs volume"},
@@ -150,6 +155,7 @@ static int take_call(const struct cli_call *call, struct mkfs_options *options)
     *options = (struct mkfs_options){
         .path_count = (uint32_t)call->operand_count,
         .is_striped = cli_has(call, "stripe"),
+        .allows_shared_maps = !cli_has(call, "no-shared-maps"),
         .is_forced = cli_has(call, "force"),
         .hosts_are_fenced = cli_has(call, "hosts-fenced"),
         .is_dry_run = cli_has(call, "dry-run"),

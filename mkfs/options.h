@@ -16,6 +16,7 @@ struct mkfs_options {
     uint32_t slot_count;            // 0: by size
     uint64_t journal_bytes;         // 0: by size
     bool is_striped;                // over all of the LUNs
+    bool allows_shared_maps;
     bool is_forced;
     bool hosts_are_fenced;
     bool is_dry_run;

@@ -9,7 +9,7 @@
 #include "fs/admin/damage.h"
 #include "fs/admin/lun_copier.h"
 #include "fs/admin/space_watch.h"
-#include "fs/admin/volume_borrowing.h"
+#include "fs/admin/volume_features.h"
 #include "fs/admin/volume_luns.h"
 #include "fs/admin/volume_spread.h"
 #include "fs/allocator/allocator.h"
@@ -41,6 +41,7 @@ static const struct volume_upcalls upcalls = {
     .lun_copier_settle = lun_copier_settle,
     .quota_look_again = quota_look_again,
     .volume_allow_borrowing = volume_allow_borrowing,
+    .volume_allow_shared_maps = volume_allow_shared_maps,
     .inode_table_note_change = inode_table_note_change,
     .quota_charge_begin = quota_charge_begin,
     .quota_charge_is_covered = quota_charge_is_covered,

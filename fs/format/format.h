@@ -150,9 +150,11 @@ enum {
     ((uint64_t)FEATURE_RO_COMPAT_QUOTA_BLOCKS | (uint64_t)FEATURE_RO_COMPAT_QUOTAS)
 // Compatible: a program that does not know a bit may use the volume, and leaves the bit as it is.
 enum {
-    FEATURE_COMPAT_SPREAD_COPIES = 1u << 0, // superblock copies in groups (spread_copies.h)
+    FEATURE_COMPAT_SPREAD_COPIES = 1u << 0,       // superblock copies in groups (spread_copies.h)
+    FEATURE_COMPAT_SHARED_MAPS_ALLOWED = 1u << 1, // a clone may set FEATURE_INCOMPAT_SHARED_MAPS
 };
-#define FEATURE_COMPAT_KNOWN ((uint64_t)FEATURE_COMPAT_SPREAD_COPIES)
+#define FEATURE_COMPAT_KNOWN                                                                       \
+    ((uint64_t)FEATURE_COMPAT_SPREAD_COPIES | (uint64_t)FEATURE_COMPAT_SHARED_MAPS_ALLOWED)
 
 enum {
     SUPERBLOCK_STATE_NEEDS_FSCK = 1u << 0, // a repair was cut off: the volume is not mounted
@@ -287,10 +289,12 @@ enum heartbeat_state {
 // Feature bit in `boot_ns`: its low 32 bits are the writer's I/O bound in milliseconds, and the
 // writer may renew a lease that has expired (rule 47). The bound is not in `reserved` because the
 // fsck and the scrub of older releases report reserved bytes that are in use as damage.
-#define HEARTBEAT_HAS_BOUND       (UINT64_C(1) << 63)
-#define HEARTBEAT_IO_UNBOUNDED    UINT32_MAX
+#define HEARTBEAT_HAS_BOUND         (UINT64_C(1) << 63)
+#define HEARTBEAT_IO_UNBOUNDED      UINT32_MAX
 // Another one there: the writer knows FEATURE_INCOMPAT_BORROWING (rule 88). No clock reaches it.
-#define HEARTBEAT_KNOWS_BORROWING (UINT64_C(1) << 62)
+#define HEARTBEAT_KNOWS_BORROWING   (UINT64_C(1) << 62)
+// The same for FEATURE_INCOMPAT_SHARED_MAPS (rule 95).
+#define HEARTBEAT_KNOWS_SHARED_MAPS (UINT64_C(1) << 61)
 
 struct heartbeat_disk {
     struct block_header_disk header; // 0    owner: the slot

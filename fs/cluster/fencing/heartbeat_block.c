@@ -48,7 +48,8 @@ void heartbeat_encode(uint8_t *block, const struct geometry *geometry, uint32_t 
     disk->beat = le64_make(content->beat);
     disk->lamport = le64_make(content->lamport);
     disk->boot_ns =
-        le64_make(boot_word(content) | (content->lacks_borrowing ? 0 : HEARTBEAT_KNOWS_BORROWING));
+        le64_make(boot_word(content) | (content->lacks_borrowing ? 0 : HEARTBEAT_KNOWS_BORROWING) |
+                  (content->lacks_shared_maps ? 0 : HEARTBEAT_KNOWS_SHARED_MAPS));
     disk->wall_ns = le64_make((uint64_t)content->wall_ns);
     disk->state = le32_make((uint32_t)content->state);
     disk->node_id = le32_make(content->node_id);
@@ -89,7 +90,8 @@ int heartbeat_decode(const uint8_t *block, const struct geometry *geometry, uint
         .beat_ms = le32_get(disk->beat_ms),
     };
     content->lacks_borrowing = (content->boot_ns & HEARTBEAT_KNOWS_BORROWING) == 0;
-    content->boot_ns &= ~HEARTBEAT_KNOWS_BORROWING;
+    content->lacks_shared_maps = (content->boot_ns & HEARTBEAT_KNOWS_SHARED_MAPS) == 0;
+    content->boot_ns &= ~(HEARTBEAT_KNOWS_BORROWING | HEARTBEAT_KNOWS_SHARED_MAPS);
     if ((content->boot_ns & HEARTBEAT_HAS_BOUND) != 0) {
         content->io_max_ms = (uint32_t)content->boot_ns;
         content->boot_ns &= ~(HEARTBEAT_HAS_BOUND | UINT32_MAX);

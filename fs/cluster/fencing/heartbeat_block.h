@@ -23,8 +23,9 @@ struct heartbeat_content {
     int64_t wall_ns;
     enum heartbeat_state state;
     uint32_t node_id, lease_ms, beat_ms;
-    uint32_t io_max_ms;   // 0: not published; HEARTBEAT_IO_UNBOUNDED
-    bool lacks_borrowing; // the writer is of a release before HEARTBEAT_KNOWS_BORROWING
+    uint32_t io_max_ms;     // 0: not published; HEARTBEAT_IO_UNBOUNDED
+    bool lacks_borrowing;   // the writer is of a release before HEARTBEAT_KNOWS_BORROWING
+    bool lacks_shared_maps; // ... before HEARTBEAT_KNOWS_SHARED_MAPS
     uint8_t cluster_id[16];
     char node_name[FORMAT_NODE_NAME_BYTES];
 };

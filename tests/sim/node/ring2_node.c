@@ -82,6 +82,7 @@ void ring2_format(struct world *world, struct sim_disk *disk, const struct ring2
     log_init_null(&log);
     world_node_init(&node, world);
     CHECK(mkfs_geometry_plan(&request, &formatting.layout.geometry, &why) == 0);
+    formatting.layout.geometry.feature_compat |= FEATURE_COMPAT_SHARED_MAPS_ALLOWED;
     formatting.layout.device = sim_disk_attach(disk, "mkfs");
     formatting.layout.environment = &node.environment;
     formatting.layout.log = &log;

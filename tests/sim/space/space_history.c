@@ -128,6 +128,7 @@ static void set_old_node(struct space_world *w, bool is_there)
     const struct heartbeat_content beat = {.state = is_there ? HEARTBEAT_RUNNING : HEARTBEAT_FREE,
                                            .version = 1,
                                            .lacks_borrowing = true,
+                                           .lacks_shared_maps = true,
                                            .node_name = "old"};
     uint8_t *block = block_buffer_new(BLOCK_BYTES);
     if (w->has_old_node && has_borrowed(w))

@@ -160,6 +160,13 @@ static bool put_back(const struct check *check, void *buffer)
     return block_is_ours(check, buffer) && flipped_bit_put_back(buffer);
 }
 
+static int verify(const struct block_header_disk *header, struct block_expectation expected)
+{
+    if (expected.owner == BLOCK_READER_ANY_OWNER)
+        expected.owner = le64_get(header->owner);
+    return format_block_verify(header, &expected);
+}
+
 static int read_and_verify(struct block_reader *reader, const struct block_expectation *expected,
                            void *buffer)
 {
@@ -169,7 +176,7 @@ static int read_and_verify(struct block_reader *reader, const struct block_expec
         result = block_reader_read(reader, expected->address, buffer);
         if (result < 0)
             return result;
-        result = format_block_verify(buffer, expected);
+        result = verify(buffer, *expected);
     } while (result < 0 && --tries > 0);
     return result;
 }
@@ -186,7 +193,7 @@ int block_reader_read_verified(struct block_reader *reader, enum block_type type
     };
     int result = read_and_verify(reader, &expected, buffer);
     if (result < 0 && error_is_check(result) && put_back(check, buffer) &&
-        format_block_verify(buffer, &expected) == 0) {
+        verify(buffer, expected) == 0) {
         report_flipped(check, block);
         result = 0;
     }

@@ -13,6 +13,8 @@
 struct block_reader;
 struct check;
 
+#define BLOCK_READER_ANY_OWNER UINT64_MAX // of a shared node
+
 struct block_reader *block_reader_new(struct check *check);
 void block_reader_free(struct block_reader *reader);
 

@@ -34,6 +34,8 @@
 #include "base/text.h"
 #include "fs/check/change_log.h"
 #include "fs/check/check_options.h"
+#include "fs/check/compact/block_set.h"
+#include "fs/check/compact/subtree_cache.h"
 #include "fs/check/inode_table.h"
 #include "fs/check/overlaps.h"
 #include "fs/check/problem.h"
@@ -148,6 +150,9 @@ struct check {
     struct quota_sums quotas;     // of owners; only records if quotas are off
     struct block_numbers flipped; // blocks with one wrong bit
     struct stray_leaves strays;
+    struct block_set shared_nodes; // of map trees: what they own is in `space`
+    struct subtree_cache subtrees;
+    bool has_map_trees;
     uint64_t file_count, directory_count, orphan_count;
     bool has_lost_names; // in this round or one before: directories were damaged
 
@@ -165,6 +170,10 @@ static inline struct problems *check_contradictions(struct check *check)
 {
     return check->online != NULL ? &check->online->suspicions : &check->problems;
 }
+// format_inode_decode, but a map tree is accepted without its feature. The superblock in use may be
+// an older copy, or a scrub may have read it before the feature was set.
+int check_decode_inode(const struct check *check, const struct inode_disk *disk,
+                       struct format_inode *inode, const char **reason);
 // Whether what was found so far may be put right.
 bool check_may_repair(const struct check *check);
 // In all groups, by the free blocks that were found in them.

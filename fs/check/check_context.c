@@ -64,6 +64,16 @@ void check_tell(struct check *check, const char *format, ...)
     va_end(arguments);
 }
 
+int check_decode_inode(const struct check *check, const struct inode_disk *disk,
+                       struct format_inode *inode, const char **reason)
+{
+    if ((le32_get(disk->flags) & INODE_FLAG_MAP_TREE) == 0)
+        return format_inode_decode(disk, &check->geometry, inode, reason);
+    struct geometry with_maps = check->geometry;
+    with_maps.feature_incompat |= FEATURE_INCOMPAT_SHARED_MAPS;
+    return format_inode_decode(disk, &with_maps, inode, reason);
+}
+
 bool check_may_repair(const struct check *check)
 {
     return !check->options->no_changes && check->claim.is_held && check->claim_error == 0 &&

@@ -22,6 +22,7 @@ enum {
     INODE_SEEN_ON_WAY = 1u << 11,  // while the way to the root is looked for
     INODE_SEEN_HAS_WAY = 1u << 12, // ... and was found, or will be once lost ones are named
     INODE_SEEN_KEPT = 1u << 13,    // a directory that has its one entry (repair)
+    INODE_SEEN_MAP_TREE = 1u << 14,
 };
 
 struct inode_record {

@@ -35,15 +35,26 @@ static int compare_ends(const void *a, const void *b)
     return *x < *y ? -1 : *x > *y;
 }
 
-// The ends of all shared runs, ascending; how many there are.
+static bool is_counted(const struct space_run *run)
+{
+    enum space_use use = space_run_use(run);
+    return use == SPACE_SHARED || use == SPACE_SHARED_TREE || use == SPACE_DEBT;
+}
+
+static bool is_debt(const struct space_run *run)
+{
+    return space_run_use(run) == SPACE_DEBT;
+}
+
+// The ends of all counted runs, ascending, each doubled and plus 1 for a debt; how many there are.
 static uint32_t list_ends(const struct space_group *group, uint64_t **ends)
 {
     uint32_t count = 0;
     *ends = memory_new(((size_t)group->run_count + 1) * sizeof(**ends));
     for (uint32_t i = 0; i < group->run_count; i++) {
         const struct space_run *run = &group->runs[i];
-        if (space_run_use(run) == SPACE_SHARED)
-            (*ends)[count++] = (uint64_t)run->start + run->count;
+        if (is_counted(run))
+            (*ends)[count++] = ((uint64_t)run->start + run->count) * 2 + is_debt(run);
     }
     qsort(*ends, count, sizeof(**ends), compare_ends);
     return count;
@@ -52,57 +63,64 @@ static uint32_t list_ends(const struct space_group *group, uint64_t **ends)
 // Runs begin and end one after the other; between two such events the number of owners is the same.
 void reference_runs_of_files(const struct space_group *group, struct reference_runs *runs)
 {
-    uint64_t *ends, at = 0, owners = 0;
+    uint64_t *ends, at = 0, open[2] = {0, 0}; // owners, debts
     uint32_t end_count = list_ends(group, &ends), end = 0;
     *runs = (struct reference_runs){.count = 0};
     for (uint32_t i = 0; end < end_count;) {
-        while (i < group->run_count && space_run_use(&group->runs[i]) != SPACE_SHARED)
+        while (i < group->run_count && !is_counted(&group->runs[i]))
             i++;
-        bool begins = i < group->run_count && group->runs[i].start < ends[end];
-        uint64_t next = begins ? group->runs[i].start : ends[end];
-        if (owners > 1 && next > at)
+        bool begins = i < group->run_count && group->runs[i].start < ends[end] / 2;
+        uint64_t next = begins ? group->runs[i].start : ends[end] / 2;
+        uint64_t owners = open[0] > open[1] ? open[0] - open[1] : 0;
+        if (next > at && (owners > 1 || (owners == 0 && open[1] > 0)))
             reference_runs_add(runs, at, next - at, owners);
         at = next;
         if (begins)
-            owners++, i++;
+            open[is_debt(&group->runs[i++])]++;
         else
-            owners--, end++;
+            open[ends[end++] % 2]--;
     }
     free(ends);
 }
 
 // --- comparing -----------------------------------------------------------------------------------
 
-struct look {
-    const struct reference_runs *runs;
-    uint32_t next; // the first run that ends behind the place
-};
-
 // The owners at a place, and where that changes.
-static uint64_t owners_at(struct look *look, uint64_t place, uint64_t *until)
+static uint64_t owners_at(const struct reference_runs *runs, uint64_t place, uint64_t *until)
 {
-    const struct reference_runs *runs = look->runs;
-    while (look->next < runs->count &&
-           (uint64_t)runs->runs[look->next].start + runs->runs[look->next].count <= place)
-        look->next++;
-    if (look->next == runs->count) {
+    uint32_t next = 0; // the first run that ends behind the place
+    for (uint32_t high = runs->count; next < high;) {
+        uint32_t middle = next + (high - next) / 2;
+        if ((uint64_t)runs->runs[middle].start + runs->runs[middle].count <= place)
+            next = middle + 1;
+        else
+            high = middle;
+    }
+    if (next == runs->count) {
         *until = UINT64_MAX;
         return 1;
     }
-    const struct reference_run *run = &runs->runs[look->next];
+    const struct reference_run *run = &runs->runs[next];
     bool is_inside = run->start <= place;
     *until = is_inside ? (uint64_t)run->start + run->count : run->start;
     return is_inside ? run->owners : 1;
 }
 
+bool reference_runs_have_ownerless(const struct reference_runs *runs, uint64_t start, uint64_t end)
+{
+    while (start < end) {
+        if (owners_at(runs, start, &start) == 0)
+            return true;
+    }
+    return false;
+}
+
 bool reference_runs_differ(const struct reference_runs *a, const struct reference_runs *b,
                            uint64_t from, struct reference_difference *difference)
 {
-    struct look looks[2] = {{a, 0}, {b, 0}};
     while (from != UINT64_MAX) {
         uint64_t until[2];
-        uint64_t owners[2] = {owners_at(&looks[0], from, &until[0]),
-                              owners_at(&looks[1], from, &until[1])};
+        uint64_t owners[2] = {owners_at(a, from, &until[0]), owners_at(b, from, &until[1])};
         uint64_t end = until[0] < until[1] ? until[0] : until[1];
         if (owners[0] != owners[1]) {
             *difference = (struct reference_difference){from, end, {owners[0], owners[1]}};

@@ -11,7 +11,7 @@ struct space_group;
 struct reference_run {
     uint32_t start; // from the group's first block
     uint32_t count;
-    uint64_t owners; // 2 at least
+    uint64_t owners; // 2 at least; 0: debts cancel all its owners, which is wrong
 };
 
 // Ascending, without overlaps; what no run covers has one owner at most.
@@ -25,8 +25,10 @@ void reference_runs_deinit(struct reference_runs *runs);
 void reference_runs_add(struct reference_runs *runs, uint64_t start, uint64_t count,
                         uint64_t owners);
 
-// What the shared data in a sorted group add up to. `runs` is set anew.
+// What the shared blocks and the debts in a sorted group add up to. `runs` is set anew.
 void reference_runs_of_files(const struct space_group *group, struct reference_runs *runs);
+
+bool reference_runs_have_ownerless(const struct reference_runs *runs, uint64_t start, uint64_t end);
 
 // The first blocks at or behind `from` of which the two say something else; false: there are none.
 struct reference_difference {

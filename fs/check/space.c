@@ -26,6 +26,8 @@ const char *space_use_name(enum space_use use)
         [SPACE_SHARED] = "shared data of inode",
         [SPACE_ASIDE] = "space for the data of removed LUN",
         [SPACE_LENT] = "reference count tree of group",
+        [SPACE_SHARED_TREE] = "shared extent map of inode",
+        [SPACE_DEBT] = "pending reference of inode",
     };
     return names[use];
 }
@@ -74,7 +76,9 @@ void space_add(struct space *space, uint64_t block, uint64_t count, enum space_u
     CHECK(count <= geometry_ag_block_count(space->geometry, ag) - start);
     struct space_group *group = &space->groups[ag];
     uint64_t owner_and_use = owner << 8 | use;
-    if (use != SPACE_FREE)
+    group->has_shared_data |= use == SPACE_SHARED;
+    group->has_shared_nodes |= use == SPACE_SHARED_TREE;
+    if (use != SPACE_FREE && use != SPACE_DEBT)
         space->used_block_count += count;
     struct space_run *last = group->run_count > 0 ? &group->runs[group->run_count - 1] : NULL;
     if (last != NULL && last->owner_and_use == owner_and_use &&

@@ -18,12 +18,14 @@ enum space_use {
     SPACE_INODE = 4,
     SPACE_TREE = 5, // a node of an inode's tree
     SPACE_DATA = 6,
-    SPACE_ORPHAN_TREE = 7, // a node of a slot's orphan list; the owner is the slot
-    SPACE_QUOTA_TREE = 8,  // a node of a slot's quota bucket; likewise
-    SPACE_SLOT = 9,        // an added slot, its journal included; likewise
-    SPACE_SHARED = 10,     // data that others may own, too
-    SPACE_ASIDE = 11,      // set aside for an indirect LUN; the owner is its number
-    SPACE_LENT = 12,       // a node of another group's reference tree; the owner is that group
+    SPACE_ORPHAN_TREE = 7,  // a node of a slot's orphan list; the owner is the slot
+    SPACE_QUOTA_TREE = 8,   // a node of a slot's quota bucket; likewise
+    SPACE_SLOT = 9,         // an added slot, its journal included; likewise
+    SPACE_SHARED = 10,      // data that others may own, too
+    SPACE_ASIDE = 11,       // set aside for an indirect LUN; the owner is its number
+    SPACE_LENT = 12,        // a node of another group's reference tree; the owner is that group
+    SPACE_SHARED_TREE = 13, // a pointer to a shared node, with the first inode that has reached it
+    SPACE_DEBT = 14,        // one owner of these shared blocks is not counted yet
 };
 
 // "the reserve of group 3", "data of inode 8241"
@@ -44,6 +46,7 @@ struct space_group {
     bool is_unreadable; // its header or free tree is damaged: what is free is not known
     bool needs_rebuild; // its free tree is not what it should be
     bool has_borrowed;  // its reference tree has nodes in other groups
+    bool has_shared_data, has_shared_nodes;
 };
 
 struct space {

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "fs/check/check.h"
 #include "fs/check/passes/directory_entries.h"
+#include "fs/check/passes/inode_map.h"
 #include "fs/check/passes/inode_path.h"
 #include "fs/check/tree_walk.h"
 
@@ -38,7 +39,7 @@ bool inode_items_node(struct tree_walk *walk, uint64_t block)
 
 // Added slots and indirect LUNs have their space in a file without a name until the superblock says
 // that they are there. From then on the file's end leaves it to them.
-static void add_space(struct inode_items *items, const struct format_extent *extent)
+void inode_items_add_space(struct inode_items *items, const struct format_extent *extent)
 {
     enum space_use use = (extent->flags & EXTENT_SHARED) != 0 ? SPACE_SHARED : SPACE_DATA;
     uint64_t block = extent->start_block, count = extent->block_count;
@@ -86,25 +87,42 @@ static void report_cut(struct inode_items *items, uint64_t block, const struct f
                    (ull)(kept->file_block + kept->block_count) * BLOCK_BYTES, path.bytes);
 }
 
+bool inode_items_read_extent(struct inode_items *items, uint64_t block,
+                             const struct format_item *item, struct format_extent *extent,
+                             uint32_t *cut_count)
+{
+    const char *reason = NULL;
+    if (inode_items_decode_extent(items->check, item, extent, cut_count, &reason) < 0) {
+        problem_report(&items->check->problems, PROBLEM_EXTENT, block, "inode %llu: %s",
+                       (ull)items->number, reason);
+        return false;
+    }
+    if (*cut_count > 0)
+        report_cut(items, block, extent, *cut_count);
+    return true;
+}
+
+bool inode_items_follow(struct inode_items *items, uint64_t block,
+                        const struct format_extent *extent, uint64_t *end)
+{
+    bool follows = extent->file_block >= *end;
+    if (!follows)
+        problem_report(&items->check->problems, PROBLEM_EXTENT_OVERLAP, block,
+                       "inode %llu, file block %llu", (ull)items->number, (ull)extent->file_block);
+    *end = extent->file_block + extent->block_count;
+    return follows;
+}
+
 static void take_extent(struct inode_items *items, uint64_t block, const struct format_item *item)
 {
     struct format_extent extent;
-    const char *reason = NULL;
     uint32_t cut_count;
-    if (inode_items_decode_extent(items->check, item, &extent, &cut_count, &reason) < 0) {
-        problem_report(&items->check->problems, PROBLEM_EXTENT, block, "inode %llu: %s",
-                       (ull)items->number, reason);
+    if (!inode_items_read_extent(items, block, item, &extent, &cut_count))
         return;
-    }
-    if (cut_count > 0)
-        report_cut(items, block, &extent, cut_count);
-    if (extent.file_block < items->extents_end)
-        problem_report(&items->check->problems, PROBLEM_EXTENT_OVERLAP, block,
-                       "inode %llu, file block %llu", (ull)items->number, (ull)extent.file_block);
-    items->extents_end = extent.file_block + extent.block_count;
+    inode_items_follow(items, block, &extent, &items->extents_end);
     if (extent.file_block < FORMAT_FILE_SPARE_BLOCK)
         items->extent_blocks += (uint64_t)extent.block_count + cut_count;
-    add_space(items, &extent);
+    inode_items_add_space(items, &extent);
 }
 
 // --- inline content --------------------------------------------------------------------------
@@ -154,7 +172,7 @@ static void compare_inline(struct inode_items *items)
         reason = "the length of the symbolic link's target differs from the inode size";
     else if (items->inline_bytes > inode->size)
         reason = "the inline data is longer than the file";
-    else if (items->inline_bytes > 0 && items->extent_blocks > 0)
+    else if (items->inline_bytes > 0 && (items->extent_blocks > 0 || items->has_map_extents))
         reason = "the file has both inline data and extents";
     else if (S_ISREG(inode->mode) && items->inline_bytes > 0 && inode->size > TREE_VALUE_BYTES_MAX)
         reason = "the file is too large to have inline data";
@@ -242,15 +260,19 @@ static void compare_xattrs(const struct inode_items *items)
 
 // --- all kinds -------------------------------------------------------------------------------
 
-static bool kind_fits(uint8_t kind, uint32_t mode)
+static bool kind_fits(const struct format_key *key, const struct format_inode *inode)
 {
-    switch (kind) {
+    uint32_t mode = inode->mode;
+    bool has_map = (inode->flags & INODE_FLAG_MAP_TREE) != 0;
+    switch (key->kind) {
     case ITEM_XATTR:
         return true;
     case ITEM_INLINE:
         return S_ISREG(mode) || S_ISLNK(mode);
     case ITEM_EXTENT:
-        return S_ISREG(mode);
+        return S_ISREG(mode) && (!has_map || key->major >= FORMAT_FILE_SPARE_BLOCK);
+    case ITEM_DEBT:
+        return has_map;
     case ITEM_DIRENT:
         return S_ISDIR(mode);
     default:
@@ -260,7 +282,7 @@ static bool kind_fits(uint8_t kind, uint32_t mode)
 
 bool inode_items_judge(struct inode_items *items, uint64_t block, const struct format_item *item)
 {
-    bool fits = kind_fits(item->key.kind, items->inode.mode);
+    bool fits = kind_fits(&item->key, &items->inode);
     if (!fits)
         problem_report(&items->check->problems, PROBLEM_ITEM_KIND, block, "inode %llu, kind %u",
                        (ull)items->number, item->key.kind);
@@ -280,18 +302,24 @@ bool inode_items_item(struct tree_walk *walk, uint64_t block, const struct forma
         take_extent(items, block, item);
     else if (item->key.kind == ITEM_DIRENT)
         directory_entries_take(items, block, item);
+    else if (item->key.kind == ITEM_DEBT)
+        inode_map_take_debt(items, block, item);
     return true;
 }
 
 void inode_items_end(struct inode_items *items)
 {
-    uint64_t block_count = items->node_count + items->extent_blocks;
+    uint64_t block_count = items->node_count + items->extent_blocks + items->map_blocks;
     compare_inline(items);
     compare_xattrs(items);
     if (block_count != items->inode.block_count)
         problem_report(&items->check->problems, PROBLEM_BLOCK_COUNT, items->number,
                        "inode %llu: recorded %llu, counted %llu", (ull)items->number,
                        (ull)items->inode.block_count, (ull)block_count);
+    if (items->unwritten_blocks != items->inode.unwritten_blocks)
+        problem_report(&items->check->problems, PROBLEM_UNWRITTEN_COUNT, items->number,
+                       "inode %llu: recorded %llu, counted %llu", (ull)items->number,
+                       (ull)items->inode.unwritten_blocks, (ull)items->unwritten_blocks);
     if (S_ISDIR(items->inode.mode) && items->entry_count != items->inode.size)
         problem_report(&items->check->problems, PROBLEM_DIRECTORY_SIZE, items->number,
                        "inode %llu: recorded %llu, counted %llu", (ull)items->number,

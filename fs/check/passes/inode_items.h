@@ -23,7 +23,9 @@ struct inode_items {
 
     uint64_t node_count; // blocks of the tree
     uint64_t extent_blocks;
-    uint64_t extents_end; // file block behind the last extent
+    uint64_t extents_end;                  // file block behind the last extent
+    uint64_t map_blocks, unwritten_blocks; // what the map tree adds to the inode's two counts
+    bool has_map_extents;
     uint64_t inline_bytes;
     uint32_t inline_chunks;
     bool inline_is_broken;
@@ -58,5 +60,13 @@ bool inode_items_judge(struct inode_items *items, uint64_t block, const struct f
 int inode_items_decode_extent(const struct check *check, const struct format_item *item,
                               struct format_extent *extent, uint32_t *cut_count,
                               const char **reason);
+// The same, and reports what is wrong with the item in `block`. False: it is no extent.
+bool inode_items_read_extent(struct inode_items *items, uint64_t block,
+                             const struct format_item *item, struct format_extent *extent,
+                             uint32_t *cut_count);
+// Moves `*end` behind the extent. False, and reported, if the extent begins before it.
+bool inode_items_follow(struct inode_items *items, uint64_t block,
+                        const struct format_extent *extent, uint64_t *end);
+void inode_items_add_space(struct inode_items *items, const struct format_extent *extent);
 // After the walk: compares the sums. Not called if the tree is damaged.
 void inode_items_end(struct inode_items *items);

@@ -16,6 +16,7 @@
 #include "fs/check/chunk_cache.h"
 #include "fs/check/passes/directory_entries.h"
 #include "fs/check/passes/inode_items.h"
+#include "fs/check/passes/inode_map.h"
 #include "fs/check/passes/inode_path.h"
 #include "fs/check/passes/passes.h"
 #include "fs/check/tree_walk.h"
@@ -37,7 +38,7 @@ static bool read_inode(struct check *check, struct inode_record *record, struct 
                        error_text(result), (ull)record->linked_from);
         return false;
     }
-    if (format_inode_decode(disk, &check->geometry, inode, &reason) < 0) {
+    if (check_decode_inode(check, disk, inode, &reason) < 0) {
         record->seen |= INODE_SEEN_BAD_FIELDS;
         problem_report(&check->problems, PROBLEM_INODE_FIELDS, number, "%s (directory %llu)",
                        reason, (ull)record->linked_from);
@@ -72,6 +73,10 @@ static void take_fields(struct check *check, struct inode_record *record,
     record->seen |= INODE_SEEN_VALID;
     if (S_ISDIR(inode->mode))
         record->seen |= INODE_SEEN_DIRECTORY;
+    if (inode->flags & INODE_FLAG_MAP_TREE) {
+        record->seen |= INODE_SEEN_MAP_TREE;
+        check->has_map_trees = true;
+    }
     if (inode->flags & INODE_FLAG_ORPHAN)
         record->seen |= INODE_SEEN_ORPHAN;
     if (S_ISDIR(inode->mode))
@@ -105,7 +110,8 @@ static void walk_tree(struct check *check, const struct inode_disk *disk,
     };
     uint64_t before = problem_count(&check->problems);
     tree_walk_run(&walk);
-    if (!walk.is_damaged)
+    bool is_map_whole = !(inode->flags & INODE_FLAG_MAP_TREE) || inode_map_walk(items, disk);
+    if (!walk.is_damaged && is_map_whole)
         inode_items_end(items);
     else if (check->options->may_shrink && !check->problems.is_silent)
         tell_path(check, inode->number);

@@ -4,6 +4,7 @@
 // Leaves the runs sorted, for the repair.
 #include "base/plural.h"
 #include "fs/check/check.h"
+#include "fs/check/passes/inode_map.h"
 #include "fs/check/passes/passes.h"
 
 typedef unsigned long long ull;
@@ -28,6 +29,21 @@ static void rebuild_borrower(struct check *check, const struct space_run *run)
         check->space.groups[space_run_owner(run)].needs_rebuild = true;
 }
 
+static void rebuild_owner(struct check *check, const struct space_run *run)
+{
+    inode_table_find(&check->inodes, space_run_owner(run))->seen |= INODE_SEEN_BAD_TREE;
+}
+
+static bool report_unmarked(struct check *check, uint64_t block, const struct space_run *own,
+                            const struct space_run *shared)
+{
+    if (space_run_use(own) != SPACE_TREE || space_run_use(shared) != SPACE_SHARED_TREE)
+        return false;
+    rebuild_owner(check, own);
+    inode_map_report_mark(check, space_run_owner(own), block);
+    return true;
+}
+
 static void report_overlap(const struct sweep *sweep, const struct space_run *before,
                            const struct space_run *run, uint64_t count)
 {
@@ -35,6 +51,8 @@ static void report_overlap(const struct sweep *sweep, const struct space_run *be
     bool is_free = is_the_groups(before) || is_the_groups(run);
     uint64_t block = sweep->first_block + run->start;
     check->space.groups[sweep->ag].needs_rebuild = true;
+    if (report_unmarked(check, block, before, run) || report_unmarked(check, block, run, before))
+        return;
     rebuild_borrower(check, before);
     rebuild_borrower(check, run);
     if (!is_free)
@@ -73,9 +91,9 @@ static uint64_t end_of(const struct space_run *run)
     return (uint64_t)run->start + run->count;
 }
 
-// Those that reach furthest so far: of shared data, and of all else.
+// Those that reach furthest so far: of shared data, of shared nodes, and of all else.
 struct furthest {
-    const struct space_run *shared, *alone;
+    const struct space_run *shared, *nodes, *alone;
 };
 
 // What comes next must not overlap what is somebody's alone, and nothing if it is that itself.
@@ -88,6 +106,8 @@ static void look_for_overlap(struct sweep *sweep, const struct space_group *grou
         add_earlier(sweep, group, index);
     if (!is_shared && end_of(furthest->shared) > end_of(before))
         before = furthest->shared;
+    if (space_run_use(run) != SPACE_SHARED_TREE && end_of(furthest->nodes) > end_of(before))
+        before = furthest->nodes;
     uint64_t end = end_of(before) < end_of(run) ? end_of(before) : end_of(run);
     if (end > run->start)
         report_overlap(sweep, before, run, end - run->start);
@@ -97,11 +117,15 @@ static void sweep_runs(struct sweep *sweep, const struct space_group *group)
 {
     uint64_t covered = 0; // everything below is accounted for
     static const struct space_run none;
-    struct furthest furthest = {&none, &none};
+    struct furthest furthest = {&none, &none, &none};
     for (uint32_t i = 0; i < group->run_count; i++) {
         const struct space_run *run = &group->runs[i];
-        const struct space_run **reached =
-            space_run_use(run) == SPACE_SHARED ? &furthest.shared : &furthest.alone;
+        enum space_use use = space_run_use(run);
+        if (use == SPACE_DEBT)
+            continue;
+        const struct space_run **reached = use == SPACE_SHARED        ? &furthest.shared
+                                           : use == SPACE_SHARED_TREE ? &furthest.nodes
+                                                                      : &furthest.alone;
         look_for_overlap(sweep, group, i, &furthest);
         if (run->start > covered && !group->is_unreadable)
             report_leak(sweep, covered, run->start - covered);
@@ -115,13 +139,29 @@ static void sweep_runs(struct sweep *sweep, const struct space_group *group)
         report_leak(sweep, covered, block_count - covered);
 }
 
+static void check_debts(const struct sweep *sweep, const struct space_group *group,
+                        const struct reference_runs *files)
+{
+    for (uint32_t i = 0; i < group->run_count; i++) {
+        const struct space_run *run = &group->runs[i];
+        if (space_run_use(run) != SPACE_DEBT ||
+            !reference_runs_have_ownerless(files, run->start, end_of(run)))
+            continue;
+        rebuild_owner(sweep->check, run);
+        inode_map_report_debt(sweep->check, space_run_owner(run), sweep->first_block + run->start,
+                              "it covers blocks that the file does not have");
+    }
+}
+
 // The owners that the group counts, against the files that have the blocks.
 static void compare_references(struct sweep *sweep, struct space_group *group)
 {
     struct reference_runs files;
     struct reference_difference found;
     reference_runs_of_files(group, &files);
-    for (uint64_t from = 0; reference_runs_differ(&group->references, &files, from, &found);
+    check_debts(sweep, group, &files);
+    for (uint64_t from = 0;
+         !group->is_unreadable && reference_runs_differ(&group->references, &files, from, &found);
          from = found.end) {
         group->needs_rebuild = true;
         problem_report(
@@ -143,24 +183,17 @@ static void report_uninitialised(const struct sweep *sweep, const struct space_g
 static void sweep_group(struct sweep *sweep, struct space_group *group)
 {
     sweep_runs(sweep, group);
-    if (!group->is_unreadable)
-        compare_references(sweep, group);
-}
-
-static bool has_shared(const struct space_group *group)
-{
-    for (uint32_t i = 0; i < group->run_count; i++) {
-        if (space_run_use(&group->runs[i]) == SPACE_SHARED)
-            return true;
-    }
-    return false;
+    compare_references(sweep, group);
 }
 
 void pass5_feature(struct check *check)
 {
+    if (check->has_map_trees && !(check->geometry.feature_incompat & FEATURE_INCOMPAT_SHARED_MAPS))
+        problem_report(&check->problems, PROBLEM_MAPS_UNSAID, FORMAT_SUPERBLOCK_BLOCK,
+                       "an inode has a map tree");
     bool is_said = (check->geometry.feature_incompat & FEATURE_INCOMPAT_CLONES) != 0;
     for (uint32_t ag = 0; ag < check->geometry.ag_count && !is_said; ag++) {
-        if (!has_shared(&check->space.groups[ag]))
+        if (!check->space.groups[ag].has_shared_data)
             continue;
         problem_report(&check->problems, PROBLEM_CLONES_UNSAID, FORMAT_SUPERBLOCK_BLOCK,
                        "first found in group %u", ag);

@@ -18,6 +18,9 @@ void check_forget_round(struct check *check)
     overlaps_deinit(&check->overlaps);
     inode_table_deinit(&check->inodes);
     quota_sums_deinit(&check->quotas);
+    block_set_deinit(&check->shared_nodes);
+    subtree_cache_deinit(&check->subtrees);
+    check->has_map_trees = false;
     free(check->groups);
     free(check->flipped.numbers);
     free(check->strays.leaves);

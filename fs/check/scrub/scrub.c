@@ -316,6 +316,7 @@ static int look_again(struct scrub *scrub, size_t index, struct inode_record rec
     bool is_root = (record.seen & INODE_SEEN_ROOT) != 0;
     forget(scrub, &scrub->check.problems, &scrub->findings);
     scrub->has_met_change = true; // or damage; either way the inode is counted twice
+    subtree_cache_deinit(&scrub->check.subtrees); // a node may have been reused
     int result = take_all(scrub, objects, is_root ? 1 : 2);
     if (result != 0)
         return result;
@@ -421,15 +422,7 @@ void scrub_free(struct scrub *scrub)
     forget(scrub, &check->problems, &scrub->findings);
     forget(scrub, &scrub->online.suspicions, &scrub->suspicions);
     read_set_deinit(&scrub->online.read_set);
-    lun_tables_deinit(&check->lun_tables);
-    quota_sums_deinit(&check->quotas);
-    overlaps_deinit(&check->overlaps);
-    free(check->groups);
-    free(check->flipped.numbers);
-    inode_table_deinit(&check->inodes);
-    space_deinit(&check->space);
-    block_reader_free(check->reader);
-    change_log_deinit(&check->changes);
+    check_deinit(check);
     free(scrub);
 }
 

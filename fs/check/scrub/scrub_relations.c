@@ -133,6 +133,12 @@ static int compare_space(struct scrub *scrub, const struct changes *changes, uin
     int result = 0;
     scrub_begin(scrub, "space", group_count);
     pass5_feature(check);
+    for (uint32_t ag = 0; ag < group_count; ag++) {
+        const struct space_group *group = &check->space.groups[ag];
+        if (group->has_shared_nodes &&
+            (group->is_initialised ? changes->of_groups[ag] : changes->of_map))
+            return 0; // what such a node owns, in any group, may have been counted twice
+    }
     for (uint32_t ag = 0; ag < group_count && result == 0; ag++) {
         bool is_in_use = check->space.groups[ag].is_initialised;
         scrub->status.done = ag;

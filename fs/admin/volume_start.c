@@ -16,6 +16,7 @@
 #include "fs/allocator/allocator_discard.h"
 #include "fs/cache/cache.h"
 #include "fs/files/inode_table.h"
+#include "fs/files/past_blocks.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
@@ -43,6 +44,7 @@ static const struct volume_upcalls upcalls = {
     .volume_allow_borrowing = volume_allow_borrowing,
     .volume_allow_shared_maps = volume_allow_shared_maps,
     .inode_table_note_change = inode_table_note_change,
+    .past_blocks_note = past_blocks_note,
     .quota_charge_begin = quota_charge_begin,
     .quota_charge_is_covered = quota_charge_is_covered,
     .quota_charge_apply = quota_charge_apply,

@@ -220,6 +220,9 @@ int allocator_share(struct allocator_reservation *space, struct journal_handle *
 enum { ALLOCATOR_GIVE_UP_CHANGES = 3 };
 int allocator_give_up(struct allocator_reservation *space, struct journal_handle *handle,
                       uint64_t block, uint64_t count, uint64_t *done);
+// Whether a block has several owners. -ERROR_CORRUPT_FREE_SPACE if its group is damaged. Costs a
+// change. Waits.
+int allocator_has_other_owner(struct allocator_reservation *space, uint64_t block, bool *has_other);
 // How many of the blocks from `block` on certainly have no other owner, and will have none after a
 // crash. Asks no other node and waits for no commit: 0 if the group's lock is not here. The caller
 // holds LOCK_INODE of their owner EXCLUSIVE, so the answer stays true. 0 or an error. Waits for

@@ -61,6 +61,18 @@ int allocator_give_up(struct allocator_reservation *space, struct journal_handle
     return free_lost(space, group, handle, &loss);
 }
 
+int allocator_has_other_owner(struct allocator_reservation *space, uint64_t block, bool *has_other)
+{
+    struct allocator_group *group;
+    struct reference next;
+    int result = allocator_group_to_change(space, block, 1, &group);
+    if (result != 0 || group == NULL)
+        return result != 0 ? result : -ERROR_CORRUPT_FREE_SPACE;
+    result = reference_counts_find(&group->references, block, &next);
+    *has_other = result == 0 && next.start_block <= block;
+    return allocator_note_result(space, group, result == -ENOENT ? 0 : result);
+}
+
 // A crash may bring back an owner that has just gone, and what he had must still be there:
 //
 //   A  is cut off, its blocks have one owner less ─ not committed ─┐

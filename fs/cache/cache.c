@@ -18,6 +18,7 @@
 #include "base/hash_limit.h"
 #include "base/lamport.h"
 #include "base/memory.h"
+#include "base/sabotage.h"
 #include "fs/cache/block_pool.h"
 #include "fs/cache/packed_block.h"
 
@@ -50,6 +51,7 @@ struct cache {
     struct cache_config config;
     struct block_pool pool; // the blocks' bytes
     struct cache_block *by_address;
+    struct cache_block *views; // by address and owner
     struct cache_lock *locks;
     struct cache_list lru;      // oldest first
     struct cache_list old;      // the same; none is busy
@@ -82,6 +84,7 @@ static struct cache_block *block_new(struct cache *cache, const struct cache_ide
     block->address = identity->address;
     block->owner = identity->owner;
     block->type = identity->type;
+    block->is_view = identity->is_shared;
     block->cache = cache;
     wait_queue_init(&block->loaded);
     journal_block_init(&block->journal, identity->address, identity->lock, block->bytes);
@@ -165,7 +168,10 @@ static struct cache_lock *lock_find_or_make(struct cache *cache, struct lock_nam
 static void block_attach(struct cache_block *block)
 {
     struct cache *cache = block->cache;
-    HASH_ADD(by_address, cache->by_address, address, sizeof(block->address), block);
+    if (block->is_view)
+        HASH_ADD(by_address, cache->views, address, 2 * sizeof(uint64_t), block);
+    else
+        HASH_ADD(by_address, cache->by_address, address, sizeof(block->address), block);
     block->lock = lock_find_or_make(cache, block->journal.lock);
     LIST_INSERT_HEAD(&block->lock->blocks, block, lock_link);
     block->references = 1;
@@ -180,7 +186,10 @@ static void block_detach(struct cache_block *block)
     struct cache *cache = block->cache;
     CHECK(!block->is_detached);
     block->is_detached = true;
-    HASH_DELETE(by_address, cache->by_address, block);
+    if (block->is_view)
+        HASH_DELETE(by_address, cache->views, block);
+    else
+        HASH_DELETE(by_address, cache->by_address, block);
     LIST_REMOVE(block, lock_link);
     if (LIST_EMPTY(&block->lock->blocks)) {
         HASH_DELETE(hash, cache->locks, block->lock);
@@ -221,6 +230,9 @@ void cache_free(struct cache *cache)
     CHECK(cache->referenced_count == 0);
     struct cache_block *block, *next;
     HASH_ITER (by_address, cache->by_address, block, next) {
+        block_detach(block);
+    }
+    HASH_ITER (by_address, cache->views, block, next) {
         block_detach(block);
     }
     free_detached(cache);
@@ -344,6 +356,8 @@ static int verify(struct cache *cache, const struct cache_identity *identity, co
         .owner = identity->owner,
         .type = identity->type,
     };
+    if (identity->is_shared)
+        expected.owner = le64_get(((const struct block_header_disk *)bytes)->owner);
     int result = format_block_verify(bytes, &expected);
     if (result == 0 && format_block_version(bytes) > VERSION_MAX)
         result = -ERROR_BLOCK_CONTENT;
@@ -416,6 +430,23 @@ static struct cache_block *find(struct cache *cache, uint64_t address)
     return block;
 }
 
+static struct cache_block *find_view(struct cache *cache, uint64_t address, uint64_t owner)
+{
+    const uint64_t key[] = {address, owner};
+    struct cache_block *block;
+    HASH_FIND(by_address, cache->views, key, sizeof(key), block);
+    if (block != NULL && block->packed != NULL)
+        block_unpack(block);
+    return block;
+}
+
+static void forget_view(struct cache *cache, uint64_t address, uint64_t owner)
+{
+    struct cache_block *view = find_view(cache, address, owner);
+    if (view != NULL && !SABOTAGE(map_view_outlives_node))
+        block_detach(view);
+}
+
 static bool block_is(const struct cache_block *block, const struct cache_identity *identity)
 {
     return block->owner == identity->owner && block->type == identity->type &&
@@ -453,7 +484,14 @@ static int share_load(struct cache_block *block)
 
 int cache_read(struct cache *cache, const struct cache_identity *identity, struct cache_block **out)
 {
-    struct cache_block *block = find(cache, identity->address);
+    // The inode that wrote a shared node may not have it in place yet.
+    if (identity->is_shared && (*out = cache_find(cache, identity)) != NULL) {
+        cache->hit_count++;
+        return 0;
+    }
+    struct cache_block *block = identity->is_shared
+                                    ? find_view(cache, identity->address, identity->owner)
+                                    : find(cache, identity->address);
     if (block != NULL && !block->is_loading && block_is_stale(block, identity)) {
         block_detach(block);
         block = NULL;
@@ -522,7 +560,7 @@ void cache_offer_unverified(struct cache *cache, const struct cache_identity *id
 
 void cache_change(struct cache_block *block, struct journal_handle *handle)
 {
-    CHECK(!block->is_detached && !block->is_loading);
+    CHECK(!block->is_detached && !block->is_loading && !block->is_view);
     journal_transaction_change(handle, &block->journal);
 }
 
@@ -542,6 +580,7 @@ int cache_create(struct cache *cache, struct journal_handle *handle,
             return refuse_block_in_use(cache, identity->address, "allocated while in use");
         block_detach(block);
     }
+    forget_view(cache, identity->address, identity->owner);
     block = block_new(cache, identity);
     block_attach(block);
     // In the handle before the first byte: an abort takes the block back to zeros.
@@ -568,6 +607,30 @@ int cache_revoke(struct cache *cache, struct journal_handle *handle, uint64_t ad
         return refuse_block_in_use(cache, address, "freed twice or while being read");
     journal_transaction_revoke(handle, address, &block->journal);
     return 0;
+}
+
+static bool block_is_idle(const struct cache_block *block)
+{
+    return block->references == 0 && !journal_block_is_busy(&block->journal);
+}
+
+void cache_forget_shared(struct cache *cache, uint64_t address, uint64_t owner)
+{
+    struct cache_block *block = find(cache, address); // under the lock of the inode that wrote it
+    if (block != NULL && block_is_idle(block))
+        block_detach(block);
+    forget_view(cache, address, owner);
+}
+
+void cache_forget_nodes(struct cache *cache, struct lock_name name)
+{
+    struct cache_lock *lock = lock_find(cache, name);
+    struct cache_block *block = lock != NULL ? LIST_FIRST(&lock->blocks) : NULL, *next;
+    for (; block != NULL; block = next) {
+        next = LIST_NEXT(block, lock_link);
+        if (block->type == BLOCK_TYPE_TREE_NODE && block_is_idle(block))
+            block_detach(block);
+    }
 }
 
 // --- the lock goes ---------------------------------------------------------------------------

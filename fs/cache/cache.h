@@ -51,14 +51,18 @@ struct cache_identity {
     uint64_t owner;
     enum block_type type;
     struct lock_name lock; // what protects it
+    // A node that several inodes may own, and none changes. Its header names any of them. Each
+    // `owner` gets a view of its own, which goes with its lock (rule 92).
+    bool is_shared;
 };
 
 // Fields are read-only for users of the cache, but for the bytes of a block in a handle.
 struct cache_block {
-    uint8_t *bytes; // 4096, aligned for I/O
-    uint64_t address;
+    uint8_t *bytes;   // 4096, aligned for I/O
+    uint64_t address; // with `owner`, the key of a view
     uint64_t owner;
     enum block_type type;
+    bool is_view; // of a shared node
 
     // The cache's.
     struct cache *cache;
@@ -129,6 +133,11 @@ void cache_change(struct cache_block *block, struct journal_handle *handle);
 // -ERROR_BLOCK_OWNER from now on, until the handle is aborted. -ERROR_CORRUPT_FREE_SPACE (logged)
 // if it was freed before and that is not durable yet.
 int cache_revoke(struct cache *cache, struct journal_handle *handle, uint64_t address);
+
+// The shared node at `address` has no owner but `owner`, which is about to free or rewrite it.
+void cache_forget_shared(struct cache *cache, uint64_t address, uint64_t owner);
+// The lock's inode gets the nodes of another: what it once saw at their addresses is out of date.
+void cache_forget_nodes(struct cache *cache, struct lock_name lock);
 
 // The lock goes to another node (or down to nothing): its blocks leave. None is busy (CHECKed). One
 // that is still referenced is not found any more and lives until its last cache_put.

@@ -3,6 +3,7 @@
 
 #include "base/sabotage.h"
 #include "fs/structures/map_reserve.h"
+#include "fs/structures/map_tree.h"
 #include "fs/structures/transaction.h"
 #include "journal/journal.h"
 
@@ -45,8 +46,7 @@ int block_exchange_run(const struct block_exchange *exchange)
     struct inode *inode = exchange->inode;
     struct exchange_change change = {.exchange = exchange};
     struct transaction t;
-    int result =
-        extent_map_end(inode, FORMAT_FILE_PAST_BLOCK, FORMAT_FILE_BLOCKS_END, &change.past_block);
+    int result = map_tree_next_past_block(inode, &change.past_block);
     if (result != 0)
         return result;
     transaction_init(&t, inode->volume, inode->number);

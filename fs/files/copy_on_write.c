@@ -16,7 +16,9 @@
 #include "fs/files/file_map.h"
 #include "fs/files/inode_table_private.h"
 #include "fs/files/intent_flag.h"
+#include "fs/files/map_debts.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/past_blocks.h"
 #include "fs/files/spare_blocks.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_set.h"
@@ -27,7 +29,6 @@
 enum {
     COPY_BLOCKS_MAX = 256, // 1 MiB: at once
     SPARE_BLOCKS = 256,    // allocated at once, if there is space enough
-    RETURN_STEPS_MAX = 8,  // transactions for which lanes are kept out once
 };
 
 // --- what nobody else has any more ---------------------------------------------------------------
@@ -53,16 +54,27 @@ static void let_lanes_in(struct open_inode *open, const struct extent *run)
         pass_replace(&open->pass, &extent);
 }
 
+int copy_on_write_count_sole(struct inode *inode, const struct extent *run, bool may_wait,
+                             uint64_t *sole)
+{
+    struct volume *volume = inode->volume;
+    bool is_private;
+    *sole = 0;
+    int result = map_debts_take_over(inode, run->file_block, may_wait, &is_private);
+    if (result != 0 || !is_private)
+        return result;
+    return may_wait
+               ? allocator_count_sole_waiting(volume, run->volume_block, run->block_count, sole)
+               : allocator_count_sole(volume, run->volume_block, run->block_count, sole);
+}
+
 int copy_on_write_claim(struct inode *inode, struct open_inode *open, struct extent *run)
 {
     struct claim claim = {inode, run};
     struct transaction t;
     uint64_t sole;
-    struct volume *volume = inode->volume;
-    int result =
-        allocator_is_exhausted(volume) && !SABOTAGE(space_copies_when_full)
-            ? allocator_count_sole_waiting(volume, run->volume_block, run->block_count, &sole)
-            : allocator_count_sole(volume, run->volume_block, run->block_count, &sole);
+    bool may_wait = allocator_is_exhausted(inode->volume) && !SABOTAGE(space_copies_when_full);
+    int result = copy_on_write_count_sole(inode, run, may_wait, &sole);
     if (result != 0 || sole == 0)
         return result;
     run->block_count = sole;
@@ -370,17 +382,11 @@ int copy_on_write_map_pending(struct open_inode *open, struct inode *inode)
 
 // --- giving back --------------------------------------------------------------------------------
 
-static int return_some(struct open_inode *open, struct inode *inode, bool *has_more)
+static int return_aside(struct open_inode *open, struct inode *inode)
 {
-    uint64_t behind;
-    int result = extent_map_end(inode, FORMAT_FILE_PAST_BLOCK, FORMAT_FILE_BLOCKS_END, &behind);
-    *has_more = result == 0 && behind > FORMAT_FILE_PAST_BLOCK;
-    if (*has_more)
-        wait_for_readers(open);
-    for (int i = 0; result == 0 && *has_more && i < RETURN_STEPS_MAX; i++)
-        result = file_blocks_remove_some(inode, FORMAT_FILE_PAST_BLOCK,
-                                         FORMAT_FILE_BLOCKS_END - FORMAT_FILE_PAST_BLOCK, has_more);
-    return result;
+    int result = file_blocks_remove(inode, FORMAT_FILE_SPARE_BLOCK,
+                                    FORMAT_FILE_PAST_BLOCK - FORMAT_FILE_SPARE_BLOCK);
+    return result != 0 ? result : past_blocks_return(open, inode);
 }
 
 static bool has_right(const struct open_inode *open)
@@ -412,32 +418,20 @@ static int run_locked(struct open_inode *open, unsigned flags,
     return result;
 }
 
-void copy_on_write_return_past(struct open_inode *open)
-{
-    bool has_more = true;
-    while (has_more && has_right(open) && volume_check(open->volume) == 0) {
-        if (run_locked(open, 0, return_some, &has_more) != 0)
-            return;
-        coroutine_pause(open->volume->scheduler);
-    }
-}
-
 int copy_on_write_return_all(struct open_inode *open, struct inode *inode)
 {
     int result = end_pending(open, inode);
     if (result != 0)
         return result;
     wait_for_readers(open);
-    return file_blocks_remove_aside(inode);
+    return return_aside(open, inode);
 }
 
 // A node that is away may have acknowledged writes into the spare blocks (rules 12 and 76).
 bool copy_on_write_has_unused(struct open_inode *open, struct inode *inode)
 {
-    uint64_t behind;
     return !intent_flag_is_foreign(open, inode) && !open_inode_is_shut_out(open, inode) &&
-           extent_map_end(inode, FORMAT_FILE_SPARE_BLOCK, FORMAT_FILE_BLOCKS_END, &behind) == 0 &&
-           behind > FORMAT_FILE_SPARE_BLOCK;
+           past_blocks_or_spare_exist(inode) == 1;
 }
 
 static int return_unused(struct open_inode *open, struct inode *inode, bool *has_returned)
@@ -471,7 +465,7 @@ int copy_on_write_end(struct open_inode *open, struct inode *inode)
     if (result != 0)
         return result;
     if (!intent_flag_is_foreign(open, inode) || SABOTAGE(resume_spares_freed))
-        result = file_blocks_remove_aside(inode);
+        result = return_aside(open, inode);
     if (result == -ENOSPC) // no data is at stake: they stay, as after a crash
         result = 0;
     if (result == 0 && open != NULL)

@@ -20,6 +20,10 @@ struct volume;
 
 enum { COPY_UNIT_BLOCKS = 16 }; // 64 KiB: what one small write copies
 
+// How many of the first blocks of a shared run certainly have no other owner. Unless `may_wait`, it
+// waits for no other node, no commit and no debt, and so may miss some.
+int copy_on_write_count_sole(struct inode *inode, const struct extent *run, bool may_wait,
+                             uint64_t *sole);
 // A shared run, as file_map_lookup found it: if its first blocks certainly have no other owner any
 // more, they become the file's own and `run` becomes these. Once a copy has failed for lack of
 // space, it waits for the group's lock to find that out. `open` may be NULL. 0 or an error.
@@ -62,11 +66,8 @@ int copy_on_write_transfer(struct open_inode *open, struct copy *copy, uint64_t 
 // Puts all pending copies into the map; none is in flight. May be repeated after an error.
 int copy_on_write_map_pending(struct open_inode *open, struct inode *inode);
 
-// Past blocks go back to their groups if this node has the right to the inode anyway: many times
-// some, LOCK_INODE is taken for each. An error leaves them where they are.
-void copy_on_write_return_past(struct open_inode *open);
-// The same for the spare blocks too. Unless `may_wait`, only if the lock is here and not in use.
-// True if there were any.
+// Spare and past blocks go back to their groups (fs/files/past_blocks.h). Unless `may_wait`, only
+// if the lock is here and not in use. True if there were any.
 bool copy_on_write_return_unused(struct open_inode *open, bool may_wait);
 // Whether the file has such blocks, and this node may free them. LOCK_INODE is held in any mode.
 bool copy_on_write_has_unused(struct open_inode *open, struct inode *inode);

@@ -5,8 +5,9 @@
 #include "base/runtime/coroutine.h"
 #include "fs/allocator/allocator_usage.h"
 #include "fs/files/file_map.h"
-#include "fs/files/inode_table.h"
-#include "fs/files/open_inode.h"
+#include "fs/files/map_debts.h"
+#include "fs/files/past_blocks.h"
+#include "fs/structures/map_tree.h"
 #include "fs/volume/volume.h"
 
 enum { ALIGNMENT_BLOCKS = 256 }; // of large runs that continue nothing: 1 MiB
@@ -114,13 +115,28 @@ static void add_cost(struct transaction *t, const struct extent_removal *removal
                                          shared_count * ALLOCATOR_GIVE_UP_CHANGES);
 }
 
-int file_blocks_plan_removal(struct transaction *t, struct inode *inode, uint64_t file_block,
-                             uint64_t block_count, unsigned step_max,
-                             struct extent_removal *removal)
+// A plan is from one leaf, and from the end, so its first shared run speaks for all.
+static int check_counted(struct inode *inode, const struct extent_removal *removal,
+                         bool *is_counted)
+{
+    *is_counted = true;
+    for (unsigned i = 0; i < removal->count; i++) {
+        if (removal->runs[i].is_shared)
+            return map_debts_is_counted(inode, &removal->runs[i], is_counted);
+    }
+    return 0;
+}
+
+static int plan_removal(struct transaction *t, struct inode *inode, uint64_t file_block,
+                        uint64_t block_count, unsigned step_max, struct extent_removal *removal,
+                        bool *is_counted)
 {
     int result = extent_map_plan_removal(inode, file_block, block_count, step_max, removal);
+    if (result == 0)
+        result = check_counted(inode, removal, is_counted);
     for (unsigned i = 0; result == 0 && i < removal->count; i++) {
-        if (allocator_want_free(&t->space, removal->runs[i].volume_block) || i == 0)
+        if ((removal->runs[i].is_shared && !*is_counted) ||
+            allocator_want_free(&t->space, removal->runs[i].volume_block) || i == 0)
             continue;
         result = extent_map_plan_removal(inode, file_block, block_count, i, removal);
     }
@@ -130,6 +146,15 @@ int file_blocks_plan_removal(struct transaction *t, struct inode *inode, uint64_
     transaction_add_cost(t, extent_map_remove_cost(inode, removal->count));
     add_cost(t, removal);
     return 0;
+}
+
+int file_blocks_plan_removal(struct transaction *t, struct inode *inode, uint64_t file_block,
+                             uint64_t block_count, unsigned step_max,
+                             struct extent_removal *removal)
+{
+    bool is_counted;
+    int result = plan_removal(t, inode, file_block, block_count, step_max, removal, &is_counted);
+    return result == 0 && !is_counted ? -ERROR_JOURNAL_FULL : result;
 }
 
 // Gives a run back to its group; of a shared one `*done` blocks from its end.
@@ -183,6 +208,33 @@ static int change_removal(struct transaction *t, void *context)
     return apply_some(t, step->inode, &step->applied);
 }
 
+// The place is chosen after the removal, which may add the debt that the run must wait for.
+static int move_to_past(struct transaction *t, struct inode *inode, const struct extent *run)
+{
+    struct extent_removal removal = {.runs = {*run}, .count = 1};
+    struct extent past = *run;
+    int result = extent_map_remove(inode, t->handle, &removal);
+    if (result == 0)
+        result = map_tree_next_past_block(inode, &past.file_block);
+    past_blocks_note(inode->volume, inode->number);
+    return result != 0 ? result : extent_map_insert(inode, t->handle, &past);
+}
+
+// A guest does not wait for debts to be paid: the shared runs do, as past blocks.
+static int change_removal_in_debt(struct transaction *t, void *context)
+{
+    struct removal_step *step = context;
+    int result = 0;
+    step->applied = step->plan;
+    transaction_change_inode(t, step->inode);
+    for (unsigned i = 0; i < step->plan.count && result == 0; i++) {
+        struct extent_removal one = {.runs = {step->plan.runs[i]}, .count = 1};
+        result = one.runs[0].is_shared ? move_to_past(t, step->inode, one.runs)
+                                       : apply_some(t, step->inode, &one);
+    }
+    return result;
+}
+
 struct remover {
     struct inode *inode;
     uint64_t first, end;
@@ -190,6 +242,7 @@ struct remover {
     unsigned step_max;
     bool has_more;
     struct extent last; // of the step's plan
+    bool is_counted;    // that plan's shared runs (rule 93)
 };
 
 static bool has_shared(const struct extent_removal *removal)
@@ -201,24 +254,40 @@ static bool has_shared(const struct extent_removal *removal)
     return false;
 }
 
+// So that the next step finds the counts right.
+static int make_counted(struct remover *remover)
+{
+    const struct extent *last = &remover->last;
+    int result = last->is_frozen ? map_debts_own_leaf(remover->inode, last->file_block, true) : 0;
+    if (result == 0)
+        result = map_debts_pay_all(remover->inode);
+    remover->has_more = result == 0;
+    return result;
+}
+
 static int remove_some(struct remover *remover, bool spares_margin)
 {
     struct transaction t;
     struct inode *inode = remover->inode;
     struct removal_step step = {.inode = inode};
     transaction_init(&t, inode->volume, inode->number);
-    int result = file_blocks_plan_removal(&t, inode, remover->first, remover->end - remover->first,
-                                          remover->step_max, &step.plan);
+    int result = plan_removal(&t, inode, remover->first, remover->end - remover->first,
+                              remover->step_max, &step.plan, &remover->is_counted);
     remover->has_more = false;
     if (result != 0 || step.plan.count == 0)
         return result;
     remover->last = step.plan.runs[0];
+    if (!remover->is_counted && !remover->is_discard)
+        return make_counted(remover);
+    if (!remover->is_counted)
+        transaction_add_cost(&t, extent_map_change_cost(inode, 2 * step.plan.count));
     if (spares_margin && has_shared(&step.plan)) {
         allocator_set_purpose(&t.space, ALLOCATOR_FOR_DISCARDING);
         t.is_owed = true;
     }
     transaction_add_credits(&t, 1);
-    result = transaction_run(&t, change_removal, &step);
+    result =
+        transaction_run(&t, remover->is_counted ? change_removal : change_removal_in_debt, &step);
     remover->has_more = result == 0 && step.applied.has_more;
     return result;
 }
@@ -238,13 +307,8 @@ static int discard_if_it_frees(struct remover *remover)
 static int change_to_past(struct transaction *t, void *context)
 {
     const struct remover *remover = context;
-    uint64_t past_block;
     transaction_change_inode(t, remover->inode);
-    int result =
-        extent_map_end(remover->inode, FORMAT_FILE_PAST_BLOCK, FORMAT_FILE_BLOCKS_END, &past_block);
-    return result != 0 ? result
-                       : extent_map_move(remover->inode, t->handle, &remover->last, past_block,
-                                         EXTENT_WRITTEN_RUN);
+    return move_to_past(t, remover->inode, &remover->last);
 }
 
 // Its group cannot lower the count yet, for lack of a node. As past blocks the run can wait for
@@ -252,7 +316,6 @@ static int change_to_past(struct transaction *t, void *context)
 static int put_aside(struct remover *remover)
 {
     struct inode *inode = remover->inode;
-    struct open_inode *open = open_inode_find(inode->volume, inode->number);
     struct transaction t;
     transaction_init(&t, inode->volume, inode->number);
     allocator_set_purpose(&t.space,
@@ -261,8 +324,6 @@ static int put_aside(struct remover *remover)
     transaction_add_cost(&t, extent_map_remove_cost(inode, 1));
     transaction_add_cost(&t, extent_map_insert_cost(inode));
     int result = transaction_run(&t, change_to_past, remover);
-    if (result == 0 && open != NULL)
-        open_inode_note_aside(open);
     remover->has_more = result == 0;
     return result;
 }
@@ -275,9 +336,15 @@ static int remove_what_fits(struct remover *remover)
         remover->step_max /= 2;
         result = remove_some(remover, remover->is_discard);
     }
+    if (result == -ENOSPC &&
+        (remover->last.is_frozen || (remover->is_discard && !remover->is_counted))) {
+        result =
+            map_debts_take_over(remover->inode, remover->last.file_block, true, &remover->has_more);
+        result = result == 0 && !remover->has_more ? -ENOSPC : result;
+    }
     if (result != -ENOSPC || !remover->last.is_shared)
         return result;
-    if (remover->is_discard)
+    if (remover->is_discard && remover->is_counted)
         result = discard_if_it_frees(remover);
     bool is_in_use =
         inode_link_count(remover->inode) > 0 && remover->last.file_block < EXTENT_FILE_BLOCKS;
@@ -341,7 +408,8 @@ int file_blocks_remove_aside(struct inode *inode)
 {
     uint64_t behind;
     int result = extent_map_end(inode, FORMAT_FILE_SPARE_BLOCK, FORMAT_FILE_BLOCKS_END, &behind);
-    if (result != 0 || behind == FORMAT_FILE_SPARE_BLOCK)
-        return result;
-    return file_blocks_remove(inode, FORMAT_FILE_SPARE_BLOCK, behind - FORMAT_FILE_SPARE_BLOCK);
+    if (result == 0 && behind > FORMAT_FILE_SPARE_BLOCK)
+        result =
+            file_blocks_remove(inode, FORMAT_FILE_SPARE_BLOCK, behind - FORMAT_FILE_SPARE_BLOCK);
+    return result != 0 ? result : map_debts_pay_all(inode);
 }

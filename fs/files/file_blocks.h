@@ -30,8 +30,8 @@ int file_blocks_remove(struct inode *inode, uint64_t file_block, uint64_t block_
 // The same for a discard. It leaves the last margins alone where other owners keep all of the
 // blocks, because a guest can repeat that without end.
 int file_blocks_discard(struct inode *inode, uint64_t file_block, uint64_t block_count);
-// The same of all that the inode owns besides (FORMAT_FILE_SPARE_BLOCK on). Costs little if there
-// is nothing.
+// The same of all that the inode owns besides (FORMAT_FILE_SPARE_BLOCK on), and its debts are paid.
+// Costs little if there is nothing.
 int file_blocks_remove_aside(struct inode *inode);
 // As file_blocks_remove, but one transaction of it; `*has_more` says whether to go on.
 int file_blocks_remove_some(struct inode *inode, uint64_t file_block, uint64_t block_count,
@@ -39,6 +39,7 @@ int file_blocks_remove_some(struct inode *inode, uint64_t file_block, uint64_t b
 
 // The same inside a transaction that does something else, too. Plans at most `step_max` runs (fewer
 // if so many groups cannot be locked together; removal->has_more says so) and adds what they cost.
+// -ERROR_JOURNAL_FULL if debts must be paid first.
 int file_blocks_plan_removal(struct transaction *t, struct inode *inode, uint64_t file_block,
                              uint64_t block_count, unsigned step_max,
                              struct extent_removal *removal);

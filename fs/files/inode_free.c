@@ -8,10 +8,13 @@
 #include "base/runtime/coroutine.h"
 #include "base/sabotage.h"
 #include "fs/files/file_blocks.h"
+#include "fs/files/map_debts.h"
+#include "fs/files/map_free.h"
 #include "fs/files/room_file.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/inode.h"
+#include "fs/structures/map_tree.h"
 #include "fs/structures/orphans.h"
 #include "fs/structures/transaction.h"
 #include "fs/structures/xattr.h"
@@ -233,6 +236,15 @@ static int is_on_list(struct inode *inode, bool *is_there)
     return result;
 }
 
+// Unless debts are left. `aside_result` is returned if all goes well.
+static int free_map_tree(struct inode *inode, int aside_result)
+{
+    int result = map_debts_pay_all(inode);
+    if (result == 0)
+        result = map_free(inode);
+    return result != 0 ? result : aside_result;
+}
+
 int inode_free(struct inode *inode)
 {
     CHECK(inode_link_count(inode) == 0);
@@ -247,13 +259,17 @@ int inode_free(struct inode *inode)
     result = remove_xattrs(inode);
     if (result == 0)
         result = file_blocks_remove_aside(inode);
+    if (result == 0 || result == -ENOSPC)
+        result = free_map_tree(inode, result);
     if (result == 0)
         result = free_with_list(inode);
     // What is freed on the way may give the rest the nodes that it lacks.
     if (result == -ERROR_JOURNAL_FULL || result == -ENOSPC) {
-        result = file_blocks_remove(inode, 0, EXTENT_FILE_BLOCKS);
+        result = map_tree_is_dying(inode) ? 0 : file_blocks_remove(inode, 0, EXTENT_FILE_BLOCKS);
         if (result == 0)
             result = file_blocks_remove_aside(inode);
+        if (result == 0)
+            result = map_free(inode);
         if (result == 0)
             result = free_with_list(inode);
     }

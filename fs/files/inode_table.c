@@ -18,6 +18,7 @@
 #include "fs/files/live_inode.h"
 #include "fs/files/look_ahead.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/past_blocks.h"
 #include "fs/files/reaper.h"
 #include "fs/files/write_offers.h"
 #include "fs/locks/cluster_lock.h"
@@ -33,6 +34,7 @@ struct inode_table {
     struct volume *volume;
     struct open_inode *by_number;
     struct reaper *reaper;
+    struct past_blocks *past_blocks;
     struct wait_queue drained; // passes, and writes of the core
     void (*wake)(void *context);
     void *wake_context;
@@ -59,6 +61,7 @@ struct inode_table *inode_table_new(struct volume *volume)
     CHECK(table != NULL);
     table->volume = volume;
     table->reaper = reaper_new(volume);
+    table->past_blocks = past_blocks_new(volume);
     table->flush_timer.fire = on_flush_timer;
     wait_queue_init(&table->drained);
     wait_queue_init(&table->flush_ended);
@@ -73,6 +76,7 @@ void inode_table_stop(struct inode_table *table)
     table->flush_is_armed = false;
     while (table->flush_is_running)
         wait_queue_wait(table->volume->scheduler, &table->flush_ended);
+    past_blocks_stop(table->past_blocks);
     reaper_stop(table->reaper);
 }
 
@@ -81,6 +85,7 @@ void inode_table_free(struct inode_table *table)
     CHECK(table->by_number == NULL && !table->flush_is_running);
     if (table->flush_is_armed)
         environment_timer_disarm(table->volume->environment, &table->flush_timer);
+    past_blocks_free(table->past_blocks);
     reaper_free(table->reaper);
     free(table);
 }
@@ -122,6 +127,11 @@ struct look_ahead_listing *inode_table_listing(struct volume *volume, uint64_t d
 struct reaper *inode_table_reaper(struct volume *volume)
 {
     return volume->inodes->reaper;
+}
+
+struct past_blocks *inode_table_past_blocks(struct volume *volume)
+{
+    return volume->inodes->past_blocks;
 }
 
 void inode_table_note_change(struct volume *volume, uint64_t number, uint64_t ticket)
@@ -238,6 +248,7 @@ void inode_table_quiesce(struct volume *volume, struct cluster_lock *lock, enum 
         flush_or_discard(open);
     open->has_left_aside |= open->has_aside;
     open->has_aside = false; // whoever writes next finds them
+    open->unread_past_end = 0;
     open->has_written = false;
     if (keep == RIGHT_NONE)
         open->ahead_first = open->ahead_end = 0; // others may allocate there
@@ -395,7 +406,7 @@ static void return_past_blocks(struct inode_table *table)
     for (open = table->by_number; open != NULL; open = next) {
         open_inode_get(open);
         if (open->has_aside && !table->is_stopping)
-            copy_on_write_return_past(open);
+            past_blocks_start(table->volume, open->number);
         next = leave_for_next(open, seen++);
     }
 }

@@ -56,6 +56,7 @@ struct open_inode *open_inode_find(struct volume *volume, uint64_t number);
 // The inode was changed in the transaction with this ticket.
 void inode_table_note_change(struct volume *volume, uint64_t number, uint64_t ticket);
 struct reaper *inode_table_reaper(struct volume *volume);
+struct past_blocks *inode_table_past_blocks(struct volume *volume);
 struct awaited_disks *inode_table_awaited_disks(struct volume *volume);
 // The place for the directory's, which others share.
 struct look_ahead_listing *inode_table_listing(struct volume *volume, uint64_t directory);

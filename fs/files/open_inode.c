@@ -24,6 +24,7 @@
 #include "fs/files/file_map.h"
 #include "fs/files/inode_table_private.h"
 #include "fs/files/intent_flag.h"
+#include "fs/files/past_blocks.h"
 #include "fs/files/reaper.h"
 #include "fs/files/receipts.h"
 #include "fs/files/write_offers.h"
@@ -355,11 +356,10 @@ static unsigned kinds_covered(const struct open_inode *open)
 // A crash may have left blocks aside.
 static int look_aside(struct open_inode *open, struct inode *inode)
 {
-    uint64_t behind;
-    int result = extent_map_end(inode, FORMAT_FILE_SPARE_BLOCK, FORMAT_FILE_BLOCKS_END, &behind);
-    if (result == 0 && behind > FORMAT_FILE_SPARE_BLOCK)
+    int result = past_blocks_or_spare_exist(inode);
+    if (result == 1)
         open_inode_note_aside(open);
-    return result;
+    return result == 1 ? 0 : result;
 }
 
 static int publish(struct open_inode *open, struct inode *inode, unsigned kinds)

@@ -100,6 +100,7 @@ struct open_inode {
     uint64_t ahead_blocks;             // how much the last first-write allocated ahead
     uint64_t ahead_first, ahead_end;   // blocks allocated ahead behind the size, by this node
     uint64_t rivals_until_ns; // boot clock: other nodes use the file until then, supposedly
+    uint64_t unread_past_end; // no I/O thread reads the past blocks below this place
     bool has_aside;           // spare or past blocks (fs/files/copy_on_write.h), as far as known
     bool has_left_aside;      // it had some when another node took the lock
     bool writes_in_place;     // the last write of the core was of written, whole sectors

@@ -70,7 +70,7 @@ int write_offers_make(struct open_inode *open, struct inode *inode, uint64_t fir
         if (result != 0 || !may_offer(open))
             return result;
         block += smaller(run.block_count, limit - block);
-        if (run.state == EXTENT_UNWRITTEN_RUN)
+        if (run.state == EXTENT_UNWRITTEN_RUN && !run.is_frozen) // rule 94
             offer_run(open, &run, block);
     }
     // The timer commits what the I/O threads write.

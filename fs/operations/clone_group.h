@@ -18,3 +18,8 @@ struct clone_pair {
 // before another one began is in its clone if that one is. No file is a target twice, or target and
 // source. After an error targets are empty, or clones already.
 int operation_clone_group(struct volume *volume, const struct clone_pair *pairs, size_t count);
+
+// Gives a large file a map that its clones can share, if the volume allows that. It reads the map
+// once in the file's life, in short slices. A clone does this itself; a caller that will freeze a
+// guest does it before. 0 also if there is nothing to do, or no space for it. Waits.
+int operation_prepare_clone(struct volume *volume, uint64_t inode);

@@ -246,9 +246,12 @@ static int replace_shared(struct inode *inode, const struct extent *run, uint64_
 // volume might not give it others.
 static int find_own_part(struct allocating *a, struct extent *run)
 {
+    struct volume *volume = a->open->volume;
+    // With a map tree the answer may take all of the debts.
+    bool may_wait = !inode_has_map_tree(a->inode) || allocator_is_short(volume) ||
+                    allocator_is_exhausted(volume);
     uint64_t sole;
-    int result =
-        allocator_count_sole_waiting(a->open->volume, run->volume_block, run->block_count, &sole);
+    int result = copy_on_write_count_sole(a->inode, run, may_wait, &sole);
     if (result == 0 && sole > 0) {
         run->block_count = sole;
         run->is_shared = false;

@@ -2,7 +2,7 @@
 // Clones: a file that has the blocks of another one, as of one moment (docs/internals/clones.md).
 //
 //   LOCK_INODE EX of both ─► lanes of the first are drained ─► first writes in its map: the moment
-//     ─► blocks get owners, step by step ─► the first is written again, by copy on write
+//     ─► its map is shared, or copied step by step ─► the first is written again, by copy on write
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -17,6 +17,7 @@
 #include "fs/files/file_size.h"
 #include "fs/files/inode_locks.h"
 #include "fs/files/inode_table.h"
+#include "fs/files/map_clone.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/locks/cluster_lock.h"
@@ -25,12 +26,14 @@
 #include "fs/operations/operation_private.h"
 #include "fs/volume/superblock.h"
 #include "fs/volume/volume.h"
+#include "journal/journal.h"
 
 // Two files; LOCK_INODE of both is held EXCLUSIVE.
 struct cloning {
     struct open_inode *from_open, *to_open; // NULL: this node has not opened it
     struct inode from, to;
     bool is_loaded;
+    bool shares_map;
 };
 
 // --- the volume's feature -----------------------------------------------------------------------
@@ -61,6 +64,39 @@ static int enable_clones(struct volume *volume)
     if (result == 0)
         volume->geometry.feature_incompat |= FEATURE_INCOMPAT_CLONES;
     return result;
+}
+
+// --- a map that can be shared --------------------------------------------------------------------
+
+// With LOCK_SHARED it only looks.
+static int prepare_some(struct volume *volume, uint64_t number, enum lock_mode mode, bool *has_more)
+{
+    struct inode inode;
+    LOCK_SET(set);
+    int result = live_inode_acquire(&inode, &set, volume, number, mode);
+    if (result != 0)
+        return result;
+    struct open_inode *open = open_inode_find(volume, number);
+    if (mode == LOCK_EXCLUSIVE && map_clone_needs_preparing(open, &inode))
+        result = map_clone_prepare_some(open, &inode);
+    *has_more = map_clone_needs_preparing(open, &inode);
+    live_inode_release(&inode, &set);
+    return result;
+}
+
+int operation_prepare_clone(struct volume *volume, uint64_t inode)
+{
+    bool has_more = false;
+    int result = transaction_check_writable(volume);
+    if (result == 0)
+        result = prepare_some(volume, inode, LOCK_SHARED, &has_more);
+    if (result != 0 || !has_more || volume->upcalls->volume_allow_shared_maps(volume) != 0)
+        return result;
+    while (result == 0 && has_more) {
+        result = prepare_some(volume, inode, LOCK_EXCLUSIVE, &has_more);
+        coroutine_pause(volume->scheduler);
+    }
+    return result == -ENOSPC || result == -EDQUOT ? 0 : result;
 }
 
 // --- both files ----------------------------------------------------------------------------------
@@ -131,6 +167,9 @@ static int copy_inline(struct cloning *c)
 
 static int clone_blocks(struct cloning *c)
 {
+    c->shares_map = map_clone_is_possible(c->from_open, &c->from, &c->to);
+    if (c->shares_map)
+        return map_clone(&c->from, &c->to);
     uint64_t size = inode_size(&c->from);
     struct file_clone clone = {
         .from = &c->from,
@@ -167,6 +206,16 @@ struct group {
     size_t count;
     struct inode_locks locks;
 };
+
+static int prepare_all(const struct group *group)
+{
+    int result = 0;
+    for (size_t i = 0; i < group->count && result == 0; i++) {
+        result = operation_prepare_clone(group->volume, group->pairs[i].from);
+        coroutine_pause_in_loop(group->volume->scheduler, i);
+    }
+    return result;
+}
 
 // Two numbers a pair, and each target once.
 static int lock_all(struct group *group)
@@ -240,7 +289,7 @@ static int copy_times(struct cloning *c)
     return transaction_run(&t, take_times, c);
 }
 
-static int clone_pair(struct volume *volume, const struct clone_pair *pair)
+static int clone_pair(struct volume *volume, const struct clone_pair *pair, bool *shares_map)
 {
     struct cloning c = {.is_loaded = false};
     int result = load(&c, volume, pair->from, pair->to);
@@ -248,21 +297,30 @@ static int clone_pair(struct volume *volume, const struct clone_pair *pair)
         result = clone_loaded(&c);
     if (result == 0 && pair->keeps_times)
         result = copy_times(&c);
+    *shares_map = c.shares_map;
     unload(&c);
     return result;
 }
 
-// Whose clone is done may be written again.
+// Whose clone is done may be written again. A target that shares a map stays locked until the
+// nodes are in place, and no replay can write them any more (rule 91).
 static int clone_all(struct group *group)
 {
+    bool needs_checkpoint = false;
     int result = 0;
     for (size_t i = 0; i < group->count && result == 0; i++) {
-        result = clone_pair(group->volume, &group->pairs[i]);
+        bool shares_map;
+        result = clone_pair(group->volume, &group->pairs[i], &shares_map);
+        needs_checkpoint |= shares_map && !SABOTAGE(map_skip_checkpoint);
         inode_locks_drop(&group->locks, group->pairs[i].from);
-        inode_locks_drop(&group->locks, group->pairs[i].to);
+        if (!shares_map)
+            inode_locks_drop(&group->locks, group->pairs[i].to);
         coroutine_pause_in_loop(group->volume->scheduler, i);
     }
-    return result;
+    int written = needs_checkpoint ? journal_checkpoint(group->volume->journal) : 0;
+    if (written != 0)
+        volume_fail(group->volume, written, "cloning a file");
+    return result != 0 ? result : written;
 }
 
 int operation_clone_group(struct volume *volume, const struct clone_pair *pairs, size_t count)
@@ -276,6 +334,8 @@ int operation_clone_group(struct volume *volume, const struct clone_pair *pairs,
     int result = transaction_check_writable(volume);
     if (result == 0)
         result = enable_clones(volume);
+    if (result == 0)
+        result = prepare_all(&group);
     if (result == 0)
         result = lock_all(&group);
     if (result != 0)

@@ -26,6 +26,7 @@
 #include "fs/files/file_size.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/intent_flag.h"
+#include "fs/files/map_debts.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/receipts.h"
@@ -260,6 +261,9 @@ static int map_blocks(struct writing *w, bool *is_shared)
             if (result == 0)
                 continue;
         }
+        if (result == 0 && run.state == EXTENT_UNWRITTEN_RUN && run.is_frozen &&
+            !SABOTAGE(space_writes_in_shared_leaf))
+            result = map_debts_own_leaf(&w->inode, block, false); // rule 94
         if (result == 0 && run.is_shared)
             result = copy_on_write_claim(&w->inode, w->open, &run);
         if (result != 0)

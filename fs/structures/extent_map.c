@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/runtime/coroutine.h"
 #include "fs/format/format_decode.h"
+#include "fs/structures/map_tree.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
 
@@ -23,6 +24,12 @@ static int corrupt(const struct inode *inode, uint64_t file_block, const char *r
 static struct tree_key key_of(uint64_t file_block)
 {
     return TREE_KEY(ITEM_EXTENT, file_block, 0);
+}
+
+static struct tree *tree_of(struct inode *inode, uint64_t file_block)
+{
+    return file_block < EXTENT_FILE_BLOCKS && inode_has_map_tree(inode) ? &inode->map
+                                                                        : &inode->tree;
 }
 
 // --- finding ---------------------------------------------------------------------------------
@@ -48,13 +55,17 @@ static int decode(const struct inode *inode, const struct tree_cursor *cursor,
     }
     if (result != 0)
         return corrupt(inode, cursor->key.major, reason);
+    if (cursor->tree == &inode->map && decoded.file_block >= EXTENT_FILE_BLOCKS)
+        return corrupt(inode, decoded.file_block, "an extent is beyond the maximum file size");
+    bool is_frozen = tree_cursor_marks(cursor) != 0;
     bool is_unwritten = (decoded.flags & EXTENT_UNWRITTEN) != 0;
     *extent = (struct extent){
         .file_block = decoded.file_block,
         .block_count = decoded.block_count,
         .volume_block = decoded.start_block,
         .state = is_unwritten ? EXTENT_UNWRITTEN_RUN : EXTENT_WRITTEN_RUN,
-        .is_shared = (decoded.flags & EXTENT_SHARED) != 0,
+        .is_shared = (decoded.flags & EXTENT_SHARED) != 0 || (is_frozen && !is_unwritten),
+        .is_frozen = is_frozen,
     };
     return 0;
 }
@@ -89,7 +100,7 @@ static struct extent hole(uint64_t file_block, uint64_t end)
 int extent_map_lookup(struct inode *inode, uint64_t file_block, struct extent *extent)
 {
     CHECK(file_block < EXTENT_FILE_BLOCKS);
-    TREE_CURSOR(cursor, &inode->tree);
+    TREE_CURSOR(cursor, tree_of(inode, file_block));
     int result = seek(inode, &cursor, file_block, extent);
     if (result == -ENOENT || (result == 0 && extent->file_block >= EXTENT_FILE_BLOCKS))
         *extent = hole(file_block, EXTENT_FILE_BLOCKS);
@@ -100,14 +111,14 @@ int extent_map_lookup(struct inode *inode, uint64_t file_block, struct extent *e
 
 int extent_map_find(struct inode *inode, uint64_t file_block, struct extent *extent)
 {
-    TREE_CURSOR(cursor, &inode->tree);
+    TREE_CURSOR(cursor, tree_of(inode, file_block));
     return seek(inode, &cursor, file_block, extent);
 }
 
 int extent_map_end(struct inode *inode, uint64_t file_block, uint64_t end, uint64_t *behind)
 {
     struct extent last;
-    TREE_CURSOR(cursor, &inode->tree);
+    TREE_CURSOR(cursor, tree_of(inode, file_block));
     *behind = file_block;
     int result = tree_cursor_seek(&cursor, key_of(end - 1), TREE_FLOOR);
     if (result == 0)
@@ -129,7 +140,7 @@ static void pause_after_many(const struct inode *inode, unsigned seen)
 int extent_map_iterate(struct inode *inode, uint64_t file_block,
                        bool (*emit)(void *context, const struct extent *extent), void *context)
 {
-    TREE_CURSOR(cursor, &inode->tree);
+    TREE_CURSOR(cursor, tree_of(inode, file_block));
     struct extent extent;
     uint64_t at = file_block;
     int result = seek(inode, &cursor, file_block, &extent);
@@ -145,6 +156,19 @@ int extent_map_iterate(struct inode *inode, uint64_t file_block,
         pause_after_many(inode, ++seen);
         result = next(inode, &cursor, &extent);
     }
+    return result == -ENOENT ? 0 : result;
+}
+
+int extent_map_iterate_from(struct inode *inode, uint64_t file_block,
+                            bool (*emit)(void *context, const struct extent *extent), void *context)
+{
+    TREE_CURSOR(cursor, tree_of(inode, file_block));
+    struct extent extent;
+    int result = tree_cursor_seek(&cursor, key_of(file_block), TREE_CEILING);
+    if (result == 0)
+        result = decode(inode, &cursor, &extent);
+    while (result == 0 && extent.file_block < EXTENT_FILE_BLOCKS && emit(context, &extent))
+        result = next(inode, &cursor, &extent);
     return result == -ENOENT ? 0 : result;
 }
 
@@ -213,14 +237,16 @@ static int insert_item(struct inode *inode, struct journal_handle *handle,
                        const struct extent *extent)
 {
     struct extent_disk disk = encode(extent);
-    return tree_insert(&inode->tree, handle, key_of(extent->file_block), &disk, sizeof(disk));
+    return tree_insert(tree_of(inode, extent->file_block), handle, key_of(extent->file_block),
+                       &disk, sizeof(disk));
 }
 
 static int replace_item(struct inode *inode, struct journal_handle *handle,
                         const struct extent *extent)
 {
     struct extent_disk disk = encode(extent);
-    return tree_replace(&inode->tree, handle, key_of(extent->file_block), &disk, sizeof(disk));
+    return tree_replace(tree_of(inode, extent->file_block), handle, key_of(extent->file_block),
+                        &disk, sizeof(disk));
 }
 
 // The item that began at `from` becomes `extent`.
@@ -228,7 +254,7 @@ static int move_item(struct inode *inode, struct journal_handle *handle, uint64_
                      const struct extent *extent)
 {
     struct extent_disk disk = encode(extent);
-    return tree_move(&inode->tree, handle, key_of(from), key_of(extent->file_block), &disk,
+    return tree_move(tree_of(inode, from), handle, key_of(from), key_of(extent->file_block), &disk,
                      sizeof(disk));
 }
 
@@ -241,6 +267,7 @@ static struct extent part_of(const struct extent *extent, uint64_t from, uint64_
         .volume_block = extent->volume_block + (from - extent->file_block),
         .state = extent->state,
         .is_shared = extent->is_shared,
+        .is_frozen = extent->is_frozen,
     };
 }
 
@@ -251,7 +278,7 @@ static int trim(struct inode *inode, struct journal_handle *handle, const struct
     struct extent before = part_of(extent, extent->file_block, from);
     struct extent behind = part_of(extent, to, extent_end(extent));
     if (before.block_count == 0 && behind.block_count == 0)
-        return tree_delete(&inode->tree, handle, key_of(extent->file_block));
+        return tree_delete(tree_of(inode, extent->file_block), handle, key_of(extent->file_block));
     if (before.block_count == 0)
         return move_item(inode, handle, extent->file_block, &behind);
     int result = replace_item(inode, handle, &before);
@@ -273,7 +300,7 @@ static int find_neighbours(struct inode *inode, const struct extent *run, struct
                            struct extent *right)
 {
     *left = *right = (struct extent){0};
-    TREE_CURSOR(cursor, &inode->tree);
+    TREE_CURSOR(cursor, tree_of(inode, run->file_block));
     int result = tree_cursor_seek(&cursor, key_of(run->file_block), TREE_FLOOR);
     if (result == 0) {
         result = decode(inode, &cursor, left);
@@ -291,7 +318,7 @@ static int find_neighbours(struct inode *inode, const struct extent *run, struct
     return overlaps ? corrupt(inode, run->file_block, "the range to map is already mapped") : 0;
 }
 
-// Adds a run, merged with its neighbours.
+// Adds a run, merged with its neighbours, unless their leaves would have to be copied for that.
 static int put(struct inode *inode, struct journal_handle *handle, const struct extent *run)
 {
     struct extent left, right;
@@ -299,15 +326,16 @@ static int put(struct inode *inode, struct journal_handle *handle, const struct 
     if (result != 0)
         return result;
     struct extent merged = *run;
-    bool joins_left = continues(&left, &merged);
+    bool joins_left = !left.is_frozen && continues(&left, &merged);
     if (joins_left)
-        merged = (struct extent){left.file_block, left.block_count + merged.block_count,
-                                 left.volume_block, left.state, left.is_shared};
-    bool joins_right = continues(&merged, &right);
+        merged = (struct extent){left.file_block,   left.block_count + merged.block_count,
+                                 left.volume_block, left.state,
+                                 left.is_shared,    false};
+    bool joins_right = !right.is_frozen && continues(&merged, &right);
     if (joins_right)
         merged.block_count += right.block_count;
     if (joins_left && joins_right)
-        result = tree_delete(&inode->tree, handle, key_of(right.file_block));
+        result = tree_delete(tree_of(inode, right.file_block), handle, key_of(right.file_block));
     if (result != 0)
         return result;
     if (joins_left)
@@ -321,8 +349,11 @@ static int put(struct inode *inode, struct journal_handle *handle, const struct 
 
 static void count_blocks(struct inode *inode, const struct extent *run, int sign)
 {
-    if (run->file_block < EXTENT_FILE_BLOCKS)
-        inode_add_blocks(inode, sign * (int64_t)run->block_count);
+    if (run->file_block >= EXTENT_FILE_BLOCKS || map_tree_is_dying(inode))
+        return;
+    inode_add_blocks(inode, sign * (int64_t)run->block_count);
+    if (run->state == EXTENT_UNWRITTEN_RUN)
+        map_tree_note_unwritten(inode, run->file_block, run->block_count, sign);
 }
 
 int extent_map_insert(struct inode *inode, struct journal_handle *handle,
@@ -343,18 +374,18 @@ static int restate(struct inode *inode, struct journal_handle *handle, const str
 {
     struct extent merged = *extent, left = {0}, right = {0};
     int result = extent_map_find(inode, extent_end(extent), &right);
-    if (result == 0 && continues(&merged, &right)) {
+    if (result == 0 && !right.is_frozen && continues(&merged, &right)) {
         merged.block_count += right.block_count;
-        result = tree_delete(&inode->tree, handle, key_of(right.file_block));
+        result = tree_delete(tree_of(inode, right.file_block), handle, key_of(right.file_block));
     }
     if ((result == 0 || result == -ENOENT) && extent->file_block > 0)
         result = extent_map_find(inode, extent->file_block - 1, &left);
     if (result != 0 && result != -ENOENT)
         return result;
-    if (!continues(&left, &merged))
+    if (left.is_frozen || !continues(&left, &merged))
         return replace_item(inode, handle, &merged);
     left.block_count += merged.block_count;
-    result = tree_delete(&inode->tree, handle, key_of(extent->file_block));
+    result = tree_delete(tree_of(inode, extent->file_block), handle, key_of(extent->file_block));
     return result != 0 ? result : replace_item(inode, handle, &left);
 }
 
@@ -365,6 +396,8 @@ static int write_part(struct inode *inode, struct journal_handle *handle,
     struct extent written = part_of(extent, from, to);
     written.state = EXTENT_WRITTEN_RUN;
     written.is_shared = is_shared;
+    if (extent->state == EXTENT_UNWRITTEN_RUN)
+        map_tree_note_unwritten(inode, from, to - from, -1);
     if (written.block_count == extent->block_count)
         return restate(inode, handle, &written);
     int result = trim(inode, handle, extent, from, to);
@@ -435,6 +468,11 @@ static int previous(struct inode *inode, struct tree_cursor *cursor, struct exte
     return result != 0 ? result : decode(inode, cursor, extent);
 }
 
+static uint64_t leaf_of(const struct tree_cursor *cursor)
+{
+    return cursor->path[cursor->depth - 1].block->address;
+}
+
 int extent_map_plan_removal(struct inode *inode, uint64_t file_block, uint64_t count,
                             unsigned step_max, struct extent_removal *removal)
 {
@@ -444,13 +482,15 @@ int extent_map_plan_removal(struct inode *inode, uint64_t file_block, uint64_t c
     removal->has_more = false;
     if (end == file_block)
         return 0;
-    TREE_CURSOR(cursor, &inode->tree);
+    TREE_CURSOR(cursor, tree_of(inode, file_block));
     struct extent extent;
     int result = seek_last(inode, &cursor, end, &extent);
+    uint64_t leaf = result == 0 ? leaf_of(&cursor) : 0;
     while (result == 0 && extent_end(&extent) > file_block) {
         if (extent_end(&extent) > end && removal->count > 0)
             return corrupt(inode, extent.file_block, "two extents overlap");
-        removal->has_more = removal->count == step_max;
+        removal->has_more =
+            removal->count == step_max || (cursor.tree == &inode->map && leaf_of(&cursor) != leaf);
         if (removal->has_more)
             return 0;
         uint64_t from = extent.file_block > file_block ? extent.file_block : file_block;
@@ -501,7 +541,15 @@ int extent_map_move(struct inode *inode, struct journal_handle *handle, const st
 
 struct tree_cost extent_map_change_cost(const struct inode *inode, uint32_t change_count)
 {
-    return tree_run_cost(&inode->tree, change_count, change_count * sizeof(struct extent_disk));
+    const struct tree *taller =
+        tree_level(&inode->map) > tree_level(&inode->tree) ? &inode->map : &inode->tree;
+    struct tree_cost cost =
+        tree_run_cost(taller, change_count, change_count * sizeof(struct extent_disk));
+    // A copy is changed in place of its shared node, but it adds a debt. And leaves between shared
+    // ones are not merged, so each extent may have its own.
+    if (inode_has_map_tree(inode) && change_count > 0)
+        cost.credits += tree_change_cost(&inode->tree, 1).credits + change_count / 3;
+    return cost;
 }
 
 struct tree_cost extent_map_insert_cost(const struct inode *inode)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Where the blocks of a file stand: ITEM_EXTENT items in the inode's tree, keyed by their first
-// file block. What no item covers is a hole. Unwritten extents are allocated but read as zeros.
+// Where the blocks of a file stand: ITEM_EXTENT items in the inode's tree or its map tree
+// (fs/structures/map_tree.h), keyed by their first file block. What no item covers is a hole.
+// Unwritten extents are allocated but read as zeros.
 //
 // Extents never overlap; neighbours that continue each other on the volume with equal flags are
 // merged. Written ones may be shared: other files, or this one elsewhere, may own the same blocks,
@@ -31,6 +32,7 @@ struct extent {
     uint64_t volume_block; // 0 for a hole
     enum extent_state state;
     bool is_shared; // perhaps: others may own its blocks, too
+    bool is_frozen; // it is in a shared leaf, which a change must copy
 };
 
 static inline uint64_t extent_end(const struct extent *extent)
@@ -48,7 +50,7 @@ enum { EXTENT_MAP_STEP_MAX = 16 };
 // `file_block` up to the next extent (or to EXTENT_FILE_BLOCKS, if none follows).
 #define EXTENT_FILE_BLOCKS FORMAT_FILE_SPARE_BLOCK
 int extent_map_lookup(struct inode *inode, uint64_t file_block, struct extent *extent);
-// The extent that holds `file_block`, or the first behind it, wherever that is; -ENOENT.
+// The extent that holds `file_block`, or the first behind it in the same tree; -ENOENT.
 int extent_map_find(struct inode *inode, uint64_t file_block, struct extent *extent);
 // The block behind the last extent of [file_block, end), or `file_block` if there is none.
 int extent_map_end(struct inode *inode, uint64_t file_block, uint64_t end, uint64_t *behind);
@@ -56,6 +58,10 @@ int extent_map_end(struct inode *inode, uint64_t file_block, uint64_t end, uint6
 // The first may begin before `file_block`. A hole is reported where an extent follows it.
 int extent_map_iterate(struct inode *inode, uint64_t file_block,
                        bool (*emit)(void *context, const struct extent *extent), void *context);
+// The same without holes, of the extents that begin at `file_block` or behind it.
+int extent_map_iterate_from(struct inode *inode, uint64_t file_block,
+                            bool (*emit)(void *context, const struct extent *extent),
+                            void *context);
 // The first block at or behind `file_block` that is written (data) or is not (hole, unwritten).
 // -ENXIO if only holes follow (data). Up to `end_block` (the size) only; a hole is at `end_block`
 // at the latest.
@@ -89,7 +95,7 @@ struct extent_removal {
 // What the next extent_map_remove of the same range will take out, so that their groups can be
 // locked (allocator_want_free) before the handle: the last extents of [file_block, file_block +
 // count), from the end towards the front, clipped to the range, `step_max` (up to
-// EXTENT_MAP_STEP_MAX) at most.
+// EXTENT_MAP_STEP_MAX) at most, and in a map tree from one leaf.
 int extent_map_plan_removal(struct inode *inode, uint64_t file_block, uint64_t count,
                             unsigned step_max, struct extent_removal *removal);
 // Takes out exactly what the plan holds (made under the same hold of the lock). The block count of

@@ -11,8 +11,8 @@
 #include "fs/locks/lock_types.h"
 #include "fs/structures/attributes.h"
 #include "fs/structures/map_reserve.h"
+#include "fs/structures/map_tree.h"
 #include "fs/structures/quota_charge.h"
-#include "fs/tree/tree_node.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
 
@@ -74,6 +74,7 @@ static void inode_init(struct inode *inode, struct volume *volume, uint64_t numb
                  .log = volume->log},
         .nodes = {.allocate = node_allocate, .release = node_release},
     };
+    map_tree_init(inode);
 }
 
 struct cache_identity inode_cache_identity(uint64_t number)
@@ -177,8 +178,7 @@ static void charge_all(const struct inode *inode, int sign)
 
 bool inode_is_bare(const struct inode *inode)
 {
-    struct tree_node root = {inode->block->bytes + inode->tree.area_offset, inode->tree.area_bytes};
-    return tree_node_level(root) == 0 && tree_node_count(root) == 0;
+    return tree_is_empty(&inode->tree) && tree_is_empty(&inode->map);
 }
 
 int inode_destroy(struct inode *inode, struct journal_handle *handle)

@@ -33,6 +33,9 @@ struct inode {
     struct cache_block *block;
     struct tree tree;
     struct tree_nodes nodes;
+    struct tree map; // if inode_has_map_tree (fs/structures/map_tree.h)
+    struct tree_nodes map_nodes;
+    bool is_tidying; // its changes leave the file as it is, so no write or fsync waits for them
     struct allocator_reservation *space; // what changes of the tree allocate from and free to
     struct quota_charge *charge;         // of the transaction that changes it; may be NULL
     struct map_reserve_draw *draw;       // new nodes come from there first; may be NULL
@@ -64,7 +67,7 @@ int inode_create(struct inode *inode, struct volume *volume, struct journal_hand
 // Frees the inode's block: its tree is empty by then (CHECKed by inode_is_bare). The caller still
 // unloads `inode`. As allocator_free_node of inode->space.
 int inode_destroy(struct inode *inode, struct journal_handle *handle);
-// No items are left in the tree.
+// No items are left in its trees.
 bool inode_is_bare(const struct inode *inode);
 
 // The reservation that changes of the inode's tree use from now on; NULL: none may be made.
@@ -96,6 +99,10 @@ static inline bool inode_is_immutable(const struct inode *inode)
 static inline bool inode_is_protected(const struct inode *inode)
 {
     return (inode_flags(inode) & INODE_FLAGS_PROTECTING) != 0;
+}
+static inline bool inode_has_map_tree(const struct inode *inode)
+{
+    return (inode_flags(inode) & INODE_FLAG_MAP_TREE) != 0;
 }
 uint32_t inode_project(const struct inode *inode);
 static inline bool inode_hands_project_down(const struct inode *inode)

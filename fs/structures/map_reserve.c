@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "base/error.h"
+#include "fs/format/format_map.h"
 #include "fs/structures/extent_map.h"
 #include "fs/structures/transaction.h"
 
@@ -39,12 +40,24 @@ int map_reserve_find(struct inode *inode, uint64_t *block_count, uint64_t *end)
     return result;
 }
 
+// Each node on the way to a place may be copied, with a debt, and then split.
+static uint64_t need_of_map_tree(const struct inode *inode, uint64_t place_count)
+{
+    uint64_t nodes = 0, on_level = 1;
+    for (unsigned level = 0; level < tree_level(&inode->map); level++) {
+        nodes += on_level;
+        on_level = MIN(on_level * FORMAT_MAP_RUNS_MAX, place_count * LEAVES_OF_A_PLACE);
+    }
+    return 2 * nodes + nodes / ITEMS_BETWEEN_SPLITS + OTHER_NODES;
+}
+
 // Every node on the way to a place may be full already.
 uint64_t map_reserve_need(const struct inode *inode, uint64_t place_count, uint64_t item_count)
 {
     uint64_t levels = MAX(tree_level(&inode->tree), 1);
-    return place_count * LEAVES_OF_A_PLACE * levels + item_count / ITEMS_BETWEEN_SPLITS +
-           OTHER_NODES;
+    uint64_t on_ways = inode_has_map_tree(inode) ? need_of_map_tree(inode, place_count)
+                                                 : place_count * LEAVES_OF_A_PLACE * levels;
+    return on_ways + item_count / ITEMS_BETWEEN_SPLITS + OTHER_NODES;
 }
 
 bool map_reserve_draw_block(struct map_reserve_draw *draw, uint64_t *block)

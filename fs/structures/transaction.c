@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "base/error.h"
+#include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
 #include "base/sabotage.h"
 #include "fs/structures/inode.h"
@@ -13,6 +14,7 @@
 enum {
     TAKES_AT_ONCE = 2, // of shares, for one transaction; then pauses, each longer than the last
     PAUSE_DOUBLINGS_MAX = 8,
+    BACKGROUND_BLOCKS_MAX = 512, // of the running transaction
 };
 
 static const uint64_t pause_ns = 500 * 1000;
@@ -57,8 +59,9 @@ void transaction_change_inode(struct transaction *transaction, struct inode *ino
     inode_use_space(inode, &transaction->space);
     inode->charge = &transaction->charge;
     inode_change(inode, transaction->handle);
-    transaction->volume->upcalls->inode_table_note_change(
-        transaction->volume, inode->number, journal_transaction_ticket(transaction->handle));
+    if (!inode->is_tidying)
+        transaction->volume->upcalls->inode_table_note_change(
+            transaction->volume, inode->number, journal_transaction_ticket(transaction->handle));
 }
 
 void transaction_adopt_inode(struct transaction *transaction, struct inode *inode)
@@ -189,4 +192,14 @@ int transaction_run(struct transaction *transaction,
     } while (goes_on(transaction, &result, context));
     upcalls->quota_charge_end(quota, &transaction->charge);
     return result;
+}
+
+// An error of the journal reaches the next transaction.
+void transaction_pause(struct volume *volume)
+{
+    struct journal_status status;
+    journal_status_get(volume->journal, &status);
+    if (status.running_block_count >= BACKGROUND_BLOCKS_MAX)
+        journal_commit_ticket(volume->journal, UINT64_MAX);
+    coroutine_pause(volume->scheduler);
 }

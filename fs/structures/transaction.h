@@ -71,6 +71,10 @@ void transaction_change_inode(struct transaction *transaction, struct inode *ino
 // The same for one that was made in this transaction (inode_create).
 void transaction_adopt_inode(struct transaction *transaction, struct inode *inode);
 
+// Between the transactions of long work that no guest waits for. It commits often, because a
+// guest's fsync has to commit all that is running (rule P4). Waits.
+void transaction_pause(struct volume *volume);
+
 // Wall clock, for time stamps.
 struct timespec transaction_clock(struct volume *volume);
 // 0; -EROFS; the error that ended the mount.

@@ -30,14 +30,16 @@ int tree_corrupt(const struct tree *tree, const struct cache_block *block, const
 
 static int verify_content(const struct tree *tree, struct cache_block *block)
 {
-    if (block->verified & TREE_VERIFIED)
+    uint32_t bit =
+        block == tree->root && tree->sharing != NULL ? TREE_SECOND_ROOT_VERIFIED : TREE_VERIFIED;
+    if (block->verified & bit)
         return 0;
     struct tree_node node = tree_block_node(tree, block);
     struct format_node checked;
     const char *reason = NULL;
     if (format_node_open(&checked, node.area, node.area_bytes, &reason) != 0)
         return tree_corrupt(tree, block, reason);
-    block->verified |= TREE_VERIFIED;
+    block->verified |= bit;
     return 0;
 }
 
@@ -101,11 +103,13 @@ int tree_read_child(struct tree_cursor *path, unsigned depth, unsigned index,
                     struct cache_block **child)
 {
     struct tree *tree = path->tree;
+    uint64_t marks = tree_child_marks(path, depth, index);
     struct cache_identity identity = {
-        .address = tree_node_child(tree_path_node(path, depth), index),
+        .address = tree_node_child(tree_path_node(path, depth), index) & ~marks,
         .owner = tree->owner,
         .type = BLOCK_TYPE_TREE_NODE,
         .lock = tree->lock,
+        .is_shared = marks != 0,
     };
     int result = cache_read(tree->cache, &identity, child);
     if (result != 0)
@@ -128,7 +132,7 @@ void tree_cursor_init(struct tree_cursor *cursor, struct tree *tree)
     cursor->length = 0;
 }
 
-static void truncate_path(struct tree_cursor *cursor, unsigned depth)
+void tree_path_truncate(struct tree_cursor *cursor, unsigned depth)
 {
     while (cursor->depth > depth)
         cache_put(cursor->path[--cursor->depth].block);
@@ -136,17 +140,18 @@ static void truncate_path(struct tree_cursor *cursor, unsigned depth)
 
 void tree_cursor_deinit(struct tree_cursor *cursor)
 {
-    truncate_path(cursor, 0);
+    tree_path_truncate(cursor, 0);
 }
 
-static int push_root(struct tree_cursor *cursor)
+int tree_path_start(struct tree_cursor *cursor)
 {
     int result = tree_verify_root(cursor->tree);
     if (result != 0)
         return result;
-    truncate_path(cursor, 0);
+    tree_path_truncate(cursor, 0);
     cursor->path[0].block = cache_get(cursor->tree->root);
     cursor->path[0].index = 0;
+    cursor->path[0].marks = 0;
     cursor->depth = 1;
     return 0;
 }
@@ -157,7 +162,7 @@ static struct tree_node last_node(const struct tree_cursor *cursor)
 }
 
 // Extends the path by the child at `index` of its last node.
-static int push_child(struct tree_cursor *cursor, unsigned index)
+int tree_path_push(struct tree_cursor *cursor, unsigned index)
 {
     struct cache_block *child;
     int result = tree_read_child(cursor, cursor->depth - 1, index, &child);
@@ -166,13 +171,14 @@ static int push_child(struct tree_cursor *cursor, unsigned index)
     cursor->path[cursor->depth - 1].index = index;
     cursor->path[cursor->depth].block = child;
     cursor->path[cursor->depth].index = 0;
+    cursor->path[cursor->depth].marks = tree_child_marks(cursor, cursor->depth - 1, index);
     cursor->depth++;
     return 0;
 }
 
 int tree_path_descend(struct tree_cursor *path, struct tree_key key, bool *is_before)
 {
-    int result = push_root(path);
+    int result = tree_path_start(path);
     while (result == 0) {
         struct tree_node node = last_node(path);
         int index = tree_node_floor(node, key);
@@ -183,9 +189,9 @@ int tree_path_descend(struct tree_cursor *path, struct tree_key key, bool *is_be
             path->path[path->depth - 1].index = (unsigned)index;
             return 0;
         }
-        result = push_child(path, (unsigned)index);
+        result = tree_path_push(path, (unsigned)index);
     }
-    truncate_path(path, 0);
+    tree_path_truncate(path, 0);
     return result;
 }
 
@@ -210,7 +216,7 @@ static int descend_to_edge(struct tree_cursor *cursor, bool to_last)
         cursor->path[cursor->depth - 1].index = edge;
         if (tree_node_level(node) == 0)
             return show_item(cursor);
-        int result = push_child(cursor, edge);
+        int result = tree_path_push(cursor, edge);
         if (result != 0)
             return result;
     }
@@ -221,12 +227,12 @@ static int descend_to_edge(struct tree_cursor *cursor, bool to_last)
 static int step_over_leaf(struct tree_cursor *cursor, bool forward)
 {
     while (cursor->depth > 1) {
-        truncate_path(cursor, cursor->depth - 1);
+        tree_path_truncate(cursor, cursor->depth - 1);
         unsigned index = cursor->path[cursor->depth - 1].index;
         bool has_more = forward ? index + 1 < tree_node_count(last_node(cursor)) : index > 0;
         if (!has_more)
             continue;
-        int result = push_child(cursor, forward ? index + 1 : index - 1);
+        int result = tree_path_push(cursor, forward ? index + 1 : index - 1);
         return result != 0 ? result : descend_to_edge(cursor, !forward);
     }
     return -ENOENT;
@@ -242,18 +248,32 @@ static int step(struct tree_cursor *cursor, bool forward)
     }
     int result = step_over_leaf(cursor, forward);
     if (result != 0)
-        truncate_path(cursor, 0);
+        tree_path_truncate(cursor, 0);
+    return result;
+}
+
+static bool is_hidden(const struct tree_cursor *cursor)
+{
+    uint64_t marks = tree_cursor_marks(cursor);
+    return marks != 0 && cursor->tree->sharing->hides(cursor->tree, marks, cursor->key,
+                                                      cursor->value, cursor->length);
+}
+
+static int pass_hidden(struct tree_cursor *cursor, int result, bool forward)
+{
+    while (result == 0 && is_hidden(cursor))
+        result = step(cursor, forward);
     return result;
 }
 
 int tree_cursor_next(struct tree_cursor *cursor)
 {
-    return step(cursor, true);
+    return pass_hidden(cursor, step(cursor, true), true);
 }
 
 int tree_cursor_previous(struct tree_cursor *cursor)
 {
-    return step(cursor, false);
+    return pass_hidden(cursor, step(cursor, false), false);
 }
 
 // The leaf holds no item at or below the key: the floor is the last item of the leaf before.
@@ -264,11 +284,11 @@ static int seek_from_before(struct tree_cursor *cursor, enum tree_seek seek)
         return show_item(cursor);
     if (seek == TREE_FLOOR && !is_empty)
         return step(cursor, false);
-    truncate_path(cursor, 0);
+    tree_path_truncate(cursor, 0);
     return -ENOENT;
 }
 
-int tree_cursor_seek(struct tree_cursor *cursor, struct tree_key key, enum tree_seek seek)
+static int seek_any(struct tree_cursor *cursor, struct tree_key key, enum tree_seek seek)
 {
     bool is_before;
     int result = tree_path_descend(cursor, key, &is_before);
@@ -281,7 +301,16 @@ int tree_cursor_seek(struct tree_cursor *cursor, struct tree_key key, enum tree_
         return 0;
     if (seek == TREE_CEILING)
         return step(cursor, true);
-    truncate_path(cursor, 0);
+    tree_path_truncate(cursor, 0);
+    return -ENOENT;
+}
+
+int tree_cursor_seek(struct tree_cursor *cursor, struct tree_key key, enum tree_seek seek)
+{
+    int result = seek_any(cursor, key, seek);
+    if (result != 0 || seek != TREE_EXACT || !is_hidden(cursor))
+        return pass_hidden(cursor, result, seek == TREE_CEILING);
+    tree_path_truncate(cursor, 0);
     return -ENOENT;
 }
 
@@ -300,4 +329,33 @@ uint32_t tree_block_count_max(const struct tree *tree)
     struct tree_node root = tree_block_node(tree, tree->root);
     unsigned level = tree_node_level(root);
     return level == 0 ? 1 : level == 1 ? 1 + tree_node_count(root) : UINT32_MAX;
+}
+
+static int count_below(struct tree_cursor *path, uint64_t *count)
+{
+    struct tree_node node = last_node(path);
+    unsigned depth = path->depth, level = tree_node_level(node);
+    int result = 0;
+    *count += level > 0 ? tree_node_count(node) : 0;
+    for (unsigned i = 0; level > 1 && i < tree_node_count(node) && result == 0; i++) {
+        result = tree_path_push(path, i);
+        if (result == 0)
+            result = count_below(path, count);
+        tree_path_truncate(path, depth);
+    }
+    return result;
+}
+
+int tree_count_nodes(struct tree *tree, uint64_t *count)
+{
+    TREE_CURSOR(path, tree);
+    *count = 0;
+    int result = tree_path_start(&path);
+    return result != 0 ? result : count_below(&path, count);
+}
+
+bool tree_is_empty(const struct tree *tree)
+{
+    struct tree_node root = tree_block_node(tree, tree->root);
+    return tree_node_level(root) == 0 && tree_node_count(root) == 0;
 }

@@ -8,8 +8,8 @@
 //   │ fields │ root: level 2 ├──► level 1 ─┤ header │ node header, slots →  ← heap │
 //   └────────┴───────────────┘             └────────┴──────────────────────────────┘
 //
-// Keys are unique. In an internal node the key of a slot is a lower bound of all keys below it,
-// but for slot 0, whose key is never compared. A root that overflows moves its items down into a
+// Keys are unique. In an internal node the key of a slot is a lower bound of all keys below it;
+// an insert in front of slot 0 lowers its key. A root that overflows moves its items down into a
 // new child; a root with one child that fits takes the child's items back.
 //
 // Nodes come from the disk: every offset, length and level is checked before it is used, so a
@@ -57,15 +57,18 @@ struct tree_nodes {
     int (*release)(struct tree_nodes *nodes, struct journal_handle *handle, uint64_t block);
 };
 
+struct tree_sharing;
+
 // One tree, as its user sees it. Holds nothing; valid while `root` is referenced by the user.
 struct tree {
     struct cache *cache;
     struct cache_block *root; // the object's block
     uint16_t area_offset;     // of the root's area in it
     uint16_t area_bytes;
-    uint64_t owner;           // of the tree's blocks
-    struct lock_name lock;    // of the tree's blocks
-    struct tree_nodes *nodes; // NULL: read-only
+    uint64_t owner;                     // of the tree's blocks
+    struct lock_name lock;              // of the tree's blocks
+    struct tree_nodes *nodes;           // NULL: read-only
+    const struct tree_sharing *sharing; // fs/tree/tree_share.h; NULL: no node has another owner
     struct log *log;
 };
 
@@ -102,6 +105,7 @@ struct tree_cursor {
     struct {
         struct cache_block *block;
         unsigned index;
+        uint64_t marks;      // MAP_CHILD_* of this node and those above it
     } path[TREE_LEVELS_MAX]; // [0]: the root
     unsigned depth;          // nodes in the path; 0: not positioned
     struct tree_key key;     // of the item at the cursor
@@ -133,6 +137,9 @@ struct tree_cost {
 unsigned tree_level(const struct tree *tree); // 0: the root alone
 // The root's block and all nodes, if the root tells; else UINT32_MAX.
 uint32_t tree_block_count_max(const struct tree *tree);
+// The nodes below the root, exactly. Reads all but the leaves. Waits.
+int tree_count_nodes(struct tree *tree, uint64_t *count);
+bool tree_is_empty(const struct tree *tree);
 struct tree_cost tree_change_cost(const struct tree *tree, uint32_t change_count);
 // The same for `change_count` changes of keys that lie next to each other (a run of one object's
 // chunks): they share their path, so it is far less. `bytes` is the sum of the values' lengths.

@@ -19,9 +19,6 @@
 #include "fs/tree/tree.h"
 #include "fs/tree/tree_path.h"
 
-// Lower than any key in use, a valid key on disk: the key of a tree's leftmost slots.
-static const struct tree_key KEY_LEAST = {.kind = ITEM_INLINE};
-
 static void change(struct tree_cursor *path, unsigned depth, struct journal_handle *handle)
 {
     cache_change(path->path[depth].block, handle);
@@ -29,25 +26,29 @@ static void change(struct tree_cursor *path, unsigned depth, struct journal_hand
 
 // --- nodes -----------------------------------------------------------------------------------
 
-static int node_new(struct tree *tree, struct journal_handle *handle, unsigned level,
-                    struct cache_block **block)
+int tree_node_create(struct tree *tree, struct journal_handle *handle, uint64_t address,
+                     unsigned level, struct cache_block **block)
 {
-    uint64_t address;
-    int result = tree->nodes->allocate(tree->nodes, handle, &address);
-    if (result != 0)
-        return result;
     struct cache_identity identity = {
         .address = address,
         .owner = tree->owner,
         .type = BLOCK_TYPE_TREE_NODE,
         .lock = tree->lock,
     };
-    result = cache_create(tree->cache, handle, &identity, block);
+    int result = cache_create(tree->cache, handle, &identity, block);
     if (result != 0)
         return result;
     tree_node_clear(tree_block_node(tree, *block), level);
     (*block)->verified |= TREE_VERIFIED;
     return 0;
+}
+
+int tree_node_new(struct tree *tree, struct journal_handle *handle, unsigned level,
+                  struct cache_block **block)
+{
+    uint64_t address;
+    int result = tree->nodes->allocate(tree->nodes, handle, &address);
+    return result != 0 ? result : tree_node_create(tree, handle, address, level, block);
 }
 
 static int node_release(struct tree *tree, struct journal_handle *handle, uint64_t address)
@@ -72,17 +73,18 @@ static int push_down_root(struct tree_cursor *path, struct journal_handle *handl
     if (level + 1 >= TREE_LEVELS_MAX)
         return tree_corrupt(tree, tree->root, "the tree is too deep to grow");
     struct cache_block *child;
-    int result = node_new(tree, handle, level, &child);
+    int result = tree_node_new(tree, handle, level, &child);
     if (result != 0)
         return result;
     change(path, 0, handle);
     tree_node_append(tree_block_node(tree, child), root, 0);
     tree_node_clear(root, level + 1);
     le64_t address = le64_make(child->address);
-    tree_node_insert(root, 0, KEY_LEAST, &address, sizeof(address));
+    tree_node_insert(root, 0, TREE_KEY_LEAST, &address, sizeof(address));
     memmove(&path->path[2], &path->path[1], (path->depth - 1) * sizeof(path->path[0]));
     path->path[1].block = child;
     path->path[1].index = path->path[0].index;
+    path->path[1].marks = 0;
     path->path[0].index = 0;
     path->depth++;
     return 0;
@@ -107,7 +109,7 @@ static int split(struct tree_cursor *path, struct journal_handle *handle, unsign
     struct tree *tree = path->tree;
     struct tree_node left = tree_path_node(path, depth);
     struct cache_block *block;
-    int result = node_new(tree, handle, tree_node_level(left), &block);
+    int result = tree_node_new(tree, handle, tree_node_level(left), &block);
     if (result != 0)
         return result;
     struct tree_node right = tree_block_node(tree, block);
@@ -142,6 +144,20 @@ static int insert_at(struct tree_cursor *path, struct journal_handle *handle, un
     return result != 0 ? result : insert_at(path, handle, 1, index, item);
 }
 
+// A subtree takes over the range of a left neighbour that is gone, and its first keys do not say
+// so.
+static void lower_first_keys(struct tree_cursor *path, struct journal_handle *handle,
+                             struct tree_key key)
+{
+    for (unsigned depth = 0; depth + 1 < path->depth; depth++) {
+        struct tree_node node = tree_path_node(path, depth);
+        if (tree_key_compare(key, tree_node_key(node, 0)) >= 0)
+            continue;
+        change(path, depth, handle);
+        tree_node_set_key(node, 0, key);
+    }
+}
+
 static int insert_here(struct tree_cursor *path, struct journal_handle *handle, bool is_before,
                        const struct new_item *item)
 {
@@ -151,6 +167,8 @@ static int insert_here(struct tree_cursor *path, struct journal_handle *handle, 
         if (tree_key_compare(tree_node_key(tree_path_node(path, leaf), index), item->key) == 0)
             return -EEXIST;
         index++;
+    } else {
+        lower_first_keys(path, handle, item->key);
     }
     return insert_at(path, handle, leaf, index, item);
 }
@@ -162,6 +180,8 @@ int tree_insert(struct tree *tree, struct journal_handle *handle, struct tree_ke
     TREE_CURSOR(path, tree);
     bool is_before;
     int result = tree_path_descend(&path, key, &is_before);
+    if (result == 0)
+        result = tree_path_own(&path, handle, key, &is_before);
     if (result != 0)
         return result;
     struct new_item item = {key, value, (unsigned)length};
@@ -172,21 +192,26 @@ int tree_insert(struct tree *tree, struct journal_handle *handle, struct tree_ke
 
 static int shrink(struct tree_cursor *path, struct journal_handle *handle, unsigned depth);
 
-// Frees the child at `index` of the node at `depth` and takes its slot out. The first slot's key
-// stays the lower bound of what is left.
-static int drop_child(struct tree_cursor *path, struct journal_handle *handle, unsigned depth,
-                      unsigned index)
+// The first slot's key stays the lower bound of what is left.
+int tree_path_unlink(struct tree_cursor *path, struct journal_handle *handle, unsigned depth,
+                     unsigned index)
 {
     struct tree_node node = tree_path_node(path, depth);
-    int result = node_release(path->tree, handle, tree_node_child(node, index));
-    if (result != 0)
-        return result;
     change(path, depth, handle);
     struct tree_key bound = tree_node_key(node, index);
     tree_node_remove(node, index);
     if (index == 0 && tree_node_count(node) > 0)
         tree_node_set_key(node, 0, bound);
     return shrink(path, handle, depth);
+}
+
+// Frees the child at `index` of the node at `depth` and takes its slot out.
+static int drop_child(struct tree_cursor *path, struct journal_handle *handle, unsigned depth,
+                      unsigned index)
+{
+    int result =
+        node_release(path->tree, handle, tree_node_child(tree_path_node(path, depth), index));
+    return result != 0 ? result : tree_path_unlink(path, handle, depth, index);
 }
 
 static bool fit_together(struct tree_node a, struct tree_node b)
@@ -216,6 +241,8 @@ static int try_merge(struct tree_cursor *path, struct journal_handle *handle, un
     struct cache_block *block = path->path[depth].block;
     struct cache_block *neighbour;
     unsigned other = with_right ? index + 1 : index - 1;
+    if (tree_child_marks(path, depth - 1, other) != 0) // a removal must not need a node
+        return 0;
     int result = tree_read_child(path, depth - 1, other, &neighbour);
     if (result != 0)
         return result;
@@ -241,6 +268,8 @@ static int shrink_root(struct tree_cursor *path, struct journal_handle *handle)
             tree_node_clear(root, 0);
             return 0;
         }
+        if (tree_child_marks(path, 0, 0) != 0)
+            return 0;
         struct cache_block *child;
         int result = tree_read_child(path, 0, 0, &child);
         if (result != 0)
@@ -276,15 +305,17 @@ static int shrink(struct tree_cursor *path, struct journal_handle *handle, unsig
     return result;
 }
 
-static int find_exact(struct tree_cursor *path, struct tree_key key)
+static int find_exact(struct tree_cursor *path, struct journal_handle *handle, struct tree_key key)
 {
-    return tree_cursor_seek(path, key, TREE_EXACT);
+    bool is_before;
+    int result = tree_cursor_seek(path, key, TREE_EXACT);
+    return result != 0 ? result : tree_path_own(path, handle, key, &is_before);
 }
 
 int tree_delete(struct tree *tree, struct journal_handle *handle, struct tree_key key)
 {
     TREE_CURSOR(path, tree);
-    int result = find_exact(&path, key);
+    int result = find_exact(&path, handle, key);
     if (result != 0)
         return result;
     unsigned leaf = path.depth - 1;
@@ -300,7 +331,7 @@ int tree_replace(struct tree *tree, struct journal_handle *handle, struct tree_k
 {
     CHECK(length <= TREE_VALUE_BYTES_MAX);
     TREE_CURSOR(path, tree);
-    int result = find_exact(&path, key);
+    int result = find_exact(&path, handle, key);
     if (result != 0)
         return result;
     unsigned leaf = path.depth - 1;
@@ -339,7 +370,7 @@ int tree_move(struct tree *tree, struct journal_handle *handle, struct tree_key 
 {
     TREE_CURSOR(path, tree);
     bool in_place = false;
-    int result = find_exact(&path, key);
+    int result = find_exact(&path, handle, key);
     if (result == 0)
         result = check_move(&path, new_key, &in_place);
     if (result != 0)

@@ -46,6 +46,7 @@ struct volume_upcalls {
 
     // From a transaction: open files and quotas follow its changes.
     void (*inode_table_note_change)(struct volume *volume, uint64_t number, uint64_t ticket);
+    void (*past_blocks_note)(struct volume *volume, uint64_t number);
     int (*quota_charge_begin)(struct quota *quota, struct quota_charge *charge);
     bool (*quota_charge_is_covered)(struct quota *quota, const struct quota_charge *charge);
     void (*quota_charge_apply)(struct quota *quota, const struct quota_charge *charge,

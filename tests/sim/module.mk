@@ -165,6 +165,21 @@ tests/sabotage-space_LIBRARIES := $(RING2_SIM_LIBRARIES)
 tests/sabotage-space_LDLIBS    := -lz
 endif
 
+# Files that share their extent maps.
+MAPS_SIM_SOURCES := tests/sim/maps/maps_client.c tests/sim/maps/maps_history.c $(filter-out tests/sim/space/%,$(SPACE_SIM_SOURCES))
+
+TEST_PROGRAMS += tests/maps-sim
+tests/maps-sim_SOURCES   := tests/sim/maps/maps_sim.c $(SEEDS_SOURCES) $(MAPS_SIM_SOURCES)
+tests/maps-sim_LIBRARIES := $(RING2_SIM_LIBRARIES)
+tests/maps-sim_LDLIBS    := -lz
+
+ifneq ($(SABOTAGE),)
+TEST_PROGRAMS += tests/sabotage-maps
+tests/sabotage-maps_SOURCES   := tests/sim/mutation/sabotage_maps.c tests/sim/mutation/sabotage_hunt.c $(MAPS_SIM_SOURCES)
+tests/sabotage-maps_LIBRARIES := $(RING2_SIM_LIBRARIES)
+tests/sabotage-maps_LDLIBS    := -lz
+endif
+
 # Ring 3: whole nodes on one LUN. Its own heartbeat, transport, corosync and event loop come first, so
 # that the libraries' are not linked.
 RING3_SIM_SOURCES := tests/sim/cluster/checks/ring3_check.c tests/sim/cluster/checks/ring3_check_fenced.c tests/sim/cluster/checks/ring3_check_frozen.c \

@@ -150,6 +150,7 @@ static int make_volume(struct ring3_life *life)
         .gate = &life->gate,
         .options = {.discards = true,
                     .shown_extents = RING2_SHOWN_EXTENTS,
+                    .shares_small_maps = ring2_shares_small_maps(&life->geometry),
                     .cache_bytes = RING2_CACHE_BYTES},
         .geometry = life->geometry,
         .failed = volume_failed,

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/block/block_device.h"
-#include "fs/files/copy_on_write.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/past_blocks.h"
 #include "fs/lanes/pass.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
@@ -149,7 +149,7 @@ void ring2_return_past(struct ring2_client *client, struct ring2_handle *handle)
     if (!has_past_blocks(volume, handle->inode))
         return;
     handle->is_busy = true;
-    copy_on_write_return_past(inode);
+    past_blocks_return_unlocked(inode->volume, inode->number);
     handle->is_busy = false;
     if (!ring2_goes_on(history) || has_past_blocks(volume, handle->inode))
         return;

@@ -212,6 +212,7 @@ static int make_volume(struct ring2_node *node)
     };
     int result =
         volume_read_geometry(node->path, node->world->scheduler, &node->log.log, &config.geometry);
+    config.options.shares_small_maps = ring2_shares_small_maps(&config.geometry);
     if (result != 0)
         return result;
     node->volume = volume_new(&config);
@@ -313,6 +314,26 @@ int ring2_mount(struct ring2_node *nodes, unsigned count, struct world *world,
     ring2_run(world, mount_body, &mounting);
     for (unsigned i = 0; mounting.result != 0 && i < count; i++)
         block_device_close(nodes[i].path);
+    return mounting.result;
+}
+
+static void replay_body(void *argument)
+{
+    struct mounting *mounting = argument;
+    mounting->result = make_volume(mounting->nodes);
+    if (mounting->result == 0)
+        mounting->result = replay_all(mounting->nodes->volume);
+    free_volume(mounting->nodes);
+}
+
+int ring2_replay(struct world *world, struct sim_disk *disk)
+{
+    struct ring2_node node;
+    struct mounting mounting = {&node, 1, 0};
+    node_init(&node, world, disk, false);
+    ring2_run(world, replay_body, &mounting);
+    block_device_close(node.path);
+    world_node_stop(&node.world_node);
     return mounting.result;
 }
 

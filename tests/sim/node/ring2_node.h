@@ -32,6 +32,12 @@ struct ring2_log {
 enum { RING2_SHOWN_EXTENTS = 4 };     // so few that lanes have to ask for more
 enum { RING2_CACHE_BYTES = 2 << 20 }; // so little that blocks are packed
 
+// On half of the volumes, so that both ways of cloning are tested with small files.
+static inline bool ring2_shares_small_maps(const struct geometry *geometry)
+{
+    return geometry->format_id[0] % 2 == 0;
+}
+
 struct ring2_node {
     struct world_node world_node; // first: its environment
     struct world *world;
@@ -71,6 +77,8 @@ void ring2_format(struct world *world, struct sim_disk *disk,
 // through all orphan lists. 0 or an error, with nothing left behind.
 int ring2_mount(struct ring2_node *nodes, unsigned count, struct world *world,
                 struct sim_disk *disk, bool prints_log);
+// Replays all journals, and nothing more. 0 or an error.
+int ring2_replay(struct world *world, struct sim_disk *disk);
 // Scrubs the node's volume beside all that goes on, until it ends or the node does.
 void ring2_scrub(struct ring2_node *node, uint64_t blocks_per_second);
 // Counts what is on all orphan lists into node->orphan_count. From a coroutine. 0 or an error.

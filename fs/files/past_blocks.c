@@ -1,0 +1,269 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/files/past_blocks.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "base/check.h"
+#include "base/hash_limit.h"
+#include "base/memory.h"
+#include "base/sabotage.h"
+#include "fs/allocator/allocator_usage.h"
+#include "fs/files/file_blocks.h"
+#include "fs/files/inode_table.h"
+#include "fs/files/live_inode.h"
+#include "fs/files/map_debts.h"
+#include "fs/files/open_inode.h"
+#include "fs/locks/cluster_lock.h"
+#include "fs/locks/freeze.h"
+#include "fs/locks/lock_set.h"
+#include "fs/locks/lock_types.h"
+#include "fs/structures/map_tree.h"
+#include "fs/volume/volume.h"
+
+enum {
+    WORKERS_MAX = 4,
+    LOCKED_STEPS_MAX = 64, // of past_blocks_return
+};
+
+struct job {
+    uint64_t number;
+    struct counted_blocks next; // of its next step; none: it has not looked yet, or is done
+    UT_hash_handle by_number;
+    TAILQ_ENTRY(job) link;
+};
+
+struct past_blocks {
+    struct volume *volume;
+    struct job *jobs;
+    TAILQ_HEAD(, job) queue; // those that no worker has; they take turns
+    unsigned worker_count;
+    bool is_stopping;
+    struct wait_queue ended;
+};
+
+// --- one step ------------------------------------------------------------------------------------
+
+// The end of the past blocks that wait for no debt.
+static int find_due_end(struct inode *inode, uint64_t *end)
+{
+    struct format_debt debt = {.past_block = FORMAT_FILE_BLOCKS_END};
+    int result = map_tree_oldest_debt(inode, &debt);
+    if (result != 0 && result != -ENOENT)
+        return result;
+    result = extent_map_end(inode, FORMAT_FILE_PAST_BLOCK, debt.past_block, end);
+    *end = MIN(*end, debt.past_block);
+    return result;
+}
+
+// I/O threads that were under way when their map was replaced may still be reading past blocks
+// (rule 3). One wait serves all that there are so far; `*end` is lowered to these.
+static int wait_for_readers(struct open_inode *open, struct inode *inode, uint64_t *end)
+{
+    int result = 0;
+    if (open == NULL || SABOTAGE(past_return_beside_reads))
+        return 0;
+    if (open->unread_past_end <= FORMAT_FILE_PAST_BLOCK) {
+        open_inode_begin_part_write(open);
+        open_inode_end_part_write(open);
+        result = extent_map_end(inode, FORMAT_FILE_PAST_BLOCK, FORMAT_FILE_BLOCKS_END,
+                                &open->unread_past_end);
+    }
+    *end = MIN(*end, open->unread_past_end);
+    return result;
+}
+
+// New past blocks take the places of those that have gone from the end.
+static void note_returned(struct open_inode *open, struct inode *inode)
+{
+    uint64_t end;
+    if (open == NULL || open->unread_past_end <= FORMAT_FILE_PAST_BLOCK)
+        return;
+    int result = extent_map_end(inode, FORMAT_FILE_PAST_BLOCK, open->unread_past_end, &end);
+    open->unread_past_end = result == 0 ? MIN(end, open->unread_past_end) : 0;
+}
+
+static int return_some(struct open_inode *open, struct inode *inode, uint64_t end)
+{
+    bool has_more;
+    int result = wait_for_readers(open, inode, &end);
+    uint64_t count = end - FORMAT_FILE_PAST_BLOCK;
+    if (result == 0)
+        result = file_blocks_remove_some(inode, FORMAT_FILE_PAST_BLOCK, count, &has_more);
+    if (result == -ENOSPC) // the others may free the node that the last one lacks
+        result = file_blocks_remove(inode, FORMAT_FILE_PAST_BLOCK, count);
+    note_returned(open, inode);
+    return result;
+}
+
+// -ENOENT: nothing is left.
+static int step(struct open_inode *open, struct inode *inode)
+{
+    uint64_t end;
+    int result = find_due_end(inode, &end);
+    if (result != 0)
+        return result;
+    inode->is_tidying = true;
+    result =
+        end > FORMAT_FILE_PAST_BLOCK ? return_some(open, inode, end) : map_debts_pay_some(inode);
+    if (result == -ENOSPC && end > FORMAT_FILE_PAST_BLOCK && map_debts_pay_some(inode) == 0)
+        result = 0;
+    inode->is_tidying = false;
+    return result;
+}
+
+static int look_ahead(const struct open_inode *open, struct inode *inode,
+                      struct counted_blocks *next)
+{
+    struct extent_removal plan;
+    uint64_t end;
+    next->count = 0;
+    int result = find_due_end(inode, &end);
+    if (result != 0 || end == FORMAT_FILE_PAST_BLOCK)
+        return result != 0 ? result : map_debts_look_ahead(inode, next);
+    if (open != NULL && open->unread_past_end > FORMAT_FILE_PAST_BLOCK)
+        end = MIN(end, open->unread_past_end);
+    result = extent_map_plan_removal(inode, FORMAT_FILE_PAST_BLOCK, end - FORMAT_FILE_PAST_BLOCK,
+                                     EXTENT_MAP_STEP_MAX, &plan);
+    for (unsigned i = 0; result == 0 && i < plan.count; i++)
+        next->all[next->count++] = plan.runs[i].volume_block + plan.runs[i].block_count - 1;
+    return result == 0 && plan.count == 0 ? -ENOENT : result;
+}
+
+int past_blocks_return(struct open_inode *open, struct inode *inode)
+{
+    int result = 0;
+    for (unsigned i = 0; i < LOCKED_STEPS_MAX && (result = step(open, inode)) == 0; i++)
+        coroutine_pause(inode->volume->scheduler);
+    if (result == 0)
+        past_blocks_start(inode->volume, inode->number);
+    return result == -ENOENT ? 0 : result;
+}
+
+int past_blocks_or_spare_exist(struct inode *inode)
+{
+    TREE_CURSOR(cursor, &inode->tree);
+    int result = tree_cursor_seek(&cursor, map_tree_key(FORMAT_FILE_SPARE_BLOCK), TREE_CEILING);
+    return result == 0 ? inode_is_regular(inode) : result == -ENOENT ? 0 : result;
+}
+
+// --- one slice -----------------------------------------------------------------------------------
+
+// An error is left for the step to meet.
+static void fetch_counts(struct volume *volume, const struct counted_blocks *blocks)
+{
+    uint64_t shared;
+    if (blocks->count == 0 || freeze_enter(volume->freeze) != 0)
+        return;
+    for (unsigned i = 0; i < blocks->count; i++)
+        allocator_count_shared(volume, blocks->all[i], 1, &shared);
+    freeze_leave(volume->freeze);
+}
+
+// -ENOENT: nothing is left.
+static int run_slice(struct volume *volume, struct job *job)
+{
+    struct inode inode;
+    LOCK_SET(set);
+    int result = live_inode_acquire(&inode, &set, volume, job->number, LOCK_EXCLUSIVE);
+    if (result != 0)
+        return result;
+    struct open_inode *open = open_inode_find(volume, job->number);
+    if (job->next.count > 0)
+        result = step(open, &inode);
+    if (result == 0)
+        result = look_ahead(open, &inode, &job->next);
+    live_inode_release(&inode, &set);
+    if (result != 0)
+        return result;
+    transaction_pause(volume);
+    fetch_counts(volume, &job->next);
+    return 0;
+}
+
+int past_blocks_return_unlocked(struct volume *volume, uint64_t number)
+{
+    struct job job = {.number = number};
+    int result = transaction_check_writable(volume);
+    while (result == 0)
+        result = run_slice(volume, &job);
+    return result == -ENOENT ? 0 : result;
+}
+
+// --- the workers ---------------------------------------------------------------------------------
+
+// Work that has begun is not given up because another node has looked at the file.
+static bool may_continue(const struct past_blocks *past, const struct job *job)
+{
+    struct cluster_lock *lock = cluster_lock_get(past->volume->locks, lock_name_inode(job->number));
+    bool is_here = cluster_lock_is_cached(lock, job->next.count > 0 ? LOCK_SHARED : LOCK_EXCLUSIVE);
+    cluster_lock_put(lock);
+    return is_here && !past->is_stopping && transaction_check_writable(past->volume) == 0;
+}
+
+static void work(void *argument)
+{
+    struct past_blocks *past = argument;
+    struct job *job;
+    for (size_t i = 0; (job = TAILQ_FIRST(&past->queue)) != NULL; i++) {
+        TAILQ_REMOVE(&past->queue, job, link);
+        if (may_continue(past, job) && run_slice(past->volume, job) == 0) {
+            TAILQ_INSERT_TAIL(&past->queue, job, link);
+            continue;
+        }
+        HASH_DELETE(by_number, past->jobs, job);
+        free(job);
+        coroutine_pause_in_loop(past->volume->scheduler, i);
+    }
+    past->worker_count--;
+    wait_queue_wake_all(past->volume->scheduler, &past->ended);
+}
+
+void past_blocks_start(struct volume *volume, uint64_t number)
+{
+    struct past_blocks *past = inode_table_past_blocks(volume);
+    struct job *job;
+    HASH_FIND(by_number, past->jobs, &number, sizeof(number), job);
+    if (job != NULL || past->is_stopping)
+        return;
+    job = memory_new(sizeof(*job));
+    job->number = number;
+    HASH_ADD(by_number, past->jobs, number, sizeof(number), job);
+    TAILQ_INSERT_TAIL(&past->queue, job, link);
+    if (past->worker_count == WORKERS_MAX)
+        return;
+    past->worker_count++;
+    coroutine_start(volume->scheduler, "return past blocks", work, past);
+}
+
+void past_blocks_note(struct volume *volume, uint64_t number)
+{
+    struct open_inode *open = open_inode_find(volume, number);
+    if (open != NULL)
+        open_inode_note_aside(open);
+    else
+        past_blocks_start(volume, number);
+}
+
+struct past_blocks *past_blocks_new(struct volume *volume)
+{
+    struct past_blocks *past = memory_new(sizeof(*past));
+    past->volume = volume;
+    TAILQ_INIT(&past->queue);
+    wait_queue_init(&past->ended);
+    return past;
+}
+
+void past_blocks_stop(struct past_blocks *past)
+{
+    past->is_stopping = true;
+    while (past->worker_count > 0)
+        wait_queue_wait(past->volume->scheduler, &past->ended);
+}
+
+void past_blocks_free(struct past_blocks *past)
+{
+    CHECK(past->worker_count == 0 && past->jobs == NULL);
+    free(past);
+}

@@ -4,9 +4,11 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/block/block_device.h"
 #include "base/check.h"
+#include "base/error.h"
 #include "base/runtime/coroutine.h"
 #include "base/sabotage.h"
 #include "fs/allocator/allocator.h"
@@ -29,7 +31,24 @@
 enum {
     COPY_BLOCKS_MAX = 256, // 1 MiB: at once
     SPARE_BLOCKS = 256,    // allocated at once, if there is space enough
+    FRAGMENTS_MAX = 2,     // spare runs that one copy passes over because they are too short
 };
+
+static uint64_t unit_of(uint64_t block)
+{
+    return block / COPY_UNIT_BLOCKS * COPY_UNIT_BLOCKS;
+}
+
+// The run that has `block`, from the beginning of its unit at the earliest.
+static int find_in_unit(struct inode *inode, struct open_inode *open, uint64_t block,
+                        struct extent *run)
+{
+    uint64_t at = unit_of(block);
+    int result;
+    while ((result = file_map_lookup(inode, open, at, run)) == 0 && extent_end(run) <= block)
+        at = extent_end(run);
+    return result;
+}
 
 // --- what nobody else has any more ---------------------------------------------------------------
 
@@ -68,9 +87,23 @@ int copy_on_write_count_sole(struct inode *inode, const struct extent *run, bool
                : allocator_count_sole(volume, run->volume_block, run->block_count, sole);
 }
 
+// The blocks in front of `own` in its unit join it if they can, so that the unit stays one extent.
+static int widen_claim(struct inode *inode, struct open_inode *open, struct extent *own)
+{
+    struct extent run;
+    uint64_t sole = 0;
+    int result = find_in_unit(inode, open, own->file_block, &run);
+    if (result != 0 || run.file_block == own->file_block)
+        return result;
+    run.block_count = extent_end(own) - run.file_block;
+    result = allocator_count_sole(inode->volume, run.volume_block, run.block_count, &sole);
+    if (sole == run.block_count)
+        *own = run;
+    return result;
+}
+
 int copy_on_write_claim(struct inode *inode, struct open_inode *open, struct extent *run)
 {
-    struct claim claim = {inode, run};
     struct transaction t;
     uint64_t sole;
     bool may_wait = allocator_is_exhausted(inode->volume) && !SABOTAGE(space_copies_when_full);
@@ -85,6 +118,11 @@ int copy_on_write_claim(struct inode *inode, struct open_inode *open, struct ext
         if (!run->is_shared)
             return 0;
     }
+    struct extent own = *run;
+    struct claim claim = {inode, &own};
+    result = widen_claim(inode, open, &own);
+    if (result != 0)
+        return result;
     transaction_init(&t, inode->volume, inode->number);
     allocator_set_optional(&t.space);
     t.is_owed = true;
@@ -96,84 +134,128 @@ int copy_on_write_claim(struct inode *inode, struct open_inode *open, struct ext
     // Without a node the flag stays. The blocks are the file's own all the same, until a clone.
     run->is_shared = false;
     if (result == 0)
-        let_lanes_in(open, run);
+        let_lanes_in(open, &own);
     return 0;
 }
 
 // --- the copy ------------------------------------------------------------------------------------
 
-// Whole units around the patch, as far as the extent has them.
-static void choose_part(struct copy *copy, const struct extent *extent)
+// The copy keeps only [first, end).
+static void narrow(struct copy *copy, uint64_t first, uint64_t end)
 {
-    uint64_t first = copy->patch->offset / BLOCK_BYTES / COPY_UNIT_BLOCKS * COPY_UNIT_BLOCKS;
-    uint64_t last = (copy->patch->offset + copy->patch->length - 1) / BLOCK_BYTES;
-    uint64_t end = (last / COPY_UNIT_BLOCKS + 1) * COPY_UNIT_BLOCKS;
-    first = first > extent->file_block ? first : extent->file_block;
-    end = end < extent_end(extent) ? end : extent_end(extent);
-    end = end < first + COPY_BLOCKS_MAX ? end : first + COPY_BLOCKS_MAX;
-    copy->old = *extent;
-    copy->old.volume_block += first - extent->file_block;
-    copy->old.file_block = first;
-    copy->old.block_count = end - first;
+    unsigned count = 0;
+    for (unsigned i = 0; i < copy->part_count; i++) {
+        struct extent part = copy->parts[i];
+        uint64_t from = MAX(first, part.file_block), to = MIN(end, extent_end(&part));
+        if (from >= to)
+            continue;
+        part.volume_block += from - part.file_block;
+        part.file_block = from;
+        part.block_count = to - from;
+        copy->parts[count++] = part;
+    }
+    CHECK(count > 0);
+    copy->part_count = count;
+    copy->first_block = copy->parts[0].file_block;
+    copy->end_block = extent_end(&copy->parts[count - 1]);
 }
 
-// The free space is in pieces: the copy becomes as long as the one that was had, and has the first
-// block of the patch.
+// Whole units around the patch, as far as they are shared without a gap. Their extents become one,
+// which keeps an old disk at one extent for each unit.
+static int choose_parts(struct copy *copy, struct open_inode *open, unsigned count_max)
+{
+    const struct copy_patch *patch = copy->patch;
+    uint64_t block = patch->offset / BLOCK_BYTES, first = unit_of(block);
+    uint64_t end = unit_of((patch->offset + patch->length - 1) / BLOCK_BYTES) + COPY_UNIT_BLOCKS;
+    struct extent run;
+    end = MIN(end, first + COPY_BLOCKS_MAX);
+    copy->part_count = 0;
+    for (uint64_t at = first; at < end; at = extent_end(&run)) {
+        int result = file_map_lookup(copy->inode, open, at, &run);
+        if (result != 0)
+            return result;
+        bool is_break = !run.is_shared || copy->part_count == count_max;
+        if (is_break && at > block)
+            break;
+        if (is_break)
+            copy->part_count = 0;
+        if (run.is_shared)
+            copy->parts[copy->part_count++] = run;
+    }
+    narrow(copy, first, end);
+    CHECK(copy->first_block <= block && block < copy->end_block);
+    return 0;
+}
+
+// The free space is in pieces: the copy becomes at most as long as the one that was had, and has
+// the first block of the patch.
 static void shorten(struct copy *copy, uint64_t count)
 {
-    uint64_t skipped = copy->patch->offset / BLOCK_BYTES - copy->old.file_block;
-    if (count >= copy->old.block_count)
-        return;
-    if (count <= skipped) {
-        copy->old.file_block += skipped;
-        copy->old.volume_block += skipped;
-        copy->old.block_count -= skipped;
-    }
-    if (count < copy->old.block_count)
-        copy->old.block_count = count;
+    uint64_t block = copy->patch->offset / BLOCK_BYTES;
+    uint64_t first = copy->first_block + count <= block ? block : copy->first_block;
+    uint64_t end = first + count;
+    narrow(copy, first, end < copy->end_block && unit_of(end) > block ? unit_of(end) : end);
 }
 
-static int take_spare(struct copy *copy)
+static bool would_split_unit(const struct copy *copy)
 {
-    uint64_t wanted = copy->old.block_count;
-    if (!allocator_is_short(copy->volume) && wanted < SPARE_BLOCKS)
-        wanted = SPARE_BLOCKS;
-    int result = spare_blocks_provide(copy->inode, wanted, &copy->spare);
-    if (result != 0)
-        return result;
+    uint64_t end = MIN(copy->end_block, unit_of(copy->first_block) + COPY_UNIT_BLOCKS);
+    return copy->spare.block_count < end - copy->first_block;
+}
+
+// `batched`: the open file, if it takes its spare blocks in batches.
+static int take_spare(struct copy *copy, struct open_inode *batched)
+{
+    uint64_t wanted =
+        allocator_is_short(copy->volume) ? copy->end_block - copy->first_block : SPARE_BLOCKS;
+    unsigned fragments = 0;
+    do {
+        int result = batched != NULL
+                         ? spare_blocks_provide_batch(copy->inode, batched, &copy->spare)
+                         : spare_blocks_provide(copy->inode, wanted, &copy->spare);
+        if (result != 0)
+            return result;
+    } while (would_split_unit(copy) && fragments++ < FRAGMENTS_MAX &&
+             spare_blocks_pass_over(copy->inode, &copy->spare));
     shorten(copy, copy->spare.block_count);
-    copy->spare.block_count = copy->old.block_count;
+    copy->spare.block_count = copy->end_block - copy->first_block;
     return 0;
 }
 
 // --- the data ------------------------------------------------------------------------------------
 
+// Adds the old blocks of [first, end) to the `count` pieces so far.
+static size_t add_pieces(const struct copy *copy, uint64_t first, uint64_t end,
+                         struct data_piece *pieces, size_t count)
+{
+    for (const struct extent *part = copy->parts; part < copy->parts + copy->part_count; part++) {
+        uint64_t from = MAX(first, part->file_block), to = MIN(end, extent_end(part));
+        if (from < to)
+            pieces[count++] =
+                (struct data_piece){part->volume_block + (from - part->file_block), to - from,
+                                    copy->buffer + (from - copy->first_block) * BLOCK_BYTES};
+    }
+    return count;
+}
+
 // What the patch does not cover is read; blocks that it covers wholly are not.
 static int read_old(struct copy *copy)
 {
     const struct copy_patch *patch = copy->patch;
-    const struct extent *old = &copy->old;
     uint64_t first = (patch->offset + BLOCK_BYTES - 1) / BLOCK_BYTES;
     uint64_t last = (patch->offset + patch->length) / BLOCK_BYTES;
-    struct data_piece pieces[2];
-    size_t count = 0;
-    if (last <= first || last <= old->file_block || first >= extent_end(old))
-        first = last = extent_end(old); // not one block is covered: all are read
-    if (first > old->file_block)
-        pieces[count++] =
-            (struct data_piece){old->volume_block, first - old->file_block, copy->buffer};
-    if (last < extent_end(old)) {
-        uint64_t skipped = last - old->file_block;
-        pieces[count++] = (struct data_piece){old->volume_block + skipped, extent_end(old) - last,
-                                              copy->buffer + skipped * BLOCK_BYTES};
-    }
+    struct data_piece pieces[COPY_PARTS_MAX + 1];
+    if (last <= first)
+        first = last = copy->end_block; // not one block is covered: all are read
+    size_t count = add_pieces(copy, copy->first_block, first, pieces, 0);
+    count = add_pieces(copy, last, copy->end_block, pieces, count);
     return count > 0 ? data_io_read(copy->volume, pieces, count) : 0;
 }
 
 // Behind the file's end may stand what a write put there that a crash cut off (rule 33).
 static void zero_behind(struct copy *copy, uint64_t size)
 {
-    uint64_t begin = copy->old.file_block * BLOCK_BYTES, end = extent_end(&copy->old) * BLOCK_BYTES;
+    uint64_t begin = copy->first_block * BLOCK_BYTES, end = copy->end_block * BLOCK_BYTES;
     if (size < begin)
         size = begin;
     if (size < end && !SABOTAGE(grow_skip_tail_zero))
@@ -183,8 +265,7 @@ static void zero_behind(struct copy *copy, uint64_t size)
 static void apply_patch(struct copy *copy, uint64_t *end)
 {
     const struct copy_patch *patch = copy->patch;
-    uint64_t begin = copy->old.file_block * BLOCK_BYTES,
-             stop = extent_end(&copy->old) * BLOCK_BYTES;
+    uint64_t begin = copy->first_block * BLOCK_BYTES, stop = copy->end_block * BLOCK_BYTES;
     *end = patch->offset + patch->length < stop ? patch->offset + patch->length : stop;
     uint8_t *place = copy->buffer + (patch->offset - begin);
     if (patch->data != NULL)
@@ -208,16 +289,19 @@ static int write_copy(struct copy *copy, uint64_t size, uint64_t *end)
 
 static int run_exchange(const struct copy *copy)
 {
-    struct block_exchange exchange = {copy->inode, &copy->old, 1, copy->spare, false};
+    struct block_exchange exchange = {copy->inode, copy->parts, copy->part_count, copy->spare,
+                                      false};
     return block_exchange_run(&exchange);
 }
 
-static int run_copy(struct copy *copy, uint64_t size, uint64_t *end)
+static int run_copy(struct copy *copy, unsigned part_count_max, uint64_t size, uint64_t *end)
 {
-    int result = take_spare(copy);
+    int result = choose_parts(copy, NULL, part_count_max);
+    if (result == 0)
+        result = take_spare(copy, NULL);
     if (result != 0)
         return result;
-    copy->buffer = block_buffer_new(copy->old.block_count * BLOCK_BYTES);
+    copy->buffer = block_buffer_new(copy->spare.block_count * BLOCK_BYTES);
     result = write_copy(copy, size, end);
     free(copy->buffer);
     return result != 0 ? result : run_exchange(copy);
@@ -233,18 +317,17 @@ int copy_on_write(struct inode *inode, struct open_inode *open, const struct cop
                   uint64_t size, uint64_t *end)
 {
     struct copy copy = {.inode = inode, .volume = inode->volume, .patch = patch};
-    struct extent extent;
+    if (open != NULL) // on a full volume, one may be in place in an extent that keeps its flag
+        open_inode_end_writes(open);
     int result = end_pending(open, inode);
     if (result == 0)
-        result = extent_map_lookup(inode, patch->offset / BLOCK_BYTES, &extent);
-    if (result != 0)
-        return result;
-    choose_part(&copy, &extent);
-    result = run_copy(&copy, size, end);
+        result = run_copy(&copy, COPY_PARTS_MAX, size, end);
+    if (result == -ERROR_JOURNAL_FULL && copy.part_count > 1)
+        result = run_copy(&copy, 1, size, end);
     if (result != 0)
         return result;
     struct extent own = copy.spare;
-    own.file_block = copy.old.file_block;
+    own.file_block = copy.first_block;
     let_lanes_in(open, &own);
     if (open != NULL)
         open_inode_note_aside(open);
@@ -263,31 +346,19 @@ static void wait_for_readers(struct open_inode *open)
     open_inode_end_part_write(open);
 }
 
-// The shared run that has `block`, from the beginning of its unit at the earliest.
-static int find_shared(struct inode *inode, struct open_inode *open, uint64_t block,
-                       struct extent *run)
-{
-    uint64_t at = block / COPY_UNIT_BLOCKS * COPY_UNIT_BLOCKS;
-    int result;
-    while ((result = file_map_lookup(inode, open, at, run)) == 0 && extent_end(run) <= block)
-        at = extent_end(run);
-    return result;
-}
-
 int copy_on_write_plan(struct inode *inode, struct open_inode *open, const struct copy_patch *patch,
                        struct copy *copy)
 {
-    struct extent run;
     uint64_t owed_ticket = open->owed_ticket;
     *copy = (struct copy){.inode = inode, .volume = inode->volume, .patch = patch};
-    int result = find_shared(inode, open, patch->offset / BLOCK_BYTES, &run);
-    if (result != 0)
-        return result;
-    CHECK(run.is_shared);
-    choose_part(copy, &run);
-    result = spare_blocks_provide_batch(inode, open, &copy->spare);
+    int result = choose_parts(copy, open, COPY_PARTS_MAX);
+    // Each further part is an exchange of its own, perhaps in another leaf.
+    for (unsigned i = 1; result == 0 && i < copy->part_count; i++) {
+        if (!spare_blocks_cover(inode, open, SPARE_BLOCKS_ITEMS_OF_A_RECORD))
+            result = choose_parts(copy, open, i);
+    }
     if (result == 0)
-        result = take_spare(copy);
+        result = take_spare(copy, open);
     if (result != 0)
         return result;
     spare_blocks_note_use(open, &copy->spare);
@@ -301,8 +372,8 @@ int copy_on_write_plan(struct inode *inode, struct open_inode *open, const struc
 static bool is_replaced_by_patch(const struct copy *copy)
 {
     const struct copy_patch *patch = copy->patch;
-    return patch->offset == copy->old.file_block * BLOCK_BYTES &&
-           patch->length >= copy->old.block_count * BLOCK_BYTES &&
+    return patch->offset == copy->first_block * BLOCK_BYTES &&
+           patch->offset + patch->length >= copy->end_block * BLOCK_BYTES &&
            (uintptr_t)patch->data % BUFFER_ALIGNMENT == 0;
 }
 
@@ -313,14 +384,16 @@ bool copy_on_write_plan_again(struct inode *inode, struct open_inode *open,
         pending_copies_at(&open->copies, patch->offset / BLOCK_BYTES);
     if (first == NULL || first->is_second)
         return false;
-    *copy =
-        (struct copy){.inode = inode, .volume = inode->volume, .patch = patch, .old = first->spare};
-    copy->old.file_block = first->file_block;
+    *copy = (struct copy){.inode = inode,
+                          .volume = inode->volume,
+                          .patch = patch,
+                          .first_block = first->file_block,
+                          .end_block = first->file_block + first->spare.block_count};
     if (!is_replaced_by_patch(copy) || spare_blocks_find(inode, &copy->spare) != 0 ||
-        copy->spare.block_count < copy->old.block_count ||
+        copy->spare.block_count < copy->end_block - copy->first_block ||
         !spare_blocks_cover(inode, open, SPARE_BLOCKS_ITEMS_OF_A_RECORD))
         return false;
-    copy->spare.block_count = copy->old.block_count;
+    copy->spare.block_count = copy->end_block - copy->first_block;
     spare_blocks_note_use(open, &copy->spare);
     pending_copies_reserve(&open->copies, &copy->spare);
     return true;
@@ -328,15 +401,15 @@ bool copy_on_write_plan_again(struct inode *inode, struct open_inode *open,
 
 int copy_on_write_transfer(struct open_inode *open, struct copy *copy, uint64_t *end)
 {
-    struct pending_copy pending = {.file_block = copy->old.file_block, .spare = copy->spare};
+    struct pending_copy pending = {.file_block = copy->first_block, .spare = copy->spare};
     struct data_piece piece = {copy->spare.volume_block, copy->spare.block_count,
                                (void *)(uintptr_t)copy->patch->data};
     int result;
     if (is_replaced_by_patch(copy)) {
-        *end = extent_end(&copy->old) * BLOCK_BYTES;
+        *end = copy->end_block * BLOCK_BYTES;
         result = data_io_write(copy->volume, &piece, 1);
     } else {
-        piece.buffer = copy->buffer = block_buffer_new(copy->old.block_count * BLOCK_BYTES);
+        piece.buffer = copy->buffer = block_buffer_new(copy->spare.block_count * BLOCK_BYTES);
         result = write_copy(copy, FORMAT_FILE_BYTES_MAX, end);
     }
     if (result == 0)

@@ -19,6 +19,7 @@ struct open_inode;
 struct volume;
 
 enum { COPY_UNIT_BLOCKS = 16 }; // 64 KiB: what one small write copies
+enum { COPY_PARTS_MAX = 6 };    // extents that one copy replaces
 
 // How many of the first blocks of a shared run certainly have no other owner. Unless `may_wait`, it
 // waits for no other node, no commit and no debt, and so may miss some.
@@ -46,7 +47,9 @@ struct copy {
     struct inode *inode;
     struct volume *volume;
     const struct copy_patch *patch;
-    struct extent old;   // the part of the shared extent that is copied
+    uint64_t first_block, end_block;     // of the file: what is copied
+    struct extent parts[COPY_PARTS_MAX]; // the shared extents there
+    unsigned part_count;
     struct extent spare; // where to; its places are those of spare blocks
     uint8_t *buffer;     // NULL: the patch has all of the data
 };

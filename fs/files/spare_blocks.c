@@ -9,8 +9,10 @@
 #include "fs/files/file_blocks.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/past_blocks.h"
 #include "fs/lanes/receipt_table.h"
 #include "fs/structures/map_reserve.h"
+#include "fs/structures/map_tree.h"
 #include "fs/structures/transaction.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
@@ -209,6 +211,21 @@ static int place(struct placing placing)
 int spare_blocks_place(struct inode *inode, const struct extent *spare, uint64_t file_block)
 {
     return place((struct placing){inode, spare, file_block, false});
+}
+
+// As past blocks it waits for its group's lock in the background.
+bool spare_blocks_pass_over(struct inode *inode, const struct extent *spare)
+{
+    struct volume *volume = inode->volume;
+    uint64_t past_block;
+    if (allocator_is_exhausted(volume) || allocator_ahead_max(volume) < COPY_UNIT_BLOCKS ||
+        map_tree_next_past_block(inode, &past_block) != 0)
+        return false;
+    inode->is_tidying = true;
+    int result = spare_blocks_place(inode, spare, past_block);
+    inode->is_tidying = false;
+    past_blocks_note(volume, inode->number);
+    return result == 0;
 }
 
 int spare_blocks_place_again(struct inode *inode, uint64_t volume_block, struct extent *run)

@@ -23,6 +23,9 @@ int spare_blocks_provide_batch(struct inode *inode, struct open_inode *open, str
 // its commit. Returns the ticket that the caller should commit after it has released the lock, or
 // 0.
 uint64_t spare_blocks_provide_early(struct inode *inode, struct open_inode *open);
+// Gives up `spare`, which spare_blocks_find has found and which is too short. False: it stays,
+// because the volume may have nothing better.
+bool spare_blocks_pass_over(struct inode *inode, const struct extent *spare);
 // A write is going to use `spare`: it owes the commit of that batch.
 void spare_blocks_note_use(struct open_inode *open, const struct extent *spare);
 // The run of at most `count` of them from `volume_block` on, reserved or not. 0; -ENOENT.

@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "base/memory.h"
 #include "fs/check/check.h"
 #include "fs/check/chunk_cache.h"
 #include "fs/check/flipped_bit.h"
@@ -137,19 +136,12 @@ static bool is_known(const struct block_numbers *numbers, uint64_t block)
     return false;
 }
 
-static void remember(struct block_numbers *numbers, uint64_t block)
-{
-    numbers->numbers =
-        memory_resize(numbers->numbers, numbers->count + 1, sizeof(*numbers->numbers));
-    numbers->numbers[numbers->count++] = block;
-}
-
 // Told once a round, however often it is read.
 static void report_flipped(struct check *check, uint64_t block)
 {
     if (is_known(&check->flipped, block))
         return;
-    remember(&check->flipped, block);
+    block_numbers_add(&check->flipped, block);
     problem_report(&check->problems, PROBLEM_FLIPPED_BIT, block,
                    "the bit was located by the checksum");
 }

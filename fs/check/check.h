@@ -37,6 +37,7 @@
 #include "fs/check/compact/block_set.h"
 #include "fs/check/compact/subtree_cache.h"
 #include "fs/check/inode_table.h"
+#include "fs/check/map_node.h"
 #include "fs/check/overlaps.h"
 #include "fs/check/problem.h"
 #include "fs/check/quota_sums.h"
@@ -63,6 +64,19 @@ struct check_online {
 
 struct block_numbers {
     uint64_t *numbers;
+    size_t count;
+};
+
+void block_numbers_add(struct block_numbers *numbers, uint64_t block);
+
+// An inner node of a map tree that cannot be read, once for each inode that has it.
+struct lost_node {
+    uint64_t inode;
+    struct map_place place;
+};
+
+struct lost_nodes {
+    struct lost_node *all;
     size_t count;
 };
 
@@ -152,6 +166,8 @@ struct check {
     struct stray_leaves strays;
     struct block_set shared_nodes; // of map trees: what they own is in `space`
     struct subtree_cache subtrees;
+    struct lost_nodes lost_nodes;
+    struct block_numbers parentless; // tree nodes with fewer owners than their group says
     bool has_map_trees;
     uint64_t file_count, directory_count, orphan_count;
     bool has_lost_names; // in this round or one before: directories were damaged

@@ -4,9 +4,19 @@
 #include <stdarg.h>
 
 #include "base/escape.h"
+#include "base/memory.h"
 #include "fs/check/check.h"
 
 static const uint64_t claim_beat_ns = 1000000000;
+
+void block_numbers_add(struct block_numbers *numbers, uint64_t block)
+{
+    enum { STEP = 64 };
+    if (numbers->count % STEP == 0)
+        numbers->numbers =
+            memory_resize(numbers->numbers, numbers->count + STEP, sizeof(*numbers->numbers));
+    numbers->numbers[numbers->count++] = block;
+}
 
 uint64_t check_boot_ns(const struct check *check)
 {

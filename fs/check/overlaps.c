@@ -31,5 +31,6 @@ void overlaps_add(struct overlaps *overlaps, uint64_t block, uint64_t count,
         .count = count,
         .uses = {use_of(first), use_of(second)},
         .owners = {space_run_owner(first), space_run_owner(second)},
+        .are_shared = {space_run_use(first) == SPACE_SHARED, space_run_use(second) == SPACE_SHARED},
     };
 }

@@ -11,6 +11,7 @@ struct overlap {
     uint64_t block, count;
     enum space_use uses[2];
     uint64_t owners[2];
+    bool are_shared[2]; // data that is marked so
 };
 
 struct overlaps {

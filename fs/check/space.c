@@ -71,6 +71,8 @@ void space_add(struct space *space, uint64_t block, uint64_t count, enum space_u
                uint64_t owner)
 {
     uint32_t ag;
+    if (space->is_off)
+        return;
     CHECK(count > 0 && geometry_ag_of_block(space->geometry, block, &ag));
     uint64_t start = block - geometry_ag_first_block(space->geometry, ag);
     CHECK(count <= geometry_ag_block_count(space->geometry, ag) - start);
@@ -106,6 +108,23 @@ void space_group_sort(struct space_group *group)
 }
 
 // --- for the repair --------------------------------------------------------------------------
+
+bool space_is_unclaimed(const struct space *space, uint64_t block)
+{
+    uint32_t ag;
+    if (!geometry_is_data_range(space->geometry, block, 1) ||
+        !geometry_ag_of_block(space->geometry, block, &ag))
+        return false;
+    const struct space_group *group = &space->groups[ag];
+    uint64_t place = block - geometry_ag_first_block(space->geometry, ag);
+    for (uint32_t i = 0; i < group->run_count; i++) {
+        const struct space_run *run = &group->runs[i];
+        if (place >= run->start && place - run->start < run->count &&
+            space_run_use(run) != SPACE_DEBT)
+            return false;
+    }
+    return group->is_initialised;
+}
 
 bool space_run_is_referenced(const struct space_run *run)
 {

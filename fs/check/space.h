@@ -53,6 +53,7 @@ struct space {
     const struct geometry *geometry;
     struct space_group *groups; // ag_count of them
     uint64_t used_block_count;  // added so far, but for SPACE_FREE
+    bool is_off;                // nothing is added: what is looked at was counted before
 };
 
 void space_init(struct space *space, const struct geometry *geometry);
@@ -81,6 +82,9 @@ void space_add(struct space *space, uint64_t block, uint64_t count, enum space_u
 void space_group_sort(struct space_group *group);
 
 // --- for the repair --------------------------------------------------------------------------
+
+// Whether the block is in a group in use, and neither free nor anybody's.
+bool space_is_unclaimed(const struct space *space, uint64_t block);
 
 // Free extents of a group, ascending.
 struct space_gaps {

@@ -265,6 +265,12 @@ static const struct format_field xattr_fields[] = {
     FIELD(xattr_disk, reserved, FIELD_RESERVED),
 };
 
+static const struct format_field debt_fields[] = {
+    FIELD(debt_disk, node, FIELD_UNSIGNED),
+    FIELD(debt_disk, paid_blocks, FIELD_UNSIGNED),
+    FIELD(debt_disk, past_block, FIELD_UNSIGNED),
+};
+
 static const struct format_field free_fields[] = {
     FIELD(free_disk, block_count, FIELD_UNSIGNED),
 };
@@ -324,6 +330,7 @@ static const struct format_structure structures[] = {
     STRUCTURE(orphan, 0),
     STRUCTURE(reference, 0),
     STRUCTURE(quota, 0),
+    STRUCTURE(debt, 0),
 };
 
 static const struct format_structure header_structure = {
@@ -427,4 +434,9 @@ bool format_reserved_is_zero(const struct format_structure *structure, const voi
             return false;
     }
     return true;
+}
+
+bool format_field_is_optional(const struct format_field *field)
+{
+    return field->kind == FIELD_RESERVED || strcmp(field->name, "map_root") == 0;
 }

@@ -61,3 +61,5 @@ bool format_field_is_zero(const struct format_field *field, const uint8_t *bytes
 
 // Whether all reserved fields of the structure are 0.
 bool format_reserved_is_zero(const struct format_structure *structure, const void *bytes);
+// Whether all zeros mean that the field is not in use.
+bool format_field_is_optional(const struct format_field *field);

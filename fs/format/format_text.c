@@ -6,6 +6,7 @@
 
 #include "base/plural.h"
 #include "fs/format/format_fields.h"
+#include "fs/format/format_map.h"
 
 typedef unsigned long long ull;
 
@@ -156,7 +157,7 @@ static void add_field(struct text *text, const struct format_field *field, const
 {
     for (unsigned i = 0; i < field->count; i++) {
         bool is_zero = element_is_zero(field, bytes, i);
-        if (is_zero && (field->kind == FIELD_RESERVED || field->count > 1))
+        if (is_zero && (format_field_is_optional(field) || field->count > 1))
             continue;
         text_add(text, "%s", field->name);
         if (field->count > 1)
@@ -183,31 +184,17 @@ void format_key_to_text(const struct format_key *key, struct text *text)
         text_add(text, ".%u", key->minor);
 }
 
-static const struct format_structure *structure_of_item(uint8_t kind)
+static void add_child(struct text *text, uint64_t pointer)
 {
-    switch (kind) {
-    case ITEM_XATTR:
-        return format_structure_by_name("xattr");
-    case ITEM_EXTENT:
-        return format_structure_by_name("extent");
-    case ITEM_DIRENT:
-        return format_structure_by_name("dirent");
-    case ITEM_FREE:
-        return format_structure_by_name("free");
-    case ITEM_ORPHAN:
-        return format_structure_by_name("orphan");
-    case ITEM_REFERENCE:
-        return format_structure_by_name("reference");
-    case ITEM_QUOTA:
-        return format_structure_by_name("quota");
-    default:
-        return NULL;
-    }
+    text_add(text, " -> block %llu%s%s", (ull)(pointer & ~MAP_CHILD_MARKS),
+             pointer & MAP_CHILD_SHARED ? " shared" : "",
+             pointer & MAP_CHILD_CLONED ? " cloned" : "");
 }
 
 static void add_value(struct text *text, const struct format_item *item)
 {
-    const struct format_structure *structure = structure_of_item(item->key.kind);
+    const struct format_structure *structure =
+        format_structure_by_name(format_item_kind_name(item->key.kind));
     if (structure == NULL || item->length < structure->bytes) {
         text_add(text, " %u byte%s", item->length, plural_s(item->length));
         return;
@@ -238,7 +225,7 @@ static void add_node(struct text *text, const uint8_t *area, size_t area_bytes)
         text_add(text, "\n  ");
         format_key_to_text(&item.key, text);
         if (node.level > 0)
-            text_add(text, " -> block %llu", (ull)format_node_child(&node, i));
+            add_child(text, format_node_child(&node, i));
         else
             add_value(text, &item);
     }

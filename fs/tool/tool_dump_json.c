@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "fs/format/format_decode.h"
 #include "fs/format/format_fields.h"
+#include "fs/format/format_map.h"
 #include "fs/format/format_text.h"
 #include "journal/header.h"
 
@@ -82,7 +83,7 @@ static struct json_object *element_of(const struct format_field *field, const ui
 static void add_field(struct json_object *object, const struct format_field *field,
                       const uint8_t *bytes)
 {
-    if (field->kind == FIELD_RESERVED && format_field_is_zero(field, bytes))
+    if (format_field_is_optional(field) && format_field_is_zero(field, bytes))
         return;
     if (field->count == 1) {
         add(object, field->name, element_of(field, bytes, 0));
@@ -118,6 +119,15 @@ static void add_value(struct json_object *object, const struct format_item *item
         add(object, "bytes", hex_of(item->value, item->length));
 }
 
+static void add_child(struct json_object *object, uint64_t pointer)
+{
+    add(object, "child", number_of(pointer & ~MAP_CHILD_MARKS));
+    if (pointer & MAP_CHILD_SHARED)
+        add(object, "shared", json_object_new_boolean(true));
+    if (pointer & MAP_CHILD_CLONED)
+        add(object, "cloned", json_object_new_boolean(true));
+}
+
 static struct json_object *item_of(const struct format_node *node, unsigned index)
 {
     struct format_item item = format_node_item(node, index);
@@ -126,7 +136,7 @@ static struct json_object *item_of(const struct format_node *node, unsigned inde
     add(object, "major", number_of(item.key.major));
     add(object, "minor", number_of(item.key.minor));
     if (node->level > 0)
-        add(object, "child", number_of(format_node_child(node, index)));
+        add_child(object, format_node_child(node, index));
     else
         add_value(object, &item);
     return object;

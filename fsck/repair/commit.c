@@ -95,9 +95,11 @@ static bool mark_is_needed(const struct check *check)
 
 // Files are looked at in every round, and one that could not be read at first may turn out to share
 // blocks: the last round counts. (A repair that leaves nothing shared needs no word of it.)
-static bool clones_are_unsaid(const struct check *check)
+static uint64_t unsaid_features(const struct check *check)
 {
-    return check->problems.counts[PROBLEM_CLONES_UNSAID] > 0;
+    const uint64_t *counts = check->problems.counts;
+    return (counts[PROBLEM_CLONES_UNSAID] > 0 ? FEATURE_INCOMPAT_CLONES : 0u) |
+           (counts[PROBLEM_MAPS_UNSAID] > 0 ? FEATURE_INCOMPAT_SHARED_MAPS : 0u);
 }
 
 static bool superblocks_are_bad(const struct check *check)
@@ -107,7 +109,7 @@ static bool superblocks_are_bad(const struct check *check)
                    counts[PROBLEM_SUPERBLOCK_BEHIND] + counts[PROBLEM_NEEDS_FSCK] +
                    counts[PROBLEM_DAMAGE_MET] >
                0 ||
-           clones_are_unsaid(check);
+           unsaid_features(check) != 0;
 }
 
 static int mend_tables(struct check *check)
@@ -130,8 +132,7 @@ static int write_all(struct check *check)
     // A repair may take blocks from the file that has the room of a LUN which is about to leave.
     if (mark_is_needed(check) && geometry_indirect_target(&check->geometry) != 0)
         geometry_forget_lun(&check->geometry);
-    if (clones_are_unsaid(check))
-        check->geometry.feature_incompat |= FEATURE_INCOMPAT_CLONES;
+    check->geometry.feature_incompat |= unsaid_features(check);
     if (result == 0 && mark_is_needed(check))
         result = superblocks_write(check, state | SUPERBLOCK_STATE_NEEDS_FSCK);
     if (result == 0)

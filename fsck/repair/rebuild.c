@@ -13,9 +13,12 @@
 #include "fs/check/block_reader.h"
 #include "fs/check/check.h"
 #include "fs/check/passes/inode_items.h"
+#include "fs/check/passes/inode_map.h"
 #include "fs/check/tree_walk.h"
 #include "fsck/repair/rebuild_access_lists.h"
 #include "fsck/repair/rebuild_entries.h"
+#include "fsck/repair/rebuild_extents.h"
+#include "fsck/repair/rebuild_map.h"
 #include "fsck/repair/rebuild_xattrs.h"
 #include "fsck/repair/repair.h"
 #include "fsck/repair/tree_build.h"
@@ -29,94 +32,12 @@ struct rebuild {
     struct rebuild_entries entries;
     size_t xattr_begin; // in `items`: the attribute whose chunks come
     uint32_t xattr_count;
-    uint64_t extents_end, extent_blocks;
+    struct rebuild_extents extents;
     uint64_t inline_bytes;
     size_t inline_end; // in `items`
     uint64_t node_count;
     bool is_changed;
 };
-
-// --- extents ---------------------------------------------------------------------------------
-
-static bool take_once(const struct rebuild_forbidden *forbidden, uint64_t block)
-{
-    uint64_t bit = block - forbidden->block;
-    if (forbidden->is_taken == NULL || forbidden->is_taken[bit / 8] >> (bit % 8) & 1)
-        return false;
-    forbidden->is_taken[bit / 8] |= (uint8_t)(1u << (bit % 8));
-    return true;
-}
-
-static bool may_have(const struct rebuild_request *request, uint64_t block)
-{
-    for (size_t i = 0; i < request->forbidden_count; i++) {
-        const struct rebuild_forbidden *forbidden = &request->forbidden[i];
-        if (block >= forbidden->block && block - forbidden->block < forbidden->count &&
-            !take_once(forbidden, block))
-            return false;
-    }
-    return true;
-}
-
-static void keep_piece(struct rebuild *rebuild, const struct format_extent *extent, uint32_t skip,
-                       uint32_t count)
-{
-    struct format_key key = {.kind = ITEM_EXTENT, .major = extent->file_block + skip};
-    struct extent_disk disk = {
-        .start_block = le64_make(extent->start_block + skip),
-        .block_count = le32_make(count),
-        .flags = le32_make(extent->flags),
-    };
-    tree_build_items_add(&rebuild->items, &key, &disk, sizeof(disk));
-    if (key.major < FORMAT_FILE_SPARE_BLOCK)
-        rebuild->extent_blocks += count;
-}
-
-// Asked once for each block: one that may be had once is taken by the answer.
-static void keep_allowed(struct rebuild *rebuild, const struct format_extent *extent, uint32_t skip,
-                         uint32_t end)
-{
-    uint32_t start = skip;
-    for (uint32_t i = skip; i < end; i++) {
-        if (may_have(rebuild->request, extent->start_block + i))
-            continue;
-        if (start < i)
-            keep_piece(rebuild, extent, start, i - start);
-        start = i + 1;
-        rebuild->is_changed = true;
-    }
-    if (start < end)
-        keep_piece(rebuild, extent, start, end - start);
-}
-
-static uint32_t blocks_before(const struct format_extent *extent, uint64_t file_block)
-{
-    uint64_t count = file_block > extent->file_block ? file_block - extent->file_block : 0;
-    return count < extent->block_count ? (uint32_t)count : extent->block_count;
-}
-
-static void keep_extent(struct rebuild *rebuild, const struct format_item *item)
-{
-    const struct rebuild_request *request = rebuild->request;
-    struct format_extent extent;
-    uint32_t cut_count;
-    if (inode_items_decode_extent(request->check, item, &extent, &cut_count, NULL) < 0) {
-        rebuild->is_changed = true;
-        return;
-    }
-    uint32_t skip = blocks_before(&extent, rebuild->extents_end);
-    uint32_t end =
-        request->has_end ? blocks_before(&extent, request->file_block_end) : extent.block_count;
-    if (skip > 0 || cut_count > 0 || end < extent.block_count)
-        rebuild->is_changed = true;
-    if (skip >= end)
-        return;
-    rebuild->extents_end = extent.file_block + end;
-    if (request->forbidden_count == 0)
-        keep_piece(rebuild, &extent, skip, end - skip);
-    else
-        keep_allowed(rebuild, &extent, skip, end);
-}
 
 // --- attributes and inline content -----------------------------------------------------------
 
@@ -151,10 +72,10 @@ static bool keep_item(struct tree_walk *walk, uint64_t block, const struct forma
     struct rebuild *rebuild = walk->context;
     if (item->key.kind != ITEM_XATTR || (item->key.minor & 0xffff) == 0)
         drop_cut_attribute(rebuild);
-    if (!inode_items_judge(rebuild->judge, block, item))
+    if (!inode_items_judge(rebuild->judge, block, item) || item->key.kind == ITEM_DEBT)
         rebuild->is_changed = true;
     else if (item->key.kind == ITEM_EXTENT)
-        keep_extent(rebuild, item);
+        rebuild_extents_take(&rebuild->extents, item);
     else if (item->key.kind == ITEM_DIRENT)
         rebuild_entries_take(&rebuild->entries, item);
     else
@@ -165,7 +86,7 @@ static bool keep_item(struct tree_walk *walk, uint64_t block, const struct forma
 static bool count_node(struct tree_walk *walk, uint64_t block)
 {
     struct rebuild *rebuild = walk->context;
-    (void)block;
+    rebuild->is_changed |= block_set_has(&walk->check->shared_nodes, block);
     rebuild->judge->node_count++;
     return true;
 }
@@ -255,7 +176,8 @@ static void keep_what_is_found(struct rebuild *rebuild, struct tree_walk *walk)
 // Inline content is all before the extents; a file with both has its extents.
 static void drop_inline_before_extents(struct rebuild *rebuild)
 {
-    if (rebuild->inline_bytes == 0 || rebuild->extent_blocks == 0)
+    if (rebuild->inline_bytes == 0 ||
+        (rebuild->extents.block_count == 0 && !rebuild->judge->has_map_extents))
         return;
     struct tree_build_items all = rebuild->items;
     tree_build_items_init(&rebuild->items);
@@ -306,7 +228,7 @@ static void collect(struct rebuild *rebuild)
     struct tree_walk walk;
     check->problems.is_off = true; // the check has named all of it
     walk_tree(rebuild, &walk, see_item);
-    rebuild->is_changed = walk.is_damaged;
+    rebuild->is_changed |= walk.is_damaged;
     if (walk.is_damaged)
         keep_what_is_found(rebuild, &walk);
     else
@@ -319,7 +241,7 @@ static void collect(struct rebuild *rebuild)
     fit_access_lists(rebuild);
     add_names(rebuild);
     rebuild_entries_give(&rebuild->entries, &rebuild->items);
-    rebuild->is_changed = rebuild->is_changed || rebuild->entries.is_changed;
+    rebuild->is_changed |= rebuild->extents.is_changed || rebuild->entries.is_changed;
 }
 
 // --- fields ----------------------------------------------------------------------------------
@@ -353,12 +275,18 @@ static void fit_link(const struct rebuild *rebuild)
         rebuild->disk->mode = le32_make(S_IFREG | (mode & 07777));
 }
 
+static uint64_t mapped_blocks(const struct rebuild *rebuild)
+{
+    return rebuild->extents.block_count + rebuild->judge->map_blocks;
+}
+
 static bool fields_fit(const struct rebuild *rebuild)
 {
     const struct inode_disk *disk = rebuild->disk;
     return le64_get(disk->size) == size_that_fits(rebuild) &&
            le32_get(disk->xattr_count) == rebuild->xattr_count &&
-           le64_get(disk->block_count) == rebuild->extent_blocks + rebuild->judge->node_count &&
+           le64_get(disk->block_count) == mapped_blocks(rebuild) + rebuild->judge->node_count &&
+           le64_get(disk->unwritten_blocks) == rebuild->judge->unwritten_blocks &&
            (!S_ISLNK(le32_get(disk->mode)) || rebuild->inline_bytes > 0);
 }
 
@@ -383,6 +311,27 @@ static int write_node(struct tree_build *build, struct tree_block_disk *disk, ui
     return 0;
 }
 
+// The new map is counted as the next round will count it.
+static int mend_map(struct rebuild *rebuild)
+{
+    struct check *check = rebuild->request->check;
+    struct tree_build build = {
+        .root = rebuild->disk->map_root,
+        .root_bytes = sizeof(rebuild->disk->map_root),
+        .write_node = write_node,
+        .context = rebuild,
+    };
+    check->problems.is_off = check->space.is_off = true;
+    int result = rebuild_map(rebuild->request, rebuild->judge->inode.released_end, &build);
+    inode_map_walk(rebuild->judge, rebuild->disk);
+    check->problems.is_off = check->space.is_off = false;
+    if (rebuild->node_count > 0)
+        change_log_barrier(&check->changes);
+    rebuild->node_count = 0;
+    rebuild->is_changed = result > 0;
+    return result < 0 ? result : 0;
+}
+
 static int write_inode(struct rebuild *rebuild)
 {
     struct check *check = rebuild->request->check;
@@ -400,7 +349,8 @@ static int write_inode(struct rebuild *rebuild)
         return result;
     if (rebuild->node_count > 0) // they are there before the root names them
         change_log_barrier(&check->changes);
-    disk->block_count = le64_make(rebuild->extent_blocks + rebuild->node_count);
+    disk->block_count = le64_make(mapped_blocks(rebuild) + rebuild->node_count);
+    disk->unwritten_blocks = le64_make(rebuild->judge->unwritten_blocks);
     disk->xattr_count = le32_make(rebuild->xattr_count);
     if (rebuild->request->has_end) {
         disk->flags = le32_make(le32_get(disk->flags) & ~(uint32_t)INODE_FLAG_ORPHAN);
@@ -418,7 +368,7 @@ static int read_inode(struct rebuild *rebuild)
     int result =
         block_reader_read_verified(check->reader, BLOCK_TYPE_INODE, number, number, rebuild->disk);
     if (result == 0)
-        result = format_inode_decode(rebuild->disk, &check->geometry, &rebuild->judge->inode, NULL);
+        result = check_decode_inode(check, rebuild->disk, &rebuild->judge->inode, NULL);
     return result;
 }
 
@@ -431,9 +381,12 @@ int rebuild_inode(const struct rebuild_request *request)
         .request = request,
         .disk = disk,
         .judge = judge,
+        .extents = {.request = request, .items = &rebuild.items},
         .entries = {.check = request->check, .directory = request->number},
     };
     int result = read_inode(&rebuild);
+    if (result == 0 && judge->inode.flags & INODE_FLAG_MAP_TREE)
+        result = mend_map(&rebuild);
     if (result < 0)
         return result;
     tree_build_items_init(&rebuild.items);

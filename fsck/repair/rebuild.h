@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes one inode anew with what is sound of it: all items are read and judged, those that stay
 // are put into a tree of fresh nodes, and the fields that follow from them are set. An inode of
-// which everything stays is not touched.
+// which everything stays is not touched. Debts never stay: the last stage counts their owners.
 #pragma once
 
 #include <stdint.h>
 
 #include "fs/format/format_decode.h"
 
+struct block_set;
 struct check;
 
 // Blocks that are not the inode's, or are only once.
@@ -29,6 +30,7 @@ struct rebuild_request {
     uint64_t number;
     const struct rebuild_forbidden *forbidden; // of this inode
     size_t forbidden_count;
+    struct block_set *uncontested;    // with those: map nodes below which no file loses anything
     const struct rebuild_name *names; // a directory gets these
     size_t name_count;
     bool has_end; // blocks of the file from `file_block_end` on go, and no truncate is under way

@@ -41,6 +41,8 @@ void repair_make_root(struct check *check);
 int repair_volume_blocks(struct check *check);
 int repair_inode_fields(struct check *check);
 int repair_trees(struct check *check);
+// Restores lost inner nodes of map trees. True if it has: the trees must then be checked again.
+bool repair_map_nodes(struct check *check);
 int repair_shared(struct check *check);
 int repair_names(struct check *check);
 int repair_links(struct check *check);

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "fs/check/block_reader.h"
 #include "fs/check/check.h"
+#include "fs/check/passes/inode_map.h"
 #include "fs/check/tree_walk.h"
 #include "fs/format/format_fields.h"
 #include "fsck/repair/repair.h"
@@ -18,7 +19,7 @@
 
 struct survey {
     const struct geometry *geometry;
-    bool has_entries;
+    bool has_entries, has_map;
     uint64_t inline_bytes;
     uint64_t end; // bytes, of the last extent
 };
@@ -32,7 +33,7 @@ static bool survey_item(struct tree_walk *walk, uint64_t block, const struct for
         survey->has_entries = true;
     else if (item->key.kind == ITEM_INLINE)
         survey->inline_bytes += item->length;
-    else if (item->key.kind == ITEM_EXTENT &&
+    else if (map_item_is_file_extent(item) &&
              format_extent_decode(item, survey->geometry, &extent, NULL) == 0)
         survey->end = (extent.file_block + extent.block_count) * BLOCK_BYTES;
     return true;
@@ -54,6 +55,18 @@ static void survey_items(struct check *check, const struct inode_disk *disk, uin
     check->problems.is_off = true;
     tree_walk_run(&walk);
     check->problems.is_off = false;
+}
+
+// The root decides, not the flag. A file with extents in its own tree has no map tree.
+static void survey_map(struct check *check, const struct inode_disk *disk, uint64_t number,
+                       struct survey *survey)
+{
+    struct format_node root;
+    struct map_place top = map_place_top(number, MAP_CHILD_MARKS);
+    survey->has_map = survey->end == 0 &&
+                      format_node_open(&root, disk->map_root, sizeof(disk->map_root), NULL) == 0;
+    if (survey->has_map)
+        survey->end = inode_map_summarise(check, &top, &root).written_end * BLOCK_BYTES;
 }
 
 // --- fields ----------------------------------------------------------------------------------
@@ -78,6 +91,8 @@ static uint32_t sound_mode(const struct inode_record *record, const struct surve
                            uint32_t mode)
 {
     uint32_t type = mode & S_IFMT;
+    if (survey->has_map && survey->end > 0)
+        return S_IFREG | (mode & 07777);
     if (!type_is_known(mode) && record->seen & INODE_SEEN_LINKED &&
         type_is_known(DTTOIF(record->type)))
         type = DTTOIF(record->type);
@@ -127,11 +142,39 @@ static void fix_links(struct check *check, struct inode_disk *disk, uint32_t mod
     disk->flags = le32_make(flags);
 }
 
+// Some of the unwritten extents may have been freed, and nobody knows which.
+static void disown_unwritten(struct inode_disk *disk)
+{
+    struct format_node root;
+    CHECK(format_node_open(&root, disk->map_root, sizeof(disk->map_root), NULL) == 0);
+    if (root.level == 0)
+        return;
+    le64_t pointer = le64_make(format_node_child(&root, 0) | MAP_CHILD_MARKS);
+    memcpy(disk->map_root + (format_node_item(&root, 0).value - root.area), &pointer,
+           sizeof(pointer));
+}
+
+// After fix_links, which has cleared the flags.
+static void fix_map(struct inode_disk *disk, bool has_map)
+{
+    if (has_map) {
+        disk->flags = le32_make(le32_get(disk->flags) | INODE_FLAG_MAP_TREE);
+        if (le64_get(disk->released_end) != 0)
+            disown_unwritten(disk);
+        disk->counted_end = le64_make(FORMAT_FILE_SPARE_BLOCK);
+    } else {
+        memset(disk->map_root, 0, sizeof(disk->map_root));
+        disk->unwritten_blocks = disk->counted_end = le64_make(0);
+    }
+    disk->released_end = le64_make(0);
+}
+
 static void fix_fields(struct check *check, const struct inode_record *record,
                        struct inode_disk *disk)
 {
     struct survey survey;
     survey_items(check, disk, record->number, &survey);
+    survey_map(check, disk, record->number, &survey);
     uint32_t mode = sound_mode(record, &survey, le32_get(disk->mode));
     uint64_t size = sound_size(&survey, mode, le64_get(disk->size));
     disk->mode = le32_make(mode);
@@ -145,6 +188,7 @@ static void fix_fields(struct check *check, const struct inode_record *record,
     fix_time(&disk->changed);
     fix_time(&disk->created);
     fix_links(check, disk, mode);
+    fix_map(disk, survey.has_map && S_ISREG(mode));
     clear_reserved(disk);
 }
 
@@ -158,7 +202,7 @@ static int repair_fields(struct check *check, const struct inode_record *record)
     if (result < 0)
         return result;
     fix_fields(check, record, disk);
-    result = format_inode_decode(disk, &check->geometry, &inode, NULL);
+    result = check_decode_inode(check, disk, &inode, NULL);
     if (result == 0)
         repair_write(check, number, disk);
     return result;

@@ -24,32 +24,60 @@ static uint64_t version_of(struct check *check, uint64_t inode)
     return result == 0 ? format_block_version(disk) : 0;
 }
 
-static uint64_t loser_of(struct check *check, const struct overlap *overlap)
+// 0 or 1.
+static int loser_of(struct check *check, const struct overlap *overlap)
 {
     for (int i = 0; i < 2; i++) {
         if (overlap->uses[1 - i] != SPACE_DATA)
-            return overlap->owners[i];
+            return i;
     }
     uint64_t versions[2] = {version_of(check, overlap->owners[0]),
                             version_of(check, overlap->owners[1])};
-    return versions[0] < versions[1] ? overlap->owners[0] : overlap->owners[1];
+    return versions[0] < versions[1] ? 0 : 1;
 }
 
 // --- the losers' extents -----------------------------------------------------------------------
 
 struct losers {
     struct rebuild_forbidden *ranges;
-    size_t count;
+    size_t count, capacity;
+    struct block_set uncontested;
 };
+
+static bool is_within_one_file(const struct overlap *overlap)
+{
+    return overlap->owners[0] == overlap->owners[1] && overlap->uses[0] == overlap->uses[1];
+}
 
 static void add_loser(struct losers *losers, const struct overlap *overlap, uint64_t owner)
 {
-    bool is_own = overlap->owners[0] == overlap->owners[1] && overlap->uses[0] == overlap->uses[1];
+    if (losers->count == losers->capacity) {
+        losers->capacity = losers->capacity * 2 + 16;
+        losers->ranges = memory_resize(losers->ranges, losers->capacity, sizeof(*losers->ranges));
+    }
     struct rebuild_forbidden *range = &losers->ranges[losers->count++];
     *range = (struct rebuild_forbidden){
         .owner = owner, .block = overlap->block, .count = overlap->count};
-    if (is_own) // a file that has a block twice keeps it once
+    if (is_within_one_file(overlap)) // a file that has a block twice keeps it once
         range->is_taken = memory_new(overlap->count / 8 + 1);
+}
+
+// A shared leaf is known by the first file that has it, and any other map tree may have it too.
+static void add_losers(struct check *check, const struct overlap *overlap, struct losers *losers)
+{
+    int side = loser_of(check, overlap);
+    uint64_t loser = overlap->owners[side];
+    uint64_t winner = overlap->uses[1 - side] == SPACE_DATA ? overlap->owners[1 - side] : 0;
+    add_loser(losers, overlap, loser);
+    if (!overlap->are_shared[side] || is_within_one_file(overlap) ||
+        !(inode_table_find(&check->inodes, loser)->seen & INODE_SEEN_MAP_TREE))
+        return;
+    for (size_t i = 0; i < check->inodes.count; i++) {
+        const struct inode_record *record = &check->inodes.records[i];
+        if (record->seen & INODE_SEEN_MAP_TREE && record->number != loser &&
+            record->number != winner)
+            add_loser(losers, overlap, record->number);
+    }
 }
 
 static int compare_losers(const void *a, const void *b)
@@ -73,6 +101,7 @@ static int rebuild_losers(struct check *check, struct losers *losers)
             .number = losers->ranges[i].owner,
             .forbidden = &losers->ranges[i],
             .forbidden_count = end - i,
+            .uncontested = &losers->uncontested,
         };
         result = rebuild_inode(&request);
     }
@@ -95,7 +124,7 @@ static int settle(struct check *check, const struct overlap *overlap, struct los
     }
     if (overlap->uses[0] != SPACE_DATA && overlap->uses[1] != SPACE_DATA)
         return -ERROR_BLOCK_OWNER;
-    add_loser(losers, overlap, loser_of(check, overlap));
+    add_losers(check, overlap, losers);
     return 0;
 }
 
@@ -113,8 +142,7 @@ static int initialise_groups(struct check *check)
 int repair_shared(struct check *check)
 {
     const struct overlaps *overlaps = &check->overlaps;
-    struct losers losers = {.ranges = calloc(overlaps->count + 1, sizeof(*losers.ranges))};
-    CHECK(losers.ranges != NULL);
+    struct losers losers = {.count = 0};
     int result = initialise_groups(check);
     for (size_t i = 0; i < overlaps->count && result == 0; i++)
         result = settle(check, &overlaps->overlaps[i], &losers);
@@ -123,5 +151,6 @@ int repair_shared(struct check *check)
     for (size_t i = 0; i < losers.count; i++)
         free(losers.ranges[i].is_taken);
     free(losers.ranges);
+    block_set_deinit(&losers.uncontested);
     return result;
 }

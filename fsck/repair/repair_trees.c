@@ -24,6 +24,8 @@ int repair_trees(struct check *check)
     bool is_suspect = entries_are_suspect(check);
     const struct inode_record *root = inode_table_find(&check->inodes, check->geometry.root_inode);
     int result = 0;
+    if (repair_map_nodes(check))
+        return 0;
     if (!(root->seen & INODE_SEEN_VALID))
         repair_make_root(check);
     for (size_t i = 0; i < check->inodes.count && result == 0; i++) {

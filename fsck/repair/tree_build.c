@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fsck/repair/tree_build.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -95,10 +96,8 @@ static void fill(void *area, size_t area_bytes, uint8_t level, const struct tree
 
 // --- levels ----------------------------------------------------------------------------------
 
-// Writes all items as nodes of one level; their first keys and blocks are the items of the level
-// above.
-static int build_level(struct tree_build *build, uint8_t level,
-                       const struct tree_build_items *items, struct tree_build_items *above)
+int tree_build_level(struct tree_build *build, uint8_t level, const struct tree_build_items *items,
+                     struct tree_build_items *above)
 {
     struct tree_block_disk *disk = calloc(1, sizeof(*disk));
     CHECK(disk != NULL);
@@ -117,26 +116,27 @@ static int build_level(struct tree_build *build, uint8_t level,
     return result;
 }
 
-static int build_above(struct tree_build *build, const struct tree_build_items *items,
-                       uint8_t level)
+int tree_build_from_level(struct tree_build *build, const struct tree_build_items *items,
+                          uint8_t level)
 {
     if (fit(items, 0, build->root_bytes) == items->count) {
         fill(build->root, build->root_bytes, level, items, 0, items->count);
         return 0;
     }
-    CHECK(level < FORMAT_TREE_LEVEL_MAX);
+    if (level == FORMAT_TREE_LEVEL_MAX)
+        return -ENOSPC;
     struct tree_build_items above;
     tree_build_items_init(&above);
-    int result = build_level(build, level, items, &above);
+    int result = tree_build_level(build, level, items, &above);
     if (result == 0)
-        result = build_above(build, &above, (uint8_t)(level + 1));
+        result = tree_build_from_level(build, &above, (uint8_t)(level + 1));
     tree_build_items_deinit(&above);
     return result;
 }
 
 int tree_build_run(struct tree_build *build, const struct tree_build_items *items)
 {
-    return build_above(build, items, 0);
+    return tree_build_from_level(build, items, 0);
 }
 
 static int count_node(struct tree_build *build, struct tree_block_disk *disk, uint64_t *block)

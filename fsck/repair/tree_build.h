@@ -44,3 +44,9 @@ struct tree_build {
 
 // 0 or what write_node answered; the root is then undefined.
 int tree_build_run(struct tree_build *build, const struct tree_build_items *items);
+// The same, from the items of nodes of that level. Also -ENOSPC if the tree gets too high.
+int tree_build_from_level(struct tree_build *build, const struct tree_build_items *items,
+                          uint8_t level);
+// Writes all items as nodes of one level, and adds their first keys and blocks to `above`.
+int tree_build_level(struct tree_build *build, uint8_t level, const struct tree_build_items *items,
+                     struct tree_build_items *above);

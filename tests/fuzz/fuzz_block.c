@@ -15,6 +15,7 @@
 #include "fs/cluster/fencing/heartbeat_block.h"
 #include "fs/format/format_decode.h"
 #include "fs/format/format_fields.h"
+#include "fs/format/format_map.h"
 #include "fs/format/format_quota.h"
 #include "fs/format/format_text.h"
 #include "fs/tree/tree_node.h"
@@ -55,6 +56,7 @@ static const char *const marks[] = {
     "an orphan",
     "a reference count",
     "a quota",
+    "a debt",
     NULL,
 };
 
@@ -133,6 +135,7 @@ static uint64_t decode_item(const struct format_item *item, const struct geometr
     struct format_extent extent;
     struct format_dirent dirent;
     struct format_xattr xattr;
+    struct format_debt debt;
     uint64_t number, count;
     const char *reason = NULL;
     int result = 0;
@@ -154,6 +157,9 @@ static uint64_t decode_item(const struct format_item *item, const struct geometr
         break;
     case ITEM_REFERENCE:
         result = format_reference_decode(item, &number, &count, &reason);
+        break;
+    case ITEM_DEBT:
+        result = format_debt_decode(item, g, &debt, &reason);
         break;
     case ITEM_QUOTA:
         result = decode_quota(item, g, &reason);
@@ -199,6 +205,19 @@ static void edit_leaf(const struct format_node *opened)
     free(area);
 }
 
+static void list_runs(const struct format_node *node, const struct geometry *g)
+{
+    struct format_map_runs runs;
+    const char *reason = NULL;
+    if (format_map_runs(node, g, &runs, &reason) != 0)
+        return;
+    for (unsigned i = 0; i < runs.count; i++) {
+        CHECK(geometry_is_data_range(g, runs.all[i].start_block, runs.all[i].block_count));
+        runs.block_count -= runs.all[i].block_count;
+    }
+    CHECK(runs.block_count == 0);
+}
+
 static uint64_t decode_node(const void *area, size_t area_bytes, const struct geometry *g)
 {
     struct format_node node;
@@ -216,6 +235,7 @@ static uint64_t decode_node(const void *area, size_t area_bytes, const struct ge
         else
             reached |= decode_item(&item, g);
     }
+    list_runs(&node, g);
     if (node.level == 0 && node.item_count > 0)
         edit_leaf(&node);
     return reached;
@@ -321,6 +341,7 @@ static bool inode(const uint8_t *block, const struct geometry *g, uint64_t *reac
     if (format_inode_decode(disk, g, &decoded, NULL) != 0)
         return false;
     *reached |= decode_node(disk->root, sizeof(disk->root), g);
+    *reached |= decode_node(disk->map_root, sizeof(disk->map_root), g);
     return true;
 }
 
@@ -465,6 +486,8 @@ static void seed_inode(struct inode_disk *disk, const struct geometry *g)
     format_node_init(root.area, root.area_bytes, 0);
     add_item(root, ITEM_XATTR, 99, xattr, sizeof(xattr));
     add_item(root, ITEM_EXTENT, 0, &extent, sizeof(extent));
+    struct debt_disk debt = {extent.start_block, le64_make(1), le64_make(FORMAT_FILE_PAST_BLOCK)};
+    add_item(root, ITEM_DEBT, 1, &debt, sizeof(debt));
 }
 
 // Trees as blocks: a directory's leaf, a small file's, an inner node, references.

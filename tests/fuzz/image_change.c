@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "fs/format/format_decode.h"
 #include "fs/format/format_fields.h"
+#include "fs/format/format_map.h"
 #include "fs/format/format_text.h"
 
 enum { BLOCKS_MAX = 3, CHANGES_MAX = 4 };
@@ -88,6 +89,7 @@ static const char *structure_of_item(uint8_t kind)
     static const char *const names[] = {
         [ITEM_XATTR] = "xattr", [ITEM_EXTENT] = "extent", [ITEM_DIRENT] = "dirent",
         [ITEM_FREE] = "free",   [ITEM_ORPHAN] = "orphan", [ITEM_REFERENCE] = "reference",
+        [ITEM_DEBT] = "debt",
     };
     return kind < sizeof(names) / sizeof(names[0]) ? names[kind] : NULL;
 }
@@ -112,7 +114,10 @@ static void change_node(struct change *change, uint8_t *area, size_t area_bytes)
                item.length >= format_structure_by_name(name)->bytes) {
         change_field(change, format_structure_by_name(name), area + (item.value - area));
     } else if (node.level > 0 && item.length == sizeof(le64_t)) {
-        le64_t child = le64_make(other_number(change, format_node_child(&node, index)));
+        uint64_t pointer = format_node_child(&node, index), marks = pointer & MAP_CHILD_MARKS;
+        le64_t child = le64_make(random_one_in(change->random, 4)
+                                     ? pointer ^ (random_u64(change->random) & MAP_CHILD_MARKS)
+                                     : other_number(change, pointer & ~marks) | marks);
         memcpy(area + (item.value - area), &child, sizeof(child));
     }
 }
@@ -126,7 +131,8 @@ static void change_structure(struct change *change)
         return;
     for (unsigned i = 0; i < structure->field_count; i++) {
         const struct format_field *field = &structure->fields[i];
-        if (field->kind != FIELD_NODE || random_one_in(change->random, 3))
+        if (field->kind != FIELD_NODE || format_field_is_zero(field, change->bytes) ||
+            random_one_in(change->random, 3))
             continue;
         change_node(change, change->bytes + field->offset, field->width);
         return;

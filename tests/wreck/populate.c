@@ -10,6 +10,7 @@
 #include "fs/format/acl.h"
 #include "fs/format/format_decode.h"
 #include "fs/format/format_quota.h"
+#include "tests/wreck/populate_maps.h"
 #include "tests/wreck/populate_quotas.h"
 #include "tests/wreck/populator.h"
 
@@ -198,7 +199,7 @@ static void add_shared(struct content *content, uint64_t file_block, uint64_t st
         content->data_blocks += count;
 }
 
-static void set_references(struct populator *p, uint64_t start)
+static void make_maps_and_references(struct populator *p, struct entries *entries, uint64_t start)
 {
     struct ag_header_disk *header = image_block(p->image, p->first);
     struct tree_build_items items;
@@ -206,6 +207,10 @@ static void set_references(struct populator *p, uint64_t start)
     struct reference_disk value = {le64_make(SHARED_BLOCKS), le64_make(2)};
     tree_build_items_init(&items);
     tree_build_items_add(&items, &key, &value, sizeof(value));
+    uint64_t disk = populate_maps(p, &items);
+    add_entry(p, entries, "disk", disk);
+    add_entry(p, entries, "monday", disk + MAPS_SNAPSHOT);
+    add_entry(p, entries, "tuesday", disk + MAPS_SNAPSHOT + 1);
     populator_build_tree(p, 0, header->reference_root, sizeof(header->reference_root), &items);
     tree_build_items_deinit(&items);
 }
@@ -217,7 +222,7 @@ static void make_clone(struct populator *p, struct entries *entries)
     uint64_t start = populator_take_blocks(p, SHARED_BLOCKS), size = SHARED_BLOCKS * BLOCK_BYTES;
     populator_leave_gap(p);
     memset(image_block(p->image, start), 's', size);
-    set_references(p, start);
+    make_maps_and_references(p, entries, start);
     add_shared(&content, 0, start, SHARED_BLOCKS);
     add_entry(p, entries, "parent", make_file(p, S_IFREG | 0644, size, 1, &content));
     add_extent(p, &content, 0, COPIED_BLOCKS, 0);
@@ -371,5 +376,6 @@ void places_find(const struct image *image, struct places *places)
         .empty = find_name(image, root, "empty"),
         .parent = find_name(image, root, "parent"),
         .clone = find_name(image, root, "clone"),
+        .disk = find_name(image, root, "disk"),
     };
 }

@@ -7,6 +7,7 @@
 //                second link to large), many/ (a tree of 400 entries), empty/
 //                parent and clone, which share 24 blocks (of 8 the clone has a copy of its own, and
 //                the old ones still to give back)
+//                disk, monday and tuesday (tests/wreck/populate_maps.h)
 //   group 0      fragmented free space: a tree of free extents
 //   quotas       on (tests/wreck/populate_quotas.h)
 #pragma once
@@ -16,7 +17,7 @@
 // Where things stand afterwards; found again by name, so a populated volume can be opened later.
 struct places {
     uint64_t root, small, large, fragmented, link, attributes, listed, fifo, sub, many, empty,
-        parent, clone;
+        parent, clone, disk;
 };
 
 void populate(struct image *image);

@@ -35,7 +35,8 @@ static void set_features(struct image *image)
         image_set(image, blocks[i], "feature_ro_compat",
                   FEATURE_RO_COMPAT_QUOTA_BLOCKS | FEATURE_RO_COMPAT_QUOTAS);
         image_set(image, blocks[i], "feature_incompat",
-                  image->g.feature_incompat | FEATURE_INCOMPAT_CLONES);
+                  image->g.feature_incompat | FEATURE_INCOMPAT_CLONES |
+                      FEATURE_INCOMPAT_SHARED_MAPS);
     }
 }
 

@@ -88,6 +88,8 @@ static void quick_wait_ns(void *context, uint64_t ns)
 // writes goes to `*write_count`.
 struct run {
     struct original *original;
+    const struct wreck *wreck;
+    const struct places *places;
     bool is_yes;
     FILE *out;
 };
@@ -145,7 +147,7 @@ static const char *cut_once(const struct run *run, uint64_t cut, uint64_t *write
         return "the second run does not put it right";
     if (check_image(run, UINT64_MAX, &ignored) != FSCK_EXIT_CLEAN)
         return "the third run finds something";
-    return NULL;
+    return wrecks_maps_judge(run->wreck, run->original->image, run->places);
 }
 
 static bool cut_everywhere(const struct run *run, const char *name, char **text)
@@ -204,7 +206,11 @@ int main(int argc, char **argv)
         memcpy(image.bytes, sound.bytes, sound.size);
         wreck->break_it(&image, &places);
         keep(&broken, &image);
-        struct run run = {.original = &broken, .is_yes = !is_safe(wreck->problem), .out = out};
+        struct run run = {.original = &broken,
+                          .wreck = wreck,
+                          .places = &places,
+                          .is_yes = !is_safe(wreck->problem),
+                          .out = out};
         all_passed = cut_everywhere(&run, wreck->problem, &text) && all_passed;
         drop(&broken);
     }

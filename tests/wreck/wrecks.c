@@ -14,7 +14,8 @@ static const struct wreck *at(const struct wreck *wrecks, size_t *number)
 
 const struct wreck *wreck_at(size_t number)
 {
-    static const struct wreck *const tables[] = {wrecks_volume, wrecks_files, wrecks_quotas};
+    static const struct wreck *const tables[] = {wrecks_volume, wrecks_files, wrecks_quotas,
+                                                 wrecks_maps};
     const struct wreck *wreck = NULL;
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]) && wreck == NULL; i++)
         wreck = at(tables[i], &number);

@@ -14,6 +14,11 @@ struct wreck {
 extern const struct wreck wrecks_volume[];
 extern const struct wreck wrecks_files[];
 extern const struct wreck wrecks_quotas[];
+extern const struct wreck wrecks_maps[];
+
+// After the repair of any wreck: NULL, or what the files with map trees have lost needlessly.
+const char *wrecks_maps_judge(const struct wreck *wreck, const struct image *image,
+                              const struct places *places);
 
 // The number-th; NULL behind the last one.
 const struct wreck *wreck_at(size_t number);

@@ -7,7 +7,6 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "fs/check/check.h"
-#include "fs/check/map_node.h"
 
 typedef unsigned long long ull;
 
@@ -103,6 +102,15 @@ static void add_pointer(const struct map_walk *walk, const struct map_place *pla
               place->marks != 0 ? SPACE_SHARED_TREE : SPACE_TREE, walk->items->number);
 }
 
+static void note_lost(struct check *check, uint64_t inode, const struct map_place *place)
+{
+    struct lost_nodes *lost = &check->lost_nodes;
+    if (place->level <= 0 || check->space.is_off || check->online != NULL)
+        return;
+    lost->all = memory_resize(lost->all, lost->count + 1, sizeof(*lost->all));
+    lost->all[lost->count++] = (struct lost_node){inode, *place};
+}
+
 static struct subtree read_subtree(struct map_walk *walk, const struct map_place *place,
                                    bool is_new_pointer)
 {
@@ -113,14 +121,16 @@ static struct subtree read_subtree(struct map_walk *walk, const struct map_place
     const char *reason = map_node_read(check, walk->items->number, place, disk, &visit.node);
     if (reason != NULL) {
         damage(walk, place->block, reason);
+        note_lost(check, walk->items->number, place);
         return (struct subtree){.key_first = UINT64_MAX, .written_first = UINT64_MAX};
     }
-    visit.is_first = place->marks == 0 || block_set_add(&check->shared_nodes, place->block);
+    visit.is_first = place->marks == 0 ||
+                     (!check->space.is_off && block_set_add(&check->shared_nodes, place->block));
     if (is_new_pointer || visit.is_first)
         add_pointer(walk, place);
     visit_node(walk, &visit);
     visit.found.block_count++;
-    if (place->marks != 0 && walk->fault_count == faults_before)
+    if (place->marks != 0 && walk->fault_count == faults_before && !check->space.is_off)
         subtree_cache_put(&check->subtrees, &visit.found);
     return visit.found;
 }
@@ -182,6 +192,18 @@ bool inode_map_walk(struct inode_items *items, const struct inode_disk *disk)
         items->unwritten_blocks = items->inode.unwritten_blocks;
     }
     return !walk.is_damaged;
+}
+
+struct subtree inode_map_summarise(struct check *check, const struct map_place *place,
+                                   const struct format_node *node)
+{
+    CLEANUP_FREE struct inode_items *items = inode_items_new(check, check->geometry.root_inode);
+    struct map_walk walk = {.check = check, .items = items};
+    struct visit visit = {.place = *place, .node = *node};
+    check->problems.is_off = check->space.is_off = true;
+    visit_node(&walk, &visit);
+    check->problems.is_off = check->space.is_off = false;
+    return visit.found;
 }
 
 // --- debts -------------------------------------------------------------------------------------

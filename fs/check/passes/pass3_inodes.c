@@ -294,13 +294,16 @@ static void take_lost_inode(struct check *check, uint64_t block)
 }
 
 // Of a tree that has lost its way to it: what it holds can be put back (fsck/repair/rebuild.c).
-static void take_stray_leaf(struct check *check, uint64_t block, uint64_t owner)
+static void take_stray_node(struct check *check, uint64_t block, uint64_t owner)
 {
     struct tree_block_disk disk;
     struct format_node node;
     struct stray_leaves *strays = &check->strays;
     if (block_reader_read_verified(check->reader, BLOCK_TYPE_TREE_NODE, block, owner, &disk) < 0 ||
-        format_node_open(&node, disk.area, sizeof(disk.area), NULL) < 0 || node.level > 0)
+        format_node_open(&node, disk.area, sizeof(disk.area), NULL) < 0)
+        return;
+    block_numbers_add(&check->parentless, block);
+    if (node.level > 0)
         return;
     if (strays->count == strays->capacity) {
         strays->capacity = strays->capacity == 0 ? 64 : strays->capacity * 2;
@@ -321,13 +324,12 @@ static void search_block(struct check *check, uint64_t block, bool leaves_count)
     if (le16_get(header->type) == BLOCK_TYPE_INODE)
         take_lost_inode(check, block);
     else if (le16_get(header->type) == BLOCK_TYPE_TREE_NODE && leaves_count)
-        take_stray_leaf(check, block, le64_get(header->owner));
+        take_stray_node(check, block, le64_get(header->owner));
 }
 
 static bool is_claimed(const struct space_run *run)
 {
-    (void)run;
-    return true;
+    return space_run_use(run) != SPACE_DEBT;
 }
 
 // Blocks that are neither used nor free. In a group whose free space is not known these are all

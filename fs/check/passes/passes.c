@@ -20,6 +20,10 @@ void check_forget_round(struct check *check)
     quota_sums_deinit(&check->quotas);
     block_set_deinit(&check->shared_nodes);
     subtree_cache_deinit(&check->subtrees);
+    free(check->lost_nodes.all);
+    check->lost_nodes = (struct lost_nodes){.count = 0};
+    free(check->parentless.numbers);
+    check->parentless = (struct block_numbers){.count = 0};
     check->has_map_trees = false;
     free(check->groups);
     free(check->flipped.numbers);

@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "fs/fuse/fuse_server_request.h"
 
-enum { PATIENCE_MS = 30000, MILLISECOND_NS = 1000000, ANSWERS_MAX = 32 };
+enum { PATIENCE_MS = 30000, MILLISECOND_NS = 1000000, ANSWERS_MAX = FUSE_STATE_SLOTS + 32 };
 
 struct message {
     struct fuse_in_header header;
@@ -297,12 +297,59 @@ RESUME_TEST(test_equal_append_of_another_node)
     assert_int_equal(error_of(other_unique), EIO);
 }
 
+// A host rarely allows so many threads or descriptors, so only a played kernel fills the tables.
+RESUME_TEST(test_requests_wait_for_a_slot)
+{
+    for (unsigned i = 0; i < FUSE_STATE_SLOTS; i++)
+        leave_request(message_of(FUSE_LOOKUP, FUSE_ROOT_ID, "stall", sizeof("stall")), 0);
+    world.fake.is_stalled = true;
+    start_worker();
+    WAIT_UNTIL(world.server->core_requests == FUSE_STATE_SLOTS);
+    uint64_t further = send_now(message_of(FUSE_LOOKUP, FUSE_ROOT_ID, "lun", sizeof("lun")));
+    for (unsigned waited_ms = 0; waited_ms < 100;)
+        pass_time(&waited_ms);
+    assert_false(kernel.is_answered[further / 2]);
+    world.fake.is_stalled = false;
+    for (unsigned i = 1, waited_ms = 0; i <= FUSE_STATE_SLOTS; i++) {
+        wait_queue_wake_one(world.environment->scheduler, &world.fake.stall_waiters);
+        if (i % 64 == 0) // the socket holds few answers
+            pass_time(&waited_ms);
+    }
+    assert_int_equal(error_of(further), 0);
+    for (uint64_t i = 1; i <= FUSE_STATE_SLOTS; i++)
+        assert_int_equal(error_of(further - 2 * i), ENOENT);
+}
+
+static int open_again(const struct fuse_file_record *file)
+{
+    struct fuse_open_in in = {.flags = O_RDONLY};
+    return error_of(send_now(message_of(FUSE_OPEN, file->node, &in, sizeof(in))));
+}
+
+RESUME_TEST(test_open_files_are_bounded)
+{
+    enum { OPEN_FILES_MAX = 983040 }; // docs/reference/limits.md
+    struct fuse_file_record *file = leave_descriptor(O_RDONLY);
+    struct fuse_release_in release = {.fh = file->id};
+    while (kernel.map.state->file_count < OPEN_FILES_MAX - 1)
+        leave_descriptor(O_RDONLY);
+    start_worker();
+    world.server->is_successor = false; // or an invalidation for each would fill the socket
+    assert_int_equal(open_again(file), 0);
+    assert_int_equal(open_again(file), ENFILE);
+    assert_int_equal(
+        error_of(send_now(message_of(FUSE_RELEASE, file->node, &release, sizeof(release)))), 0);
+    assert_int_equal(open_again(file + 1), 0);
+    assert_int_equal(open_again(file + 1), ENFILE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         FUSE_TEST(test_old_pages_behind_an_invalidation), FUSE_TEST(test_lost_writes_are_recorded),
         FUSE_TEST(test_verdicts_are_stored_together),     FUSE_TEST(test_suspects_run_alone),
-        FUSE_TEST(test_equal_append_of_another_node),
+        FUSE_TEST(test_equal_append_of_another_node),     FUSE_TEST(test_requests_wait_for_a_slot),
+        FUSE_TEST(test_open_files_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,10 +2,14 @@
 // Operations at the ends of fixed sizes. What a transaction may cost grows with the depth of the
 // trees, and what the journal admits does not. With the smallest journal and large, fragmented
 // groups, every operation must still fit.
+#include <errno.h>
 #include <linux/falloc.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "fs/admin/lun_room.h"
+#include "fs/allocator/allocator_discard.h"
+#include "fs/format/lun_table_store.h"
 #include "fs/operations/holder_mark.h"
 #include "fs/volume/volume.h"
 #include "tests/unit/fs/operation_world.h"
@@ -148,6 +152,99 @@ static void test_view_history_keeps_the_members(void **state)
     }
 }
 
+// --- more runs of free space than two tables hold ------------------------------------------------
+
+enum {
+    HOLE_COUNT = 90000,
+    HOLE_BLOCKS = 768,
+    DISCARD_NOTES_MAX = 65536,
+    ROOM_RUNS_MAX = LUN_TABLE_PARTS_MAX * LUN_TABLE_PART_PIECES / 2,
+};
+
+// The holes are nearly all the free space. The first has room for a LUN's table.
+static void perforate(struct operation_world *w)
+{
+    struct statvfs space;
+    uint64_t inode;
+    struct open_file *file = create_open(w, "filler", &inode);
+    assert_int_equal(operation_statfs(w->volume, &space), 0);
+    allocate(w, file, 0, 0, space.f_bavail - 16384);
+    for (uint64_t i = 0; i < HOLE_COUNT; i++)
+        allocate(w, file, PUNCH, 2 * i * HOLE_BLOCKS, HOLE_BLOCKS);
+    allocate(w, file, PUNCH, 0, 32768);
+    assert_int_equal(operation_release(w->volume, file), 0);
+}
+
+static uint64_t discards_until_idle(struct operation_world *w)
+{
+    uint64_t count;
+    do {
+        count = sim_disk_counts_get(w->disk).discard_count;
+        free_blocks(w); // takes seconds
+    } while (sim_disk_counts_get(w->disk).discard_count != count);
+    return count;
+}
+
+static void trim_finds_what_was_not_noted(struct operation_world *w)
+{
+    struct trim_status trim;
+    assert_in_range(discards_until_idle(w), DISCARD_NOTES_MAX - 100, HOLE_COUNT - 10000);
+    assert_int_equal(trim_start(w->volume), 0);
+    discards_until_idle(w);
+    trim_status_get(w->volume, &trim);
+    assert_false(trim.is_running);
+    assert_int_equal(trim.ended, 0);
+    assert_true(trim.block_count >= (uint64_t)HOLE_COUNT * HOLE_BLOCKS);
+}
+
+// As if the volume's end were a LUN that leaves, of the size of so many holes.
+static int make_room(struct operation_world *w, uint64_t hole_count, struct text *why)
+{
+    struct geometry g = w->volume->geometry;
+    const struct lun_table_store store = {
+        .device = w->volume->device, .scheduler = w->scheduler, .geometry = &g};
+    struct lun_room room;
+    struct lun_table *table;
+    g.further_lun_count = g.moving_lun = 1;
+    g.further_luns[0].start_block = g.block_count - hole_count * HOLE_BLOCKS;
+    int result = lun_room_make(&room, w->volume, &g, &(bool){false}, why);
+    if (result != 0)
+        return result;
+    g.further_luns[0].id = room.lun_id;
+    assert_int_equal(lun_table_read(&store, 1, &table, why), 0);
+    assert_int_equal(table->own_count, LUN_TABLE_PARTS_MAX * LUN_TABLE_COPIES);
+    assert_true(table->piece_count > hole_count - 1000);
+    free(table);
+    lun_room_close(&room, w->volume);
+    return 0;
+}
+
+static void use_perforated_volume(void *argument)
+{
+    struct operation_world *w = argument;
+    TEXT(why, 256);
+    perforate(w);
+    trim_finds_what_was_not_noted(w);
+    w->volume->options.discards = false; // saves time
+    assert_int_equal(make_room(w, ROOM_RUNS_MAX + 1000, &why), -ENOSPC);
+    assert_non_null(strstr(why.bytes, "too fragmented"));
+    operation_reclaim(w->volume);
+    free_blocks(w);
+    // It needs the same blocks.
+    if (make_room(w, ROOM_RUNS_MAX - 500, &why) != 0)
+        fail_msg("%s", why.bytes);
+}
+
+static void test_free_runs_outnumber_notes_and_lun_table(void **state)
+{
+    operation_world_run(*state, use_perforated_volume);
+}
+
+static int setup_for_holes(void **state)
+{
+    return operation_world_setup_size(state, (uint64_t)540 << 30);
+}
+
 // Two slots have eight groups of 1 GiB.
 static int setup_large(void **state)
 {
@@ -159,6 +256,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_deep_trees_fit_the_smallest_journal, setup_large,
                                         operation_world_teardown),
+        cmocka_unit_test_setup_teardown(test_free_runs_outnumber_notes_and_lun_table,
+                                        setup_for_holes, operation_world_teardown),
         cmocka_unit_test(test_view_history_keeps_the_members),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

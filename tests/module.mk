@@ -19,6 +19,9 @@ TEST_PROGRAMS += tests/null_ublk
 tests/null_ublk_SOURCES   := tests/bench/null_ublk.c
 tests/null_ublk_LIBRARIES := fs/export/ublk base
 
+TEST_PROGRAMS += tests/aged_guest
+tests/aged_guest_SOURCES := tests/bench/aged/guest.c tests/vhost/front.c
+
 tests/nodes_SOURCES     := tests/bench/nodes.c
 tests/survivor_SOURCES  := tests/bench/survivor.c
 tests/entries_SOURCES   := tests/bench/entries.c
@@ -136,6 +139,7 @@ bench: test-packages
 	@BUILD=$(BUILD) tests/bench/block direct
 	@BUILD=$(BUILD) tests/bench/direct-scale
 	@BUILD=$(BUILD) tests/bench/growth
+	@BUILD=$(BUILD) tests/bench/ageing
 	@BUILD=$(BUILD) tests/bench/slices
 	@BUILD=$(BUILD) tests/bench/scale
 	@BUILD=$(BUILD) tests/bench/machines

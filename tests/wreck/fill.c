@@ -5,12 +5,15 @@
 //   lunfs-fill FILE FILES BLOCKS [EXTENTS]   FILES files of BLOCKS blocks each (no data is written)
 //                                            in so many extents, 1000 a directory, directories in
 //                                            the root; groups one after another
+//   lunfs-fill FILE FILES BLOCKS EXTENTS scattered   the extents of a file lie in random order
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/cleanup.h"
+#include "base/memory.h"
 #include "fs/format/format_decode.h"
 #include "fsck/repair/tree_build.h"
 #include "tests/wreck/image.h"
@@ -22,7 +25,8 @@ struct filler {
     uint32_t ag;
     uint64_t next, end; // in group `ag`
     uint64_t generation;
-    uint32_t extent_count;      // of each file
+    uint32_t extent_count; // of each file
+    bool is_scattered;
     uint64_t owner, node_count; // of the tree being built
 };
 
@@ -104,16 +108,26 @@ static void put_items(struct filler *filler, uint64_t number, struct inode_disk 
     tree_build_items_deinit(items);
 }
 
-// Each lies in front of the one before it, so that no two can be joined.
-static void add_extents(struct filler *filler, struct tree_build_items *items, uint64_t *done,
-                        uint32_t count, uint32_t block_count)
+// The first block of each extent. Each lies in front of the one before it, so that no two can be
+// joined.
+static void place_extents(struct filler *filler, uint64_t *starts, uint32_t length)
 {
-    uint64_t first = take(filler, (uint64_t)count * block_count);
-    for (uint32_t i = count; i-- > 0; *done += block_count) {
-        struct format_key key = {.kind = ITEM_EXTENT, .major = *done};
-        struct extent_disk extent = {.start_block = le64_make(first + (uint64_t)i * block_count),
-                                     .block_count = le32_make(block_count)};
-        tree_build_items_add(items, &key, &extent, sizeof(extent));
+    uint32_t piece = PIECE_BLOCKS / length;
+    for (uint32_t left = filler->extent_count, count; left > 0; left -= count) {
+        count = piece < 2 ? 2 : piece;
+        count = left < count ? left : count;
+        uint64_t first = take(filler, (uint64_t)count * length);
+        for (uint32_t i = count; i-- > 0;)
+            *starts++ = first + (uint64_t)i * length;
+    }
+}
+
+static void shuffle(uint64_t *starts, uint32_t count)
+{
+    for (; count > 1; count--) {
+        uint64_t *other = &starts[random() % count], start = *other;
+        *other = starts[count - 1];
+        starts[count - 1] = start;
     }
 }
 
@@ -121,14 +135,18 @@ static void make_file(struct filler *filler, uint64_t number, uint32_t block_cou
 {
     struct tree_build_items items;
     struct inode_disk *disk = make_inode(filler, number, S_IFREG | 0644);
-    uint64_t done = 0;
+    uint32_t length = block_count / filler->extent_count;
+    CLEANUP_FREE uint64_t *starts = memory_new(filler->extent_count * sizeof(*starts));
     disk->size = le64_make((uint64_t)block_count * BLOCK_BYTES);
+    place_extents(filler, starts, length);
+    if (filler->is_scattered)
+        shuffle(starts, filler->extent_count);
     tree_build_items_init(&items);
-    uint32_t length = block_count / filler->extent_count, piece = PIECE_BLOCKS / length;
-    for (uint32_t left = filler->extent_count, count; left > 0; left -= count) {
-        count = piece < 2 ? 2 : piece;
-        count = left < count ? left : count;
-        add_extents(filler, &items, &done, count, length);
+    for (uint64_t i = 0; i < filler->extent_count; i++) {
+        struct format_key key = {.kind = ITEM_EXTENT, .major = i * length};
+        struct extent_disk extent = {.start_block = le64_make(starts[i]),
+                                     .block_count = le32_make(length)};
+        tree_build_items_add(&items, &key, &extent, sizeof(extent));
     }
     put_items(filler, number, disk, &items, block_count);
 }
@@ -205,8 +223,9 @@ int main(int argc, char **argv)
     struct image image;
     struct filler filler = {.image = &image, .extent_count = 1};
     struct entries *entries = calloc(2, sizeof(*entries));
-    if (argc < 4 || argc > 5 || entries == NULL)
-        image_die("usage: lunfs-fill FILE FILES BLOCKS [EXTENTS]");
+    filler.is_scattered = argc == 6 && strcmp(argv[5], "scattered") == 0;
+    if (argc < 4 || (argc > 5 && !filler.is_scattered) || entries == NULL)
+        image_die("usage: lunfs-fill FILE FILES BLOCKS [EXTENTS [scattered]]");
     uint64_t left = strtoull(argv[2], NULL, 10);
     uint32_t block_count = (uint32_t)strtoul(argv[3], NULL, 10);
     if (argc > 4)

@@ -59,6 +59,7 @@ struct cache {
     size_t block_count;         // that can be found
     size_t old_count;           // of these
     size_t bytes, bytes_max;    // that they count for
+    const size_t *other_bytes;  // may be NULL
     size_t referenced_count;
     uint64_t hit_count, miss_count, eviction_count, verify_failure_count;
 };
@@ -225,6 +226,17 @@ void cache_grow(struct cache *cache, uint64_t block_count)
     cache->config.block_count = block_count;
 }
 
+size_t cache_share_with(struct cache *cache, const size_t *bytes)
+{
+    cache->other_bytes = bytes;
+    return cache->bytes_max / 2;
+}
+
+static size_t other_bytes(const struct cache *cache)
+{
+    return cache->other_bytes != NULL ? *cache->other_bytes : 0;
+}
+
 void cache_free(struct cache *cache)
 {
     CHECK(cache->referenced_count == 0);
@@ -291,7 +303,7 @@ static void make_room(struct cache *cache)
     size_t young_max = cache->bytes_max / YOUNG_SHARE / BLOCK_BYTES;
     while (cache->block_count - cache->old_count > young_max && pack_one(cache))
         continue;
-    while (cache->bytes > cache->bytes_max && cache->old_count > 0) {
+    while (cache->bytes + other_bytes(cache) > cache->bytes_max && cache->old_count > 0) {
         block_detach(TAILQ_FIRST(&cache->old));
         cache->eviction_count++;
     }
@@ -650,7 +662,8 @@ void cache_status_get(const struct cache *cache, struct cache_status *status)
     *status = (struct cache_status){
         .block_count = cache->block_count,
         .referenced_count = cache->referenced_count,
-        .bytes = cache->bytes,
+        .bytes = cache->bytes + other_bytes(cache),
+        .other_bytes = other_bytes(cache),
         .bytes_max = cache->bytes_max,
         .hit_count = cache->hit_count,
         .miss_count = cache->miss_count,

@@ -85,6 +85,9 @@ struct cache_block {
 struct cache *cache_new(const struct cache_config *config);
 // The volume has become larger.
 void cache_grow(struct cache *cache, uint64_t block_count);
+// From now on `*bytes` of other memory count against the limit, and displace blocks. NULL ends
+// that. Returns how many the caller may use.
+size_t cache_share_with(struct cache *cache, const size_t *bytes);
 // Nothing may be referenced; the journal is closed.
 void cache_free(struct cache *cache);
 
@@ -147,6 +150,7 @@ struct cache_status {
     size_t block_count;
     size_t referenced_count;
     size_t bytes, bytes_max;
+    size_t other_bytes; // of `bytes`: see cache_share_with
     uint64_t hit_count;
     uint64_t miss_count;
     uint64_t eviction_count;

@@ -82,6 +82,8 @@ static void add_metadata_counters(struct volume *volume, struct json_object *cou
         journal_status_get(volume->journal, &journal);
     json_add_number(counters, "metadata_reads", cache.miss_count);
     json_add_number(counters, "metadata_writes", journal.image_count + journal.write_back_count);
+    json_add_number(counters, "cache_bytes", cache.bytes);
+    json_add_number(counters, "fast_path_map_bytes", cache.other_bytes);
     json_add_number(counters, "device_flushes", gated_device_flush_count(volume->device));
 }
 

@@ -342,8 +342,7 @@ static void wait_for_readers(struct open_inode *open)
 {
     if (open == NULL || SABOTAGE(past_return_beside_reads))
         return;
-    open_inode_begin_part_write(open);
-    open_inode_end_part_write(open);
+    open_inode_await_lanes(open);
 }
 
 int copy_on_write_plan(struct inode *inode, struct open_inode *open, const struct copy_patch *patch,

@@ -60,33 +60,32 @@ int file_map_goal(struct inode *inode, uint64_t file_block, uint64_t *goal)
     return result;
 }
 
-struct written_iteration {
+struct iteration {
     const struct open_inode *open;
-    int (*emit)(void *context, const struct extent *run);
+    uint64_t first_block;
+    bool (*emit)(void *context, const struct extent *run);
     void *context;
-    int result;
 };
 
-static bool emit_written(void *context, const struct extent *extent)
+static bool emit_runs(void *context, const struct extent *extent)
 {
-    struct written_iteration *iteration = context;
+    const struct iteration *iteration = context;
     struct extent rest = *extent;
-    uint64_t end = extent->file_block + extent->block_count;
-    while (iteration->result == 0 && rest.state != EXTENT_HOLE && rest.file_block < end) {
+    if (rest.file_block < iteration->first_block)
+        begin_at(&rest, iteration->first_block);
+    while (rest.state != EXTENT_HOLE && rest.block_count > 0) {
         struct extent run = rest;
         overlay_written(iteration->open, &run);
-        if (run.state == EXTENT_WRITTEN_RUN)
-            iteration->result = iteration->emit(iteration->context, &run);
-        begin_at(&rest, run.file_block + run.block_count);
+        if (!iteration->emit(iteration->context, &run))
+            return false;
+        begin_at(&rest, extent_end(&run));
     }
-    return iteration->result == 0;
+    return true;
 }
 
-int file_map_iterate_written(struct inode *inode, const struct open_inode *open,
-                             uint64_t file_block,
-                             int (*emit)(void *context, const struct extent *run), void *context)
+int file_map_iterate(struct inode *inode, const struct open_inode *open, uint64_t file_block,
+                     bool (*emit)(void *context, const struct extent *run), void *context)
 {
-    struct written_iteration iteration = {open, emit, context, 0};
-    int result = extent_map_iterate(inode, file_block, emit_written, &iteration);
-    return result != 0 ? result : iteration.result;
+    struct iteration iteration = {open, file_block, emit, context};
+    return extent_map_iterate(inode, file_block, emit_runs, &iteration);
 }

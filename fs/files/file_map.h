@@ -16,8 +16,7 @@ int file_map_lookup(struct inode *inode, struct open_inode *open, uint64_t file_
 // The volume block in front of which the block before `file_block` stands, as a goal for new ones;
 // 0 if there is none.
 int file_map_goal(struct inode *inode, uint64_t file_block, uint64_t *goal);
-// Calls `emit` for all written runs from the extent of `file_block` on, in order, until it returns
-// something else than 0. Pending copies are not applied. 0 or that, or an error.
-int file_map_iterate_written(struct inode *inode, const struct open_inode *open,
-                             uint64_t file_block,
-                             int (*emit)(void *context, const struct extent *run), void *context);
+// Calls `emit` for the written and unwritten runs from `file_block` on, in order, until it returns
+// false. Pending copies are not applied. 0 or an error.
+int file_map_iterate(struct inode *inode, const struct open_inode *open, uint64_t file_block,
+                     bool (*emit)(void *context, const struct extent *run), void *context);

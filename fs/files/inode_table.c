@@ -21,6 +21,7 @@
 #include "fs/files/past_blocks.h"
 #include "fs/files/reaper.h"
 #include "fs/files/write_offers.h"
+#include "fs/lanes/pass_pool.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
 #include "fs/locks/lock_types.h"
@@ -49,6 +50,7 @@ struct inode_table {
     struct look_ahead_listing listings[LOOK_AHEAD_LISTINGS];
     struct awaited_disks awaited_disks;
     struct claim_witness claim_witness;
+    struct pass_pool pass_pool;
 };
 
 // --- life --------------------------------------------------------------------------------------
@@ -65,6 +67,9 @@ struct inode_table *inode_table_new(struct volume *volume)
     table->flush_timer.fire = on_flush_timer;
     wait_queue_init(&table->drained);
     wait_queue_init(&table->flush_ended);
+    size_t share = cache_share_with(volume->cache, &table->pass_pool.bytes);
+    uint32_t shown_bytes = volume->options.shown_bytes;
+    pass_pool_init(&table->pass_pool, shown_bytes != 0 ? shown_bytes : share);
     return table;
 }
 
@@ -87,6 +92,8 @@ void inode_table_free(struct inode_table *table)
         environment_timer_disarm(table->volume->environment, &table->flush_timer);
     past_blocks_free(table->past_blocks);
     reaper_free(table->reaper);
+    cache_share_with(table->volume->cache, NULL);
+    pass_pool_deinit(&table->pass_pool);
     free(table);
 }
 
@@ -107,6 +114,17 @@ void inode_table_enter(struct inode_table *table, struct open_inode *open)
 void inode_table_leave(struct inode_table *table, struct open_inode *open)
 {
     HASH_DELETE(by_number, table->by_number, open);
+}
+
+struct pass_pool *inode_table_pass_pool(struct inode_table *table)
+{
+    return &table->pass_pool;
+}
+
+void inode_table_sweep_soon(struct inode_table *table)
+{
+    if (table->pass_pool.garbage != NULL)
+        inode_table_note_dirty(table);
 }
 
 struct claim_witness *inode_table_claim_witness(struct volume *volume)
@@ -440,6 +458,8 @@ static void flush_in_background(void *argument)
 {
     struct inode_table *table = argument;
     inode_table_flush_all(table);
+    while (pass_pool_sweep(&table->pass_pool, 0))
+        coroutine_pause(table->volume->scheduler);
     return_past_blocks(table);
     if (table->returns_unused) {
         table->returns_unused = false;

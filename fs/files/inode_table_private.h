@@ -6,9 +6,14 @@
 
 struct inode;
 struct open_inode;
+struct pass_pool;
 
 void inode_table_enter(struct inode_table *table, struct open_inode *open);
 void inode_table_leave(struct inode_table *table, struct open_inode *open);
+
+struct pass_pool *inode_table_pass_pool(struct inode_table *table);
+// A large map may have been dropped: its memory is freed within some seconds.
+void inode_table_sweep_soon(struct inode_table *table);
 
 // Any thread: a pass was drained.
 void inode_table_wake(struct inode_table *table);

@@ -13,7 +13,6 @@
 
 #include "base/block/block_device.h"
 #include "base/check.h"
-#include "base/memory.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
 #include "base/sabotage.h"
@@ -21,12 +20,12 @@
 #include "fs/data/relatime.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/file_blocks.h"
-#include "fs/files/file_map.h"
 #include "fs/files/inode_table_private.h"
 #include "fs/files/intent_flag.h"
 #include "fs/files/past_blocks.h"
 #include "fs/files/reaper.h"
 #include "fs/files/receipts.h"
+#include "fs/files/shown_extents.h"
 #include "fs/files/write_offers.h"
 #include "fs/lanes/first_writes.h"
 #include "fs/locks/cluster_lock.h"
@@ -64,6 +63,7 @@ struct open_inode *open_inode_new(struct volume *volume, const struct inode *ino
     open->open_lock = open_lock;
     open->has_unknown_changes = true;
     pass_init(&open->pass, on_drained, volume->inodes);
+    open->pass.pool = inode_table_pass_pool(volume->inodes);
     // What lanes write now depends on the extents that an earlier descriptor left uncommitted.
     if (!SABOTAGE(resume_forgets_earlier_changes))
         open->ticket = open->owed_ticket = journal_block_ticket(&inode->block->journal);
@@ -83,6 +83,7 @@ static void destroy(struct open_inode *open)
     inode_table_leave(open->table, open);
     first_writes_free(atomic_load(&open->pass.first_writes));
     pass_deinit(&open->pass);
+    inode_table_sweep_soon(open->table);
     pending_copies_clear(&open->copies);
     written_ranges_deinit(&open->written);
     cluster_lock_release(open->open_lock, LOCK_SHARED);
@@ -266,73 +267,6 @@ bool open_inode_is_shut_out(const struct open_inode *open, const struct inode *i
 
 // --- passes ------------------------------------------------------------------------------------
 
-struct collection {
-    struct pass_extent *extents;
-    size_t count, capacity, most;
-    const struct pending_copies *copies;
-};
-
-enum { IS_FULL = 1 };
-
-static int collect_part(struct collection *collection, const struct extent *run, bool is_read_only)
-{
-    if (collection->count == collection->most)
-        return IS_FULL;
-    if (collection->count == collection->capacity) {
-        collection->capacity = collection->capacity == 0 ? 16 : collection->capacity * 2;
-        collection->extents = memory_resize(collection->extents, collection->capacity,
-                                            sizeof(collection->extents[0]));
-    }
-    collection->extents[collection->count++] = (struct pass_extent){
-        .file_block = run->file_block,
-        .volume_block = run->volume_block,
-        .block_count = run->block_count,
-        .is_read_only = is_read_only,
-    };
-    return 0;
-}
-
-// A pending copy is shown in place of the shared blocks, and is read-only as they are.
-static int collect(void *context, const struct extent *run)
-{
-    struct collection *collection = context;
-    struct extent part;
-    int result = 0;
-    for (uint64_t done = 0; done < run->block_count && result == 0; done += part.block_count) {
-        part = *run;
-        part.file_block += done;
-        part.volume_block += done;
-        part.block_count -= done;
-        pending_copies_overlay(collection->copies, &part);
-        result = collect_part(collection, &part, run->is_shared);
-    }
-    return result;
-}
-
-// For file_map: with the first writes that lanes may know of. What they wrote over one would spoil
-// its receipt.
-static struct open_inode *for_lanes(struct open_inode *open)
-{
-    return open->receipts == NULL || SABOTAGE(receipt_shown_to_lanes) ? open : NULL;
-}
-
-// IS_FULL: there are more behind them.
-static int collect_from(struct open_inode *open, struct inode *inode, uint64_t file_block,
-                        struct collection *collection)
-{
-    uint32_t most = open->volume->options.shown_extents;
-    uint64_t changes;
-    int result;
-    collection->most = most != 0 ? most : OPEN_INODE_SHOWN_EXTENTS;
-    collection->copies = &open->copies;
-    do { // a write that holds no lock may end while we collect
-        changes = open->written_changes;
-        collection->count = 0;
-        result = file_map_iterate_written(inode, for_lanes(open), file_block, collect, collection);
-    } while (result >= 0 && changes != open->written_changes);
-    return result;
-}
-
 // What the node's right covers, and what the core does not keep to itself: writes of pages that the
 // kernel keeps, for it must be told.
 static unsigned kinds_covered(const struct open_inode *open)
@@ -364,38 +298,21 @@ static int look_aside(struct open_inode *open, struct inode *inode)
 
 static int publish(struct open_inode *open, struct inode *inode, unsigned kinds)
 {
-    struct collection collection = {0};
+    struct shown_extents shown = {0};
     if (open->pass.wait_count > 0 || pass_resume(&open->pass, kinds))
         return 0;
-    int result = collect_from(open, inode, 0, &collection);
-    open->is_partly_shown = result == IS_FULL;
-    if (result >= 0)
-        result = (kinds & PASS_WRITE) != 0 ? look_aside(open, inode) : 0;
-    // Reading the map may have waited: pages may be lent by now, or a freeze have begun.
+    int result = (kinds & PASS_WRITE) != 0 ? look_aside(open, inode) : 0;
     if (result == 0)
+        result = shown_extents_collect(open, inode, &shown);
+    // Reading the map may have waited: pages may be lent by now, or a freeze have begun.
+    if (result == 0 && open->pass.wait_count == 0) {
+        open->pass.is_partial = shown.is_partial;
         pass_publish(&open->pass, kinds & kinds_covered(open), open_inode_size(open, inode),
-                     collection.extents, collection.count);
-    free(collection.extents);
-    return result;
-}
-
-// The next ones from the first block on that lanes should know, and do not.
-static int show_more(struct open_inode *open, struct inode *inode, uint64_t block, uint64_t end)
-{
-    struct collection collection = {0};
-    struct extent run = {.state = EXTENT_HOLE};
-    int result = 0;
-    while (result == 0 && run.state != EXTENT_WRITTEN_RUN && pass_lacks(&open->pass, &block, end)) {
-        result = file_map_lookup(inode, for_lanes(open), block, &run);
-        block += run.state != EXTENT_WRITTEN_RUN ? run.block_count : 0;
+                     shown.extents, shown.count);
+        inode_table_sweep_soon(open->table);
     }
-    if (result != 0 || run.state != EXTENT_WRITTEN_RUN)
-        return result;
-    result = collect_from(open, inode, block, &collection);
-    if (result >= 0 && collection.count > 0)
-        pass_fill(&open->pass, collection.extents, collection.count);
-    free(collection.extents);
-    return result < 0 ? result : 0;
+    free(shown.extents);
+    return result;
 }
 
 int open_inode_publish(struct open_inode *open, struct inode *inode, uint64_t first_block,
@@ -404,8 +321,8 @@ int open_inode_publish(struct open_inode *open, struct inode *inode, uint64_t fi
     open->is_protected = inode_is_protected(inode) || open_inode_is_shut_out(open, inode);
     unsigned kinds = kinds_covered(open);
     int result = (kinds & ~pass_kinds(&open->pass)) != 0 ? publish(open, inode, kinds) : 0;
-    if (result == 0 && open->is_partly_shown && pass_is_published(&open->pass))
-        result = show_more(open, inode, first_block, end_block);
+    if (result == 0 && open->pass.is_partial && pass_is_published(&open->pass))
+        result = shown_extents_add(open, inode, first_block, end_block);
     return result;
 }
 
@@ -465,6 +382,34 @@ void open_inode_end_writes(struct open_inode *open)
         inode_table_wait_drained(open->table);
 }
 
+void open_inode_await_lanes(struct open_inode *open)
+{
+    open->part_writers++;
+    pass_rest(&open->pass);
+    pass_begin_barrier(&open->pass);
+    while (pass_has_barrier(&open->pass))
+        inode_table_wait_drained(open->table);
+    pass_end_wait(&open->pass);
+    open_inode_end_part_write(open);
+}
+
+void open_inode_close_range(struct open_inode *open, uint64_t first_block, uint64_t end_block)
+{
+    if (open == NULL)
+        return;
+    pass_close_range(&open->pass, first_block, end_block);
+    write_offers_end(open);
+    if (!SABOTAGE(range_not_awaited))
+        open_inode_await_lanes(open);
+    open_inode_end_writes(open);
+}
+
+void open_inode_open_range(struct open_inode *open)
+{
+    if (open != NULL)
+        pass_open_range(&open->pass);
+}
+
 void open_inode_begin_move(struct open_inode *open)
 {
     if (open == NULL)
@@ -487,7 +432,7 @@ void open_inode_add_written(struct open_inode *open, const struct extent *run, c
     struct pass_extent extent = {run->file_block, run->volume_block, run->block_count, false};
     written_ranges_add(&open->written, run->file_block, run->block_count);
     open->written_changes++;
-    if (for_lanes(open) != NULL)
+    if (shown_extents_include_written(open))
         pass_extend(&open->pass, 0, &extent);
     if (open->receipts != NULL && (data == NULL || !receipts_note(open, run, data, 0)))
         open->lacks_receipts = true;

@@ -32,8 +32,6 @@ struct inode_table;
 struct receipts;
 struct volume;
 
-enum { OPEN_INODE_SHOWN_EXTENTS = 4096 }; // to lanes at once
-
 // The last batch of spare blocks (fs/files/spare_blocks.h).
 struct spare_batch {
     uint64_t block_count;
@@ -63,7 +61,6 @@ struct open_inode {
     bool keeps_claim;                // the claim in the inode is this node's, and in force
     const uint8_t *awaited_offer;    // fs/files/awaited_disks.h; NULL: none
     struct pass pass;
-    bool is_partly_shown; // the pass has not all of the map
     struct page_loans pages;
     struct recent_writes recent_writes;
     unsigned cached_handles, writing_handles; // open files of the kernel that are so
@@ -137,7 +134,7 @@ void open_inode_overlay(const struct open_inode *open, struct attributes *attrib
 // --- passes ------------------------------------------------------------------------------------
 
 // Lets lanes do what this node's right to the inode covers. LOCK_INODE is held. Of a map with very
-// many extents they are shown the first ones, and those from [first_block, end_block) on, for which
+// many extents they are shown those around [first_block, end_block), for which
 // they have come to the core. Nothing happens if they may and know already. 0 or an error of
 // reading the map. Waits.
 int open_inode_publish(struct open_inode *open, struct inode *inode, uint64_t first_block,
@@ -149,6 +146,13 @@ bool open_inode_has_rivals(const struct open_inode *open);
 // the next publish (rule 3). LOCK_INODE is held EXCLUSIVE or on its way out. `open` may be NULL.
 // Waits.
 void open_inode_drain(struct open_inode *open);
+// A drain of the blocks [first_block, end_block) alone, which lasts until the second call. Lanes
+// and routes keep the rest of the map. No first write and no write of the core is under way either.
+// LOCK_INODE is held EXCLUSIVE for all of the time. `open` may be NULL. The first waits.
+void open_inode_close_range(struct open_inode *open, uint64_t first_block, uint64_t end_block);
+void open_inode_open_range(struct open_inode *open);
+// Waits for the transfers that lanes and routes have begun so far. Both keep their maps.
+void open_inode_await_lanes(struct open_inode *open);
 // Between the two no lane reads or writes, and the map stays as it is: for a write of a part of a
 // block (rule 25). LOCK_INODE is held EXCLUSIVE for all of the time. The first waits.
 void open_inode_begin_part_write(struct open_inode *open);

@@ -207,7 +207,7 @@ static int fill_with_zeros(struct open_inode *open, struct inode *inode, uint64_
             return result;
         written_ranges_add(&open->written, block, run.block_count);
         open->written_changes++;
-        open->is_partly_shown = true; // I/O threads learn of the blocks when they ask
+        open->pass.is_partial = true; // I/O threads learn of the blocks when they ask
     }
     return 0;
 }

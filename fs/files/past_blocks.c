@@ -65,8 +65,7 @@ static int wait_for_readers(struct open_inode *open, struct inode *inode, uint64
     if (open == NULL || SABOTAGE(past_return_beside_reads))
         return 0;
     if (open->unread_past_end <= FORMAT_FILE_PAST_BLOCK) {
-        open_inode_begin_part_write(open);
-        open_inode_end_part_write(open);
+        open_inode_await_lanes(open);
         result = extent_map_end(inode, FORMAT_FILE_PAST_BLOCK, FORMAT_FILE_BLOCKS_END,
                                 &open->unread_past_end);
     }

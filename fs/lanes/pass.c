@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/sabotage.h"
 #include "fs/lanes/pass_map.h"
+#include "fs/lanes/pass_pool.h"
 
 #define COUNT_MASK  UINT64_C(0xffffffff)
 #define KINDS_SHIFT 32
@@ -18,8 +19,10 @@
 #define TELL        (UINT64_C(1) << 35) // somebody waits for count 0
 #define HELD_SHIFT  36
 #define HELD_MASK   ((uint64_t)PASS_ALL << HELD_SHIFT) // the kinds that a holder may use
+#define BARRIER     (UINT64_C(1) << 39)                // the holder's earlier I/O is waited for
+#define RECALLED    (UINT64_C(1) << 40)                // a barrier lasts until the holder lets go
 
-enum { RETIRED_MAX = 64 }; // replaced maps kept while lanes are busy
+enum { RETIRED_MAX = 64, RETIRED_BYTES_MAX = 1 << 20 }; // replaced maps kept while lanes are busy
 
 // --- looking -----------------------------------------------------------------------------------
 
@@ -72,7 +75,13 @@ bool pass_hold(struct pass *pass, struct pass_holder *holder, unsigned kinds)
 
 void pass_let_go(struct pass *pass)
 {
-    if ((atomic_fetch_and(&pass->word, ~HELD_MASK) & TELL) != 0)
+    if ((atomic_fetch_and(&pass->word, ~(HELD_MASK | BARRIER | RECALLED)) & TELL) != 0)
+        pass->drained(pass);
+}
+
+void pass_end_barrier(struct pass *pass)
+{
+    if ((atomic_fetch_and(&pass->word, ~BARRIER) & TELL) != 0)
         pass->drained(pass);
 }
 
@@ -185,11 +194,34 @@ void pass_begin_wait(struct pass *pass)
     pass->wait_count++;
 }
 
+// The holder has one barrier at a time, so a second one recalls it.
+void pass_begin_barrier(struct pass *pass)
+{
+    forbid(pass, PASS_ALL);
+    pass->wait_count++;
+    uint64_t word = atomic_load(&pass->word), flag;
+    do {
+        if ((word & HELD_MASK) == 0 || SABOTAGE(route_barrier_skipped))
+            return;
+        flag = (word & BARRIER) == 0 ? BARRIER : RECALLED;
+    } while (!atomic_compare_exchange_weak(&pass->word, &word, word | flag));
+    struct pass_holder *holder = atomic_load(&pass->holder);
+    if (flag == BARRIER)
+        holder->barrier(holder);
+    else
+        holder->recall(holder);
+}
+
+bool pass_has_barrier(const struct pass *pass)
+{
+    return (atomic_load(&pass->word) & (COUNT_MASK | BARRIER | RECALLED)) != 0;
+}
+
 void pass_end_wait(struct pass *pass)
 {
     CHECK(pass->wait_count > 0 && pass_kinds(pass) == 0);
     pass->wait_count--;
-    pass->had_writers = false;
+    pass->had_writers = holder_of(pass, PASS_WRITE) != NULL;
 }
 
 bool pass_may_have_writers(const struct pass *pass)
@@ -205,37 +237,64 @@ void pass_withdraw(struct pass *pass, unsigned kinds)
 
 // --- publishing --------------------------------------------------------------------------------
 
-// The number of maps that could not be freed.
-static unsigned free_retired(struct pass *pass)
+// False: a lane may still be looking at them. A holder has its own copy.
+static bool free_retired(struct pass *pass)
 {
-    bool is_idle = (atomic_load(&pass->word) & COUNT_MASK) == 0; // a holder has its own copy
-    unsigned kept = 0;
-    struct pass_map *map = pass->retired;
-    if (is_idle)
-        pass->retired = NULL;
-    while (map != NULL) {
-        struct pass_map *next = map->next_retired;
-        if (is_idle)
-            pass_map_free_old(map);
-        else
-            kept++;
-        map = next;
+    struct pass_node *garbage = NULL;
+    struct pass_map *map;
+    if ((atomic_load(&pass->word) & COUNT_MASK) != 0)
+        return pass->retired == NULL;
+    while ((map = pass->retired) != NULL) {
+        pass->retired = map->next_retired;
+        pass_map_free(map, pass->pool != NULL ? &pass->pool->garbage : &garbage);
     }
-    return kept;
+    pass_map_sweep(&garbage, SIZE_MAX);
+    pass->retired_count = pass->retired_bytes = 0;
+    return true;
 }
 
 // Puts a map in the place of the one that lanes may be looking at.
-static void replace(struct pass *pass, struct pass_map *map)
+static void replace(struct pass *pass, uint64_t size, const struct pass_change *change)
 {
-    struct pass_map *old = atomic_exchange(&pass->map, map);
+    struct pass_map *old = atomic_load(&pass->map);
+    struct pass_map *map = pass_map_changed(old, size, change);
+    size_t before = pass_map_bytes(old), after = pass_map_bytes(map);
+    size_t dropped = old != NULL ? old->dropped_bytes : 0;
+    atomic_store(&pass->map, map);
     if (old != NULL) {
         old->next_retired = pass->retired;
         pass->retired = old;
+        pass->retired_count++;
+        pass->retired_bytes += dropped;
     }
-    if (free_retired(pass) <= RETIRED_MAX)
-        return;
-    forbid(pass, PASS_ALL);
-    pass->is_resting = true;
+    free_retired(pass);
+    if (pass->pool != NULL)
+        pass_pool_note(pass->pool, pass, before, after, after + dropped - before);
+    if (pass->retired_count > RETIRED_MAX || pass->retired_bytes > RETIRED_BYTES_MAX)
+        pass_rest(pass);
+}
+
+// The holder's copy of these extents stays right: each change tells it, whatever the map has.
+static void evict(struct pass *pass)
+{
+    struct pass_change change =
+        pass_map_plan_eviction(atomic_load(&pass->map), pass->eviction_block);
+    pass->eviction_block = change.end != UINT64_MAX ? change.end : 0;
+    pass->is_partial = true;
+    replace(pass, pass_size(pass), &change);
+}
+
+static void apply(struct pass *pass, uint64_t size, struct pass_change change)
+{
+    struct pass *victim;
+    if (change.first < pass->closed_end && change.end > pass->closed_first &&
+        !SABOTAGE(range_shown_again)) {
+        change.count = 0;
+        pass->is_partial = true;
+    }
+    replace(pass, size, &change);
+    while (pass->pool != NULL && (victim = pass_pool_find_victim(pass->pool)) != NULL)
+        evict(victim);
 }
 
 void pass_rest(struct pass *pass)
@@ -255,35 +314,23 @@ bool pass_resume(struct pass *pass, unsigned kinds)
 {
     if (!pass->is_resting)
         return false;
-    if (pass->wait_count == 0 && free_retired(pass) == 0)
+    if (pass->wait_count == 0 && free_retired(pass))
         allow(pass, kinds);
     return true;
 }
 
 void pass_init(struct pass *pass, void (*drained)(struct pass *pass), void *context)
 {
-    atomic_init(&pass->word, 0);
-    atomic_init(&pass->map, NULL);
-    atomic_init(&pass->modified_ns, 0);
-    atomic_init(&pass->accessed_ns, 0);
-    atomic_init(&pass->is_unsettled, false);
-    atomic_init(&pass->first_writes, NULL);
-    atomic_init(&pass->holder, NULL);
-    pass->core_count = pass->wait_count = 0;
-    pass->had_writers = false;
-    pass->drained = drained;
-    pass->context = context;
-    pass->retired = NULL;
-    pass->is_resting = false;
+    *pass = (struct pass){.drained = drained, .context = context};
 }
 
 void pass_deinit(struct pass *pass)
 {
     CHECK(pass_is_idle(pass));
-    struct pass_map *map = atomic_exchange(&pass->map, NULL);
-    if (map != NULL)
-        pass_map_free(map);
-    free_retired(pass);
+    if (atomic_load(&pass->map) == NULL)
+        return;
+    replace(pass, 0, &(struct pass_change){.end = UINT64_MAX});
+    pass_map_free(atomic_exchange(&pass->map, NULL), NULL);
 }
 
 void pass_publish(struct pass *pass, unsigned kinds, uint64_t size,
@@ -293,27 +340,30 @@ void pass_publish(struct pass *pass, unsigned kinds, uint64_t size,
         return;
     // Nobody looks at the new map under kinds that only the old one was good for.
     pass_revoke(pass, ~kinds & PASS_ALL);
-    struct pass_map *old = atomic_load(&pass->map);
-    replace(pass, old != NULL ? pass_map_renewed(old, size, extents, count)
-                              : pass_map_new(size, extents, count));
+    apply(pass, size, (struct pass_change){0, UINT64_MAX, extents, count});
     if (!pass->is_resting)
         allow(pass, kinds);
 }
 
 void pass_grow(struct pass *pass, uint64_t size)
 {
-    const struct pass_map *old = atomic_load(&pass->map);
     atomic_store(&pass->is_unsettled, true);
-    if (pass_is_published(pass) && old->size < size)
-        replace(pass, pass_map_resized(old, size));
+    if (pass_is_published(pass) && pass_size(pass) < size)
+        replace(pass, size, &(struct pass_change){0});
+}
+
+static struct pass_change change_of(const struct pass_extent *extents, size_t count)
+{
+    const struct pass_extent *last = &extents[count - 1];
+    return (struct pass_change){extents->file_block, last->file_block + last->block_count, extents,
+                                count};
 }
 
 void pass_extend(struct pass *pass, uint64_t size, const struct pass_extent *added)
 {
-    struct pass_map *old = atomic_load(&pass->map);
     atomic_store(&pass->is_unsettled, true);
     if (pass_is_published(pass))
-        replace(pass, pass_map_extended(old, size > old->size ? size : old->size, added));
+        apply(pass, size > pass_size(pass) ? size : pass_size(pass), change_of(added, 1));
 }
 
 void pass_replace(struct pass *pass, const struct pass_extent *extent)
@@ -331,13 +381,30 @@ bool pass_lacks(const struct pass *pass, uint64_t *file_block, uint64_t end)
     return *file_block < end;
 }
 
-void pass_fill(struct pass *pass, const struct pass_extent *extents, size_t count)
+static void apply_and_tell(struct pass *pass, struct pass_change change)
 {
     if (pass_is_published(pass))
-        replace(pass, pass_map_replaced(atomic_load(&pass->map), extents, count));
+        apply(pass, pass_size(pass), change);
     struct pass_holder *holder = holder_of(pass, PASS_ALL);
-    uint64_t first = extents[0].file_block;
-    uint64_t end = extents[count - 1].file_block + extents[count - 1].block_count;
     if (holder != NULL && !SABOTAGE(route_not_forgotten))
-        holder->forget(holder, first * BLOCK_BYTES, (end - first) * BLOCK_BYTES);
+        holder->forget(holder, change.first * BLOCK_BYTES,
+                       (change.end - change.first) * BLOCK_BYTES);
+}
+
+void pass_fill(struct pass *pass, const struct pass_extent *extents, size_t count)
+{
+    apply_and_tell(pass, change_of(extents, count));
+}
+
+void pass_close_range(struct pass *pass, uint64_t first, uint64_t end)
+{
+    CHECK(pass->closed_end == 0 && first < end);
+    pass->closed_first = first;
+    pass->closed_end = end;
+    apply_and_tell(pass, (struct pass_change){.first = first, .end = end});
+}
+
+void pass_open_range(struct pass *pass)
+{
+    pass->closed_first = pass->closed_end = 0;
 }

@@ -9,15 +9,17 @@
 //
 // Behind the flag stands an immutable map of the file's written extents and its size. Additive
 // changes publish a new map without draining; every change that removes, shares or moves an extent,
-// or shrinks the size, revokes and drains first, whoever asked (rule 3).
+// or shrinks the size, revokes and drains first, whoever asked, or closes its range (rule 3).
 #pragma once
 
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/queue.h>
 
 struct first_writes;
+struct pass_pool;
 struct scheduler;
 
 struct pass_extent {
@@ -28,16 +30,19 @@ struct pass_extent {
 };
 
 // Written extents only, in file order; what is not in it is the core's: holes, what is unwritten or
-// inline, and of a file with very many extents those that nobody has asked for yet.
+// inline, and of a file with very many extents those that nobody has asked for lately. An extent
+// may leave the map at any time, also between two calls of a lane that has entered.
 struct pass_map;
 
 // Keeps a copy of some of the map outside this process (fs/lanes/pass_routes.h). The core calls it
-// while it holds the pass. Neither function waits for I/O.
+// while it holds the pass. No function waits for I/O.
 struct pass_holder {
     // The map has changed in this range of bytes: no new I/O may use the copy there.
     void (*forget)(struct pass_holder *holder, uint64_t offset, uint64_t length);
     // No new I/O may use any of it. pass_let_go follows when the last has ended.
     void (*recall)(struct pass_holder *holder);
+    // pass_end_barrier or pass_let_go follows when the I/O that is now in flight has ended.
+    void (*barrier)(struct pass_holder *holder);
 };
 
 struct pass {
@@ -53,10 +58,17 @@ struct pass {
     void *context;
     _Atomic(struct pass_holder *) holder; // valid while the word says that it holds
     struct pass_map *retired;             // replaced maps, freed once nobody can look at them
-    bool is_resting;                      // the core's, see pass_rest
-    unsigned core_count;                  // how much of the count is the core's own
-    unsigned wait_count;                  // the core's, see pass_begin_wait
-    bool had_writers;                     // the core's, see pass_may_have_writers
+    size_t retired_count, retired_bytes;
+    bool is_resting;                   // the core's, see pass_rest
+    unsigned core_count;               // how much of the count is the core's own
+    unsigned wait_count;               // the core's, see pass_begin_wait
+    bool had_writers;                  // the core's, see pass_may_have_writers
+    bool is_partial;                   // the core's: the map may lack written extents
+    uint64_t closed_first, closed_end; // see pass_close_range
+    // NULL: the map has no limit, and is freed at once. Set before the first pass_publish.
+    struct pass_pool *pool;
+    TAILQ_ENTRY(pass) pool_link;
+    uint64_t eviction_block; // goes round the file
 };
 
 enum {
@@ -90,6 +102,7 @@ bool pass_find_from(struct pass *pass, uint64_t offset, struct pass_extent *exte
 // the core's thread may free (rule 64).
 bool pass_hold(struct pass *pass, struct pass_holder *holder, unsigned kinds);
 void pass_let_go(struct pass *pass);
+void pass_end_barrier(struct pass *pass);
 
 // --- core ------------------------------------------------------------------------------------
 
@@ -114,6 +127,10 @@ bool pass_lacks(const struct pass *pass, uint64_t *file_block, uint64_t end);
 void pass_fill(struct pass *pass, const struct pass_extent *extents, size_t count);
 // As pass_extend without an extent.
 void pass_grow(struct pass *pass, uint64_t size);
+// Takes the blocks [first, end) out of the map and the holder's copy, and keeps them out until
+// pass_open_range. I/O that is in flight may still use them. One range is closed at a time.
+void pass_close_range(struct pass *pass, uint64_t first, uint64_t end);
+void pass_open_range(struct pass *pass);
 // Keeps the lanes out for a while: no kinds are allowed, but the map stays good (and can be
 // extended) until pass_resume; the caller waits for pass_is_idle as after a revoke. The pass also
 // comes to rest by itself when lanes are so busy that too many replaced maps had to be kept.
@@ -131,6 +148,10 @@ bool pass_is_idle(const struct pass *pass);
 // (tests/model/pass.pml).
 void pass_begin_wait(struct pass *pass);
 void pass_end_wait(struct pass *pass);
+// In the place of pass_begin_wait, for a wait until pass_has_barrier is false: the holder keeps its
+// copy and goes on, and only its I/O that is now in flight is waited for.
+void pass_begin_barrier(struct pass *pass);
+bool pass_has_barrier(const struct pass *pass);
 // Whether a lane may be writing: writes have been allowed since the last wait ended. The kinds do
 // not tell, because they are cleared when a wait begins.
 bool pass_may_have_writers(const struct pass *pass);

@@ -1,162 +1,187 @@
 // SPDX-License-Identifier: Apache-2.0
+// A node is as large as its entries need, so nodes that have shrunk waste nothing and are not
+// merged. Empty ones are removed.
 #include "fs/lanes/pass_map.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/memory.h"
 
-enum { CHUNK_EXTENTS = 64 };
+enum { LEAF_ENTRIES = 64, INNER_ENTRIES = 32 };
 
-struct pass_chunk {
-    struct pass_chunk *next_dropped;
-    unsigned count; // > 0
-    struct pass_extent extents[CHUNK_EXTENTS];
+struct child {
+    uint64_t file_block; // of its first extent
+    struct pass_node *node;
+    size_t bytes; // of the subtree
 };
 
-static struct pass_map *new_map(uint64_t size, size_t chunk_count)
-{
-    struct pass_map *map = malloc(sizeof(*map) + chunk_count * sizeof(map->chunks[0]));
-    CHECK(map != NULL);
-    map->next_retired = NULL;
-    map->dropped = NULL;
-    map->size = size;
-    map->chunk_count = chunk_count;
-    return map;
-}
+union entry {
+    uint64_t file_block;
+    struct pass_extent extent;
+    struct child child;
+};
+static_assert(offsetof(struct pass_extent, file_block) == 0, "all entries begin with their key");
 
-static struct pass_chunk *new_chunk(const struct pass_extent *extents, size_t count)
-{
-    struct pass_chunk *chunk = malloc(sizeof(*chunk));
-    CHECK(chunk != NULL && count > 0 && count <= CHUNK_EXTENTS);
-    chunk->count = (unsigned)count;
-    memcpy(chunk->extents, extents, count * sizeof(extents[0]));
-    return chunk;
-}
-
-static void drop(struct pass_map *map, size_t index)
-{
-    struct pass_chunk *chunk = map->chunks[index];
-    chunk->next_dropped = map->dropped;
-    map->dropped = chunk;
-}
-
-void pass_map_free_old(struct pass_map *map)
-{
-    struct pass_chunk *chunk;
-    while ((chunk = map->dropped) != NULL) {
-        map->dropped = chunk->next_dropped;
-        free(chunk);
-    }
-    free(map);
-}
-
-void pass_map_free(struct pass_map *map)
-{
-    for (size_t i = 0; i < map->chunk_count; i++)
-        drop(map, i);
-    pass_map_free_old(map);
-}
-
-// --- looking -------------------------------------------------------------------------------------
-
-// How many of the chunks begin at or before `block`.
-static size_t chunks_up_to(const struct pass_map *map, uint64_t block)
-{
-    size_t low = 0, high = map->chunk_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (map->chunks[middle]->extents[0].file_block <= block)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-static unsigned extents_up_to(const struct pass_chunk *chunk, uint64_t block)
-{
-    unsigned low = 0, high = chunk->count;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        if (chunk->extents[middle].file_block <= block)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-const struct pass_extent *pass_map_find(const struct pass_map *map, uint64_t block)
-{
-    size_t chunks = chunks_up_to(map, block);
-    if (chunks == 0)
-        return NULL;
-    const struct pass_chunk *chunk = map->chunks[chunks - 1];
-    const struct pass_extent *extent = &chunk->extents[extents_up_to(chunk, block) - 1];
-    return block - extent->file_block < extent->block_count ? extent : NULL;
-}
-
-const struct pass_extent *pass_map_find_from(const struct pass_map *map, uint64_t block)
-{
-    size_t chunks = chunks_up_to(map, block);
-    if (chunks > 0) {
-        const struct pass_chunk *chunk = map->chunks[chunks - 1];
-        unsigned count = extents_up_to(chunk, block);
-        const struct pass_extent *last = &chunk->extents[count - 1];
-        if (block - last->file_block < last->block_count)
-            return last;
-        if (count < chunk->count)
-            return last + 1;
-    }
-    return chunks < map->chunk_count ? &map->chunks[chunks]->extents[0] : NULL;
-}
-
-// --- the next map --------------------------------------------------------------------------------
-
-// Chunks [first, end) of the old one are dropped; chunks of these extents come in their place.
-static struct pass_map *splice(struct pass_map *old, uint64_t size, size_t first, size_t end,
-                               const struct pass_extent *extents, size_t count)
-{
-    size_t inserted = (count + CHUNK_EXTENTS - 1) / CHUNK_EXTENTS;
-    struct pass_map *map = new_map(size, old->chunk_count - (end - first) + inserted);
-    memcpy(map->chunks, old->chunks, first * sizeof(old->chunks[0]));
-    for (size_t i = 0; i < inserted; i++) {
-        size_t from = count * i / inserted, to = count * (i + 1) / inserted;
-        map->chunks[first + i] = new_chunk(extents + from, to - from);
-    }
-    memcpy(map->chunks + first + inserted, old->chunks + end,
-           (old->chunk_count - end) * sizeof(old->chunks[0]));
-    for (size_t i = first; i < end; i++)
-        drop(old, i);
-    return map;
-}
-
-struct pass_map *pass_map_new(uint64_t size, const struct pass_extent *extents, size_t count)
-{
-    struct pass_map *nothing = new_map(0, 0);
-    struct pass_map *map = pass_map_renewed(nothing, size, extents, count);
-    pass_map_free_old(nothing);
-    return map;
-}
-
-struct pass_map *pass_map_renewed(struct pass_map *old, uint64_t size,
-                                  const struct pass_extent *extents, size_t count)
-{
-    return splice(old, size, 0, old->chunk_count, extents, count);
-}
-
-struct pass_map *pass_map_resized(const struct pass_map *old, uint64_t size)
-{
-    struct pass_map *map = new_map(size, old->chunk_count);
-    memcpy(map->chunks, old->chunks, old->chunk_count * sizeof(old->chunks[0]));
-    return map;
-}
+struct pass_node {
+    struct pass_node *next_dropped;
+    bool drops_children;
+    uint8_t level;  // 0: a leaf
+    unsigned count; // > 0
+    union entry entries[];
+};
 
 static uint64_t end_of(const struct pass_extent *extent)
 {
     return extent->file_block + extent->block_count;
+}
+
+// --- looking -------------------------------------------------------------------------------------
+
+// The last entry that begins at or before `block`, or else the first.
+static unsigned index_of(const struct pass_node *node, uint64_t block)
+{
+    unsigned low = 1, high = node->count;
+    while (low < high) {
+        unsigned middle = low + (high - low) / 2;
+        if (node->entries[middle].file_block <= block)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low - 1;
+}
+
+// The node of `level`, or a lower root, on the way to `block`. `*next` is where the following one
+// begins, or UINT64_MAX.
+static const struct pass_node *descend(const struct pass_node *node, uint64_t block, unsigned level,
+                                       uint64_t *next)
+{
+    *next = UINT64_MAX;
+    while (node->level > level) {
+        unsigned index = index_of(node, block);
+        if (index + 1 < node->count)
+            *next = node->entries[index + 1].file_block;
+        node = node->entries[index].child.node;
+    }
+    return node;
+}
+
+const struct pass_extent *pass_map_find_from(const struct pass_map *map, uint64_t block)
+{
+    uint64_t next;
+    if (map->root == NULL)
+        return NULL;
+    const struct pass_node *leaf = descend(map->root, block, 0, &next);
+    unsigned index = index_of(leaf, block);
+    index += end_of(&leaf->entries[index].extent) <= block;
+    if (index < leaf->count)
+        return &leaf->entries[index].extent;
+    return next != UINT64_MAX ? &descend(map->root, next, 0, &next)->entries[0].extent : NULL;
+}
+
+const struct pass_extent *pass_map_find(const struct pass_map *map, uint64_t block)
+{
+    const struct pass_extent *extent = pass_map_find_from(map, block);
+    return extent != NULL && extent->file_block <= block ? extent : NULL;
+}
+
+struct pass_change pass_map_plan_eviction(const struct pass_map *map, uint64_t block)
+{
+    struct pass_change change = {.end = UINT64_MAX};
+    if (map->root != NULL)
+        change.first = descend(map->root, block, 1, &change.end)->entries[0].file_block;
+    return change;
+}
+
+// --- memory --------------------------------------------------------------------------------------
+
+static size_t node_bytes(size_t count)
+{
+    return sizeof(struct pass_node) + count * sizeof(union entry);
+}
+
+static size_t subtree_bytes(const struct pass_node *node)
+{
+    size_t bytes = node_bytes(node->count);
+    for (unsigned i = 0; node->level > 0 && i < node->count; i++)
+        bytes += node->entries[i].child.bytes;
+    return bytes;
+}
+
+size_t pass_map_bytes(const struct pass_map *map)
+{
+    return map != NULL && map->root != NULL ? subtree_bytes(map->root) : 0;
+}
+
+static void push(struct pass_node **list, struct pass_node *node, bool with_children)
+{
+    node->drops_children = with_children && node->level > 0;
+    node->next_dropped = *list;
+    *list = node;
+}
+
+static void drop(struct pass_map *map, struct pass_node *node, bool with_children)
+{
+    map->dropped_bytes += with_children ? subtree_bytes(node) : node_bytes(node->count);
+    push(&map->dropped, node, with_children);
+}
+
+void pass_map_free(struct pass_map *map, struct pass_node **garbage)
+{
+    struct pass_node *node;
+    while ((node = map->dropped) != NULL) {
+        map->dropped = node->next_dropped;
+        push(garbage, node, node->drops_children);
+    }
+    free(map);
+}
+
+size_t pass_map_sweep(struct pass_node **garbage, size_t bytes)
+{
+    size_t freed = 0;
+    struct pass_node *node;
+    while (freed < bytes && (node = *garbage) != NULL) {
+        *garbage = node->next_dropped;
+        for (unsigned i = 0; node->drops_children && i < node->count; i++)
+            push(garbage, node->entries[i].child.node, true);
+        freed += node_bytes(node->count);
+        free(node);
+    }
+    return freed;
+}
+
+// --- the next map --------------------------------------------------------------------------------
+
+// The entries of the nodes that replace one node.
+struct list {
+    union entry *entries;
+    size_t count;
+};
+
+// A change adds its extents, and one more if it splits an extent.
+static struct list list_new(const struct pass_change *change)
+{
+    return (struct list){memory_resize(NULL, LEAF_ENTRIES + change->count + 1, sizeof(union entry)),
+                         0};
+}
+
+// Distributes the entries over as few new nodes as possible, and appends these to `parent`, which
+// may use the same memory.
+static void pack(struct list list, unsigned level, struct list *parent)
+{
+    size_t node_count = howmany(list.count, level == 0 ? LEAF_ENTRIES : INNER_ENTRIES);
+    for (size_t i = 0; i < node_count; i++) {
+        size_t from = list.count * i / node_count, count = list.count * (i + 1) / node_count - from;
+        struct pass_node *node = memory_resize(NULL, 1, node_bytes(count));
+        *node = (struct pass_node){.level = (uint8_t)level, .count = (unsigned)count};
+        memcpy(node->entries, list.entries + from, count * sizeof(union entry));
+        parent->entries[parent->count++].child =
+            (struct child){node->entries[0].file_block, node, subtree_bytes(node)};
+    }
 }
 
 static bool continues(const struct pass_extent *first, const struct pass_extent *second)
@@ -166,80 +191,94 @@ static bool continues(const struct pass_extent *first, const struct pass_extent 
            first->is_read_only == second->is_read_only;
 }
 
-struct list {
-    struct pass_extent *extents;
-    size_t count;
-};
-
-// Behind what is there, or in one with the last.
-static void append(struct list *list, const struct pass_extent *extent)
+// What the extent has of [from, to): behind what is there, or in one with the last.
+static void append_part(struct list *list, const struct pass_extent *extent, uint64_t from,
+                        uint64_t to)
 {
-    struct pass_extent *last = list->count > 0 ? &list->extents[list->count - 1] : NULL;
-    if (extent->block_count == 0)
+    from = MAX(from, extent->file_block);
+    to = MIN(to, end_of(extent));
+    if (from >= to)
         return;
-    CHECK(last == NULL || end_of(last) <= extent->file_block);
-    if (last != NULL && continues(last, extent))
-        last->block_count += extent->block_count;
+    struct pass_extent part = {from, extent->volume_block + (from - extent->file_block), to - from,
+                               extent->is_read_only};
+    struct pass_extent *last = list->count > 0 ? &list->entries[list->count - 1].extent : NULL;
+    CHECK(last == NULL || end_of(last) <= from);
+    if (last != NULL && continues(last, &part))
+        last->block_count += part.block_count;
     else
-        list->extents[list->count++] = *extent;
+        list->entries[list->count++].extent = part;
 }
 
-struct pass_map *pass_map_extended(struct pass_map *old, uint64_t size,
-                                   const struct pass_extent *added)
+// `leaf` may be NULL.
+static void change_extents(const struct pass_node *leaf, const struct pass_change *change,
+                           struct list *list)
 {
-    struct pass_extent extents[CHUNK_EXTENTS + 1];
-    struct list list = {extents, 0};
-    size_t chunks = chunks_up_to(old, added->file_block), first = chunks > 0 ? chunks - 1 : 0;
-    const struct pass_chunk *chunk = old->chunk_count > 0 ? old->chunks[first] : NULL;
-    unsigned at = chunk != NULL ? extents_up_to(chunk, added->file_block) : 0;
-    for (unsigned i = 0; i < at; i++)
-        append(&list, &chunk->extents[i]);
-    append(&list, added);
-    for (unsigned i = at; chunk != NULL && i < chunk->count; i++)
-        append(&list, &chunk->extents[i]);
-    return splice(old, size, first, chunk != NULL ? first + 1 : first, extents, list.count);
+    unsigned count = leaf != NULL ? leaf->count : 0;
+    for (unsigned i = 0; i < count; i++)
+        append_part(list, &leaf->entries[i].extent, 0, change->first);
+    for (size_t i = 0; i < change->count; i++)
+        append_part(list, &change->extents[i], change->first, change->end);
+    for (unsigned i = 0; i < count; i++)
+        append_part(list, &leaf->entries[i].extent, change->end, UINT64_MAX);
 }
 
-// --- replacing -----------------------------------------------------------------------------------
-
-// [from, to) of an extent, or as much as it has of that.
-static struct pass_extent part_of(const struct pass_extent *extent, uint64_t from, uint64_t to)
+// Drops the node, and lists the entries that it has after the change.
+// NOLINTNEXTLINE(misc-no-recursion): once for each level
+static void change_node(struct pass_map *old, struct pass_node *node,
+                        const struct pass_change *change, struct list *list)
 {
-    struct pass_extent part = *extent;
-    from = from > extent->file_block ? from : extent->file_block;
-    to = to < end_of(extent) ? to : end_of(extent);
-    part.block_count = from < to ? to - from : 0;
-    part.file_block = from;
-    part.volume_block += from - extent->file_block;
-    return part;
-}
-
-// What chunks [first, end) have in [from, to).
-static void append_parts(struct list *list, const struct pass_map *map, size_t first, size_t end,
-                         uint64_t from, uint64_t to)
-{
-    for (size_t i = first; i < end; i++) {
-        for (unsigned k = 0; k < map->chunks[i]->count; k++) {
-            struct pass_extent part = part_of(&map->chunks[i]->extents[k], from, to);
-            append(list, &part);
+    drop(old, node, false);
+    if (node->level == 0) {
+        change_extents(node, change, list);
+        return;
+    }
+    const struct pass_change removal = {.first = change->first, .end = change->end};
+    unsigned first = index_of(node, change->first), last = index_of(node, change->end - 1);
+    for (unsigned i = 0; i < node->count; i++) {
+        struct pass_node *child = node->entries[i].child.node;
+        if (i < first || i > last) {
+            list->entries[list->count++] = node->entries[i];
+        } else if (i > first && i < last) {
+            drop(old, child, true);
+        } else {
+            struct list below = list_new(change);
+            change_node(old, child, i == first ? change : &removal, &below);
+            pack(below, child->level, list);
+            free(below.entries);
         }
     }
 }
 
-struct pass_map *pass_map_replaced(struct pass_map *old, const struct pass_extent *extents,
-                                   size_t count)
+static struct pass_node *change_root(struct pass_map *old, struct pass_node *root,
+                                     const struct pass_change *change)
 {
-    uint64_t from = extents[0].file_block, to = end_of(&extents[count - 1]);
-    size_t first = chunks_up_to(old, from), end = chunks_up_to(old, to - 1);
-    first = first > 0 ? first - 1 : 0;
-    end = end > first ? end : first;
-    size_t most = (end - first) * CHUNK_EXTENTS + count + 1;
-    struct list list = {memory_new(most * sizeof(*extents)), 0};
-    append_parts(&list, old, first, end, 0, from);
-    for (size_t i = 0; i < count; i++)
-        append(&list, &extents[i]);
-    append_parts(&list, old, first, end, to, UINT64_MAX);
-    struct pass_map *map = splice(old, old->size, first, end, list.extents, list.count);
-    free(list.extents);
+    struct list list = list_new(change);
+    unsigned level = root != NULL ? root->level : 0;
+    if (root != NULL)
+        change_node(old, root, change, &list);
+    else
+        change_extents(NULL, change, &list);
+    for (; level == 0 || list.count > 1; level++) {
+        struct list below = list;
+        list.count = 0;
+        pack(below, level, &list);
+    }
+    root = list.count > 0 ? list.entries[0].child.node : NULL;
+    free(list.entries);
+    return root;
+}
+
+struct pass_map *pass_map_changed(struct pass_map *old, uint64_t size,
+                                  const struct pass_change *change)
+{
+    struct pass_map *map = memory_new(sizeof(*map));
+    map->size = size;
+    map->root = old != NULL ? old->root : NULL;
+    if (map->root != NULL && change->first == 0 && change->end == UINT64_MAX) {
+        drop(old, map->root, true);
+        map->root = NULL;
+    }
+    if (change->first < change->end)
+        map->root = change_root(old, map->root, change);
     return map;
 }

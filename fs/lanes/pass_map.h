@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a pass tells lanes of a file: where its written extents stand, and its size. A map is an
-// array of chunks; neither is changed once lanes can see it. The next map takes over all chunks
-// but those that the change touches:
+// What a pass tells lanes of a file: where its written extents stand, and its size. A map is a
+// B-tree that is never changed once lanes can see it. The next map copies the paths to both ends of
+// the range that changes, and takes over all other nodes:
 //
-//   old map   [a][b][c][d]        b is dropped with the old map,
-//   new map   [a][B][c][d]        when no lane can be looking at that any more
+//   old map   r ─► [a][b][c][d]        r and b are dropped with the old map,
+//   new map   R ─► [a][B][c][d]        when no lane can be looking at that any more
+//
+// No function's time depends on the number of extents, but for the height of the tree.
 #pragma once
 
 #include <stdbool.h>
@@ -13,14 +15,14 @@
 
 #include "fs/lanes/pass.h"
 
-struct pass_chunk;
+struct pass_node;
 
 struct pass_map {
-    struct pass_map *next_retired;
-    struct pass_chunk *dropped; // those of its chunks that the next map does not have
+    struct pass_node *root; // NULL: no extents
     uint64_t size;
-    size_t chunk_count;
-    struct pass_chunk *chunks[];
+    struct pass_map *next_retired;
+    struct pass_node *dropped; // those of its nodes that the next map does not have
+    size_t dropped_bytes;
 };
 
 // --- any thread ----------------------------------------------------------------------------------
@@ -32,22 +34,23 @@ const struct pass_extent *pass_map_find_from(const struct pass_map *map, uint64_
 
 // --- core ----------------------------------------------------------------------------------------
 
-// In file order, without overlaps.
-struct pass_map *pass_map_new(uint64_t size, const struct pass_extent *extents, size_t count);
-// Another one altogether.
-struct pass_map *pass_map_renewed(struct pass_map *old, uint64_t size,
-                                  const struct pass_extent *extents, size_t count);
-// The same with another size.
-struct pass_map *pass_map_resized(const struct pass_map *old, uint64_t size);
-// With an extent that overlaps none of it; neighbours that go on are joined.
-struct pass_map *pass_map_extended(struct pass_map *old, uint64_t size,
-                                   const struct pass_extent *added);
-// With these, in file order and at least one, in the place of all that it had from the first one's
-// begin to the last one's end.
-struct pass_map *pass_map_replaced(struct pass_map *old, const struct pass_extent *extents,
-                                   size_t count);
+// The extents come in the place of all that a map has in the blocks [first, end), which may be
+// none. They lie in that range, in file order and without overlaps.
+struct pass_change {
+    uint64_t first, end;
+    const struct pass_extent *extents;
+    size_t count;
+};
 
-// After a next one was made of it: it goes, with what that does not have.
-void pass_map_free_old(struct pass_map *map);
-// With all that it has.
-void pass_map_free(struct pass_map *map);
+// The next map; `old` may be NULL, and has only one successor. Neighbours that go on are joined.
+struct pass_map *pass_map_changed(struct pass_map *old, uint64_t size,
+                                  const struct pass_change *change);
+// The memory of its nodes. `map` may be NULL.
+size_t pass_map_bytes(const struct pass_map *map);
+// The removal of up to 2,048 extents around `block`.
+struct pass_change pass_map_plan_eviction(const struct pass_map *map, uint64_t block);
+
+// Frees a map that is empty or has a successor. Its dropped nodes join the list `*garbage`.
+void pass_map_free(struct pass_map *map, struct pass_node **garbage);
+// Frees nodes of such a list until it is empty or `bytes` are reached. Returns the bytes freed.
+size_t pass_map_sweep(struct pass_node **garbage, size_t bytes);

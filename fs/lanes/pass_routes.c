@@ -39,6 +39,23 @@ static void on_recall(struct pass_holder *holder)
     pass_routes_recall((struct pass_routes *)holder);
 }
 
+static void on_barrier(struct pass_holder *holder)
+{
+    struct pass_routes *routes = (struct pass_routes *)holder;
+    pthread_mutex_lock(&routes->mutex);
+    bool is_set =
+        routes->pass != NULL && !routes->is_recalled && routes->table->barrier(routes->table);
+    pthread_mutex_unlock(&routes->mutex);
+    if (!is_set)
+        pass_routes_recall(routes);
+}
+
+void pass_routes_passed(struct pass_routes *routes)
+{
+    if (routes->pass != NULL)
+        pass_end_barrier(routes->pass);
+}
+
 void pass_routes_set_off(struct pass_routes *routes, bool is_off)
 {
     pthread_mutex_lock(&routes->mutex);
@@ -152,7 +169,7 @@ void pass_routes_add(struct pass_routes *routes, struct pass *pass, uint64_t off
 
 void pass_routes_init(struct pass_routes *routes, const struct lane_volume *volume)
 {
-    *routes = (struct pass_routes){.holder = {on_forget, on_recall}, .volume = volume};
+    *routes = (struct pass_routes){.holder = {on_forget, on_recall, on_barrier}, .volume = volume};
     pthread_mutex_init(&routes->mutex, NULL);
 }
 

@@ -31,6 +31,9 @@ struct route_table {
     void (*forget)(struct route_table *table, uint64_t offset, uint64_t length);
     // Forgets all. pass_routes_drained must follow when their last transfer has ended.
     void (*recall)(struct route_table *table);
+    // pass_routes_passed or pass_routes_drained must follow when the transfers that are now in
+    // flight have ended. False: the module is too old for that.
+    bool (*barrier)(struct route_table *table);
 };
 
 struct pass_routes {
@@ -60,5 +63,7 @@ void pass_routes_add(struct pass_routes *routes, struct pass *pass, uint64_t off
                      bool may_write);
 // So many transfers have ended, the last at this wall-clock time. Before pass_routes_drained.
 void pass_routes_note(struct pass_routes *routes, bool is_write, uint64_t count, uint64_t wall_ns);
+// The transfers from before the barrier have ended.
+void pass_routes_passed(struct pass_routes *routes);
 // The table is empty and has no transfer in flight.
 void pass_routes_drained(struct pass_routes *routes);

@@ -147,7 +147,7 @@ static int own_block(struct allocating *a, uint64_t offset)
     return result == -ENOSPC ? try_own_block(a, offset) : result;
 }
 
-// Zeros [offset, end), which lies in one block of the file's own; passes are drained.
+// Zeros [offset, end), which lies in one block of the file's own; the range is closed.
 static int zero_in_block(struct allocating *a, uint64_t offset, uint64_t end)
 {
     struct extent run;
@@ -298,11 +298,15 @@ static bool takes_away(int mode)
     return (mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) != 0;
 }
 
-static int run_mode(struct allocating *a, int mode)
+// What is in memory is brought to the map, and nobody uses the range while it changes (rule 3).
+static int take_away(struct allocating *a, int mode)
 {
-    if ((mode & FALLOC_FL_PUNCH_HOLE) != 0)
-        return punch_range(a);
-    return (mode & FALLOC_FL_ZERO_RANGE) != 0 ? zero_range(a) : allocate_range(a);
+    open_inode_close_range(a->open, a->offset / BLOCK_BYTES, block_behind(a->end));
+    int result = open_inode_flush(a->open, a->inode);
+    if (result == 0)
+        result = (mode & FALLOC_FL_PUNCH_HOLE) != 0 ? punch_range(a) : zero_range(a);
+    open_inode_open_range(a->open);
+    return result;
 }
 
 static int change_times(struct transaction *t, void *context)
@@ -342,13 +346,8 @@ static int allocate_loaded(struct allocating *a, int mode)
         result = file_is_inline(a->inode);
     if (result == 1)
         result = file_inline_to_block(a->inode);
-    // What is in memory is brought to the map, and nobody writes while it changes (rule 3).
-    if (result == 0 && takes_away(mode)) {
-        open_inode_drain(a->open);
-        result = open_inode_flush(a->open, a->inode);
-    }
     if (result == 0)
-        result = run_mode(a, mode);
+        result = takes_away(mode) ? take_away(a, mode) : allocate_range(a);
     if (result == 0)
         result = finish(a, mode);
     return result;

@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "base/block/block_device.h"
-#include "base/check.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/operations/operation_private.h"
@@ -56,21 +55,23 @@ static int write_piece(struct volume *volume, uint64_t volume_offset, const uint
     return result;
 }
 
-// The map that was looked at can only have grown since the pass was entered.
-static int write_in_place(struct open_inode *open, uint64_t offset, const uint8_t *data,
-                          size_t length)
+// 0 if an extent has left the map meanwhile: the caller then writes all of it again.
+static ssize_t write_in_place(struct open_inode *open, uint64_t offset, const uint8_t *data,
+                              size_t length)
 {
+    ssize_t whole = (ssize_t)length;
     int result = 0;
     while (result == 0 && length > 0) {
         uint64_t volume_offset, run;
-        CHECK(pass_translate(&open->pass, true, offset, &volume_offset, &run));
+        if (!pass_translate(&open->pass, true, offset, &volume_offset, &run))
+            return 0;
         size_t piece = run < length ? (size_t)run : length;
         result = write_piece(open->volume, volume_offset, data, piece);
         offset += piece;
         data += piece;
         length -= piece;
     }
-    return result;
+    return result != 0 ? result : whole;
 }
 
 // As a lane does it, in the core.
@@ -79,13 +80,12 @@ static ssize_t write_as_lane(struct open_inode *open, uint64_t offset, const uin
 {
     if (!pass_enter(&open->pass, PASS_WRITE))
         return 0;
-    ssize_t result = is_in_place(&open->pass, offset, length) ? (ssize_t)length : 0;
-    if (result > 0) {
+    ssize_t result = 0;
+    if (is_in_place(&open->pass, offset, length)) {
         open->pass.core_count++;
-        int error = write_in_place(open, offset, data, length);
+        result = write_in_place(open, offset, data, length);
         open->pass.core_count--;
         open_inode_note_write(open);
-        result = error != 0 ? error : result;
     }
     pass_leave(&open->pass);
     return result;

@@ -45,7 +45,8 @@ struct volume_options {
     bool strict_atime;       // else relatime
     bool no_atime, no_directory_atime;
     uint64_t cache_bytes;   // of metadata kept in memory; 0: CACHE_BYTES_DEFAULT
-    uint32_t shown_extents; // of a file that lanes are shown at once; 0: OPEN_INODE_SHOWN_EXTENTS
+    uint32_t shown_extents; // of a file that lanes are shown at once; 0: SHOWN_EXTENTS_MAX
+    uint32_t shown_bytes;   // of the maps of all lanes; 0: half of the cache
     bool shares_small_maps; // a clone of any file shares its map, which lets tests use small ones
     bool keep_pages;        // the kernel may keep data, and
     bool keep_names;        // the kernel may keep names and attributes (docs/internals/caching.md)

@@ -50,6 +50,32 @@ clones_read_directly() {
     expect_equal "KiB after a discard" "$(used_kib)" 0
 }
 
+discard_keeps_other_routes() {
+    local writer
+    begin 4M
+    fill 1
+    exec 7<> "$link"
+    slow_set 8000
+    put_text "slow-$SEED" &
+    writer=$!
+    wait_until 10 "the write to reach the LUN" not slow_is_idle
+    blkdiscard -f -l 1M "$link" 2> /dev/null
+    grep -qaF "slow-$SEED" /dev/shm/medium || fail "a write outlasts the discard of its block"
+    wait "$writer"
+    slow_set 0
+    stop_daemon
+    dd if="$link" of=/dev/null bs=64k skip=16 iflag=direct status=none &
+    wait_until 10 "reads without the daemon" not kill -0 $! 2> /dev/null
+    kill -CONT "${daemon[@]}"
+    exec 7>&-
+    io n1 "$link" "read -P 0 0 1M" "read -P 1 1M 3M"
+    finish
+}
+
+evicts_routes_singly() {
+    expect_equal "reads without a route" "$("$TESTS/many_routes" "$SLOW_MEDIUM")" "256 4352"
+}
+
 # The writer is on the mount, and changes the map without a drain.
 reader_sees_a_copy() {
     finish 2> /dev/null || true
@@ -183,6 +209,8 @@ block_case orphan_is_removed "a device whose volume is away is reported, and can
 block_case older_release_is_refused "a restart does not go back to a release without the direct path"
 block_case needs_no_daemon_but_a_lease "direct I/O continues without the daemon, until the lease ends"
 block_case clones_read_directly "shared blocks are read directly, and a discard frees space"
+block_case discard_keeps_other_routes "a discard waits for a slow write, and leaves the other routes"
+block_case evicts_routes_singly "beyond 2^20 routes, each new one evicts one"
 block_case reader_sees_a_copy "a read-only device follows a write through the mount"
 block_case holds_a_file_system "flushes and forced writes of a file system"
 block_case says_why_not "limits and I/O control take a disk off the direct path"

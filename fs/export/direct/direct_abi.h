@@ -70,6 +70,7 @@ struct direct_request {
 enum {
     DIRECT_ACTIVE = 1,  // a transfer has ended since the last DIRECT_COLLECT; reported once
     DIRECT_DRAINED = 2, // after DIRECT_RECALL, none is in flight; reported until DIRECT_RELEASE
+    DIRECT_PASSED = 4,  // the transfers from before DIRECT_BARRIER have ended; reported once
 };
 
 struct direct_news {
@@ -126,3 +127,6 @@ struct direct_counts {
 #define DIRECT_COLLECT _IOWR(DIRECT_IOCTL_TYPE, 0x17, struct direct_counts)
 // After DIRECT_DRAINED: closes the LUNs, drops their counts, and allows new routes.
 #define DIRECT_RELEASE _IO(DIRECT_IOCTL_TYPE, 0x18)
+// Asks for DIRECT_PASSED, unless DIRECT_RELEASE comes first. Routes stay, and new transfers start.
+// EBUSY: the last one is not reported yet. ENOTTY: the module of 0.3.0.
+#define DIRECT_BARRIER _IO(DIRECT_IOCTL_TYPE, 0x19)

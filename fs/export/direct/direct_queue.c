@@ -62,6 +62,11 @@ static void recall_routes(struct route_table *table)
     CHECK(ioctl(QUEUE_OF(table, table)->session, DIRECT_RECALL) == 0);
 }
 
+static bool set_barrier(struct route_table *table)
+{
+    return ioctl(QUEUE_OF(table, table)->session, DIRECT_BARRIER) == 0;
+}
+
 // --- counting ------------------------------------------------------------------------------------
 
 static void note_count(struct direct_queue *queue, bool is_write, const struct direct_count *count,
@@ -131,6 +136,8 @@ static enum export_turn serve_news(struct export_source *source)
     struct export_lane *lane = queue->common.requests->lane;
     struct direct_news news;
     CHECK(ioctl(queue->session, DIRECT_FETCH, &news) == 0);
+    if ((news.events & DIRECT_PASSED) != 0)
+        pass_routes_passed(queue->routes);
     if ((news.events & DIRECT_DRAINED) != 0) {
         collect(queue);
         CHECK(ioctl(queue->session, DIRECT_RELEASE) == 0);
@@ -236,7 +243,7 @@ int direct_queue_start(const struct blockdev_queue_config *config, struct blockd
     if (session < 0)
         return session;
     struct direct_queue *queue = memory_new(sizeof(*queue));
-    queue->table = (struct route_table){add_routes, forget_routes, recall_routes};
+    queue->table = (struct route_table){add_routes, forget_routes, recall_routes, set_barrier};
     queue->news.serve = serve_news;
     queue->collector.serve = serve_collector;
     queue->routes = config->routes;

@@ -151,6 +151,7 @@ static int make_volume(struct ring3_life *life)
         .options = {.discards = true,
                     .shown_extents = RING2_SHOWN_EXTENTS,
                     .shares_small_maps = ring2_shares_small_maps(&life->geometry),
+                    .shown_bytes = RING2_SHOWN_BYTES,
                     .cache_bytes = RING2_CACHE_BYTES},
         .geometry = life->geometry,
         .failed = volume_failed,

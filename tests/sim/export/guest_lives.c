@@ -141,10 +141,14 @@ static bool serve(struct guest *guest, const struct request *request, bool zeroe
     int mode = draw(guest, 2) == 0 ? FALLOC_FL_PUNCH_HOLE : FALLOC_FL_ZERO_RANGE;
     if (!zeroes && (transfer_in_kernel(guest, request, true) || write_as_lane(guest, request)))
         return true;
+    uint64_t write_count = guest->kernel.write_count;
     ssize_t result = zeroes ? operation_allocate(volume, guest->disk, mode | FALLOC_FL_KEEP_SIZE,
                                                  request->offset, request->bytes)
                             : operation_write(volume, guest->disk, request->offset, request->buffer,
                                               request->bytes);
+    if (zeroes && result == 0 && !guest->node.is_stopping &&
+        kernel_routes_has_write_before(&guest->kernel, write_count))
+        snprintf(guest->failure, GUEST_LIVES_FAILURE_BYTES, "a write outlasts a discard");
     return result >= 0 && operation_settle_file(volume, guest->disk) == 0;
 }
 
@@ -434,6 +438,7 @@ static void live(struct guest *guest, struct sim_disk *lun, unsigned lives_left)
     CHECK(ring2_mount(&guest->node, 1, &guest->world, lun, false) == 0);
     kernel_routes_start(&guest->kernel, guest->node.path, guest->node.volume->scheduler,
                         guest->node.volume->environment);
+    guest->kernel.is_old = lives_left == 3;
     if (guest->inode == 0)
         ring2_run(&guest->world, make_disk, guest);
     ring2_run(&guest->world, write_other, guest);

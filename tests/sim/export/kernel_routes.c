@@ -33,6 +33,10 @@ static void forget(struct route_table *table, uint64_t offset, uint64_t length)
 static void report_drain(void *argument)
 {
     struct kernel_routes *kernel = argument;
+    if (kernel->has_barrier && kernel->earlier_count == 0) {
+        kernel->has_barrier = false;
+        pass_routes_passed(&kernel->routes);
+    }
     if (!kernel->is_recalled || kernel->transfer_count > 0)
         return;
     kernel->is_recalled = false;
@@ -45,6 +49,19 @@ static void recall(struct route_table *table)
     memset(kernel->blocks, 0, sizeof(kernel->blocks));
     kernel->is_recalled = true;
     coroutine_start(kernel->scheduler, "routes drain", report_drain, kernel);
+}
+
+static bool barrier(struct route_table *table)
+{
+    struct kernel_routes *kernel = (struct kernel_routes *)table;
+    CHECK(!kernel->has_barrier);
+    if (kernel->is_old)
+        return false;
+    kernel->has_barrier = true;
+    kernel->epoch++;
+    kernel->earlier_count = kernel->transfer_count;
+    coroutine_start(kernel->scheduler, "routes barrier", report_drain, kernel);
+    return true;
 }
 
 // 0 unless the whole range has one route.
@@ -69,6 +86,7 @@ bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, boo
         return false;
     }
     struct kernel_write write = {.number = kernel->write_count};
+    unsigned epoch = kernel->epoch;
     kernel->transfer_count++;
     if (is_write)
         LIST_INSERT_HEAD(&kernel->writes, &write, link);
@@ -79,6 +97,7 @@ bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, boo
     if (is_write)
         LIST_REMOVE(&write, link);
     kernel->transfer_count--;
+    kernel->earlier_count -= epoch != kernel->epoch;
     report_drain(kernel);
     return result == 0;
 }
@@ -96,7 +115,7 @@ bool kernel_routes_has_write_before(const struct kernel_routes *kernel, uint64_t
 void kernel_routes_start(struct kernel_routes *kernel, struct block_device *lun,
                          struct scheduler *scheduler, struct environment *environment)
 {
-    *kernel = (struct kernel_routes){.table = {add, forget, recall},
+    *kernel = (struct kernel_routes){.table = {add, forget, recall, barrier},
                                      .lun = lun,
                                      .scheduler = scheduler,
                                      .environment = environment};

@@ -38,6 +38,9 @@ struct kernel_routes {
     unsigned transfer_count;
     LIST_HEAD(, kernel_write) writes; // in flight
     bool is_recalled;
+    bool is_old; // it has no barriers
+    bool has_barrier;
+    unsigned epoch, earlier_count; // barriers so far; transfers from before the last one
 };
 
 void kernel_routes_start(struct kernel_routes *kernel, struct block_device *lun,

@@ -20,7 +20,8 @@ _Static_assert((int)RING_LIVES_FAILURE_BYTES <= (int)HUNT_FAILURE_BYTES, "failur
 
 int main(int argc, char **argv)
 {
-    static const char *const prefixes[] = {"inflight_", "disk_", "receipt_", "route_", NULL};
+    static const char *const prefixes[] = {"inflight_", "disk_",  "receipt_",
+                                           "route_",    "range_", NULL};
     static const struct hunt hunt = {.subject = "exports", .prefixes = prefixes, .run = run};
     return hunt_main(&hunt, argc, argv);
 }

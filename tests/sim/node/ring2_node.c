@@ -208,6 +208,7 @@ static int make_volume(struct ring2_node *node)
         .gate = &node->gate,
         .options = {.discards = true,
                     .shown_extents = RING2_SHOWN_EXTENTS,
+                    .shown_bytes = RING2_SHOWN_BYTES,
                     .cache_bytes = RING2_CACHE_BYTES},
     };
     int result =

@@ -30,6 +30,7 @@ struct ring2_log {
 };
 
 enum { RING2_SHOWN_EXTENTS = 4 };     // so few that lanes have to ask for more
+enum { RING2_SHOWN_BYTES = 1024 };    // and lose extents again
 enum { RING2_CACHE_BYTES = 2 << 20 }; // so little that blocks are packed
 
 // On half of the volumes, so that both ways of cloning are tested with small files.

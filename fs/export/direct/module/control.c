@@ -149,6 +149,8 @@ static int obey_session(struct disk *disk, unsigned command, void __user *argume
     case DIRECT_RECALL:
         routes_recall(disk);
         return 0;
+    case DIRECT_BARRIER:
+        return routes_set_barrier(disk);
     case DIRECT_COLLECT:
         return collect(disk, argument);
     case DIRECT_RELEASE:
@@ -224,9 +226,14 @@ static struct miscdevice control = {
 static int __init lunfs_direct_init(void)
 {
     BUILD_BUG_ON(BITS_PER_LONG != 64); // the lease is read in one piece
-    int result = disks_init();
+    int result = routes_init();
+    if (result != 0)
+        return result;
+    result = disks_init();
     if (result == 0 && (result = misc_register(&control)) != 0)
         disks_exit();
+    if (result != 0)
+        routes_exit();
     return result;
 }
 
@@ -234,6 +241,7 @@ static void __exit lunfs_direct_exit(void)
 {
     misc_deregister(&control);
     disks_exit();
+    routes_exit();
 }
 
 module_init(lunfs_direct_init);

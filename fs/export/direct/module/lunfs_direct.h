@@ -60,8 +60,10 @@ struct disk {
     rwlock_t routes_lock;
     struct rb_root routes;
     unsigned route_count;
-    atomic_t transfer_count;
-    bool is_recalled, is_active;
+    sector_t eviction_sector;    // goes round the disk
+    atomic_t transfer_counts[2]; // by the epoch in which they began
+    bool epoch;                  // changes with each barrier
+    bool is_recalled, is_active, has_barrier;
 
     spinlock_t waiting_lock; // also taken when a transfer ends, in any context
     struct bio_list waiting;
@@ -80,6 +82,9 @@ void disk_put(struct disk *disk);
 
 // --- routes.c; all but route_find under the session's mutex --------------------------------------
 
+// Of the module, without a mutex.
+int routes_init(void);
+void routes_exit(void);
 // Under routes_lock or the session's mutex.
 const struct route *route_find(const struct disk *disk, sector_t sector);
 // -EEXIST: it is there already.
@@ -87,6 +92,8 @@ int route_add(struct disk *disk, const struct direct_route *wanted);
 void routes_forget(struct disk *disk, sector_t sector, sector_t end);
 void routes_recall(struct disk *disk);
 bool routes_are_drained(const struct disk *disk);
+int routes_set_barrier(struct disk *disk);
+bool routes_have_passed(const struct disk *disk);
 void routes_release(struct disk *disk);
 
 // --- transfers.c ---------------------------------------------------------------------------------

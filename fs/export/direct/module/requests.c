@@ -40,7 +40,8 @@ void requests_fail_all(struct disk *disk)
 
 bool requests_have_news(struct disk *disk)
 {
-    return routes_are_drained(disk) || READ_ONCE(disk->must_report_activity) ||
+    return routes_are_drained(disk) || routes_have_passed(disk) ||
+           READ_ONCE(disk->must_report_activity) ||
            (READ_ONCE(disk->waiting.head) != NULL && !bitmap_full(disk->tags, DIRECT_TAGS));
 }
 
@@ -88,6 +89,10 @@ static struct direct_request describe(const struct disk *disk, const struct bio 
 int requests_fetch(struct disk *disk, struct direct_news __user *news)
 {
     u32 events = routes_are_drained(disk) ? DIRECT_DRAINED : 0, count = 0;
+    if (routes_have_passed(disk)) {
+        WRITE_ONCE(disk->has_barrier, false);
+        events |= DIRECT_PASSED;
+    }
     if (READ_ONCE(disk->must_report_activity)) {
         WRITE_ONCE(disk->must_report_activity, false);
         events |= DIRECT_ACTIVE;

@@ -2,11 +2,31 @@
 // The routes of a disk: ranges that do not overlap, in a tree.
 #include <linux/file.h>
 #include <linux/slab.h>
+#include <linux/workqueue.h>
 
 #include "lunfs_direct.h"
 
-// 64 MiB of memory, and a TiB of a striped volume. A disk that needs more starts again.
+// 64 MiB of memory, and a TiB of a striped volume. Then each new route evicts another.
 enum { ROUTES_MAX = 1 << 20 };
+
+// Recalled routes are freed in the background, because the guest waits for a recall.
+struct garbage {
+    struct work_struct work;
+    struct rb_root routes;
+};
+
+static struct workqueue_struct *sweeper;
+
+int routes_init(void)
+{
+    sweeper = alloc_workqueue(DIRECT_NAME, WQ_UNBOUND, 0);
+    return sweeper != NULL ? 0 : -ENOMEM;
+}
+
+void routes_exit(void)
+{
+    destroy_workqueue(sweeper);
+}
 
 static struct route *route_of(const struct rb_node *node)
 {
@@ -51,7 +71,8 @@ static void cut_front(struct route *route, sector_t sector)
 // Without memory, the part after the range is lost too, which only costs a request to the daemon.
 static void cut_out(struct disk *disk, struct route *route, sector_t sector, sector_t end)
 {
-    struct route *rest = route->end > end ? kmemdup(route, sizeof(*route), GFP_NOIO) : NULL;
+    bool keeps_rest = route->end > end && disk->route_count < ROUTES_MAX;
+    struct route *rest = keeps_rest ? kmemdup(route, sizeof(*route), GFP_NOIO) : NULL;
     write_lock(&disk->routes_lock);
     route->end = sector;
     if (rest != NULL) {
@@ -84,18 +105,46 @@ void routes_forget(struct disk *disk, sector_t sector, sector_t end)
     }
 }
 
-static void forget_all(struct disk *disk)
+static void evict_one(struct disk *disk)
+{
+    const struct route *route = find_from(disk, disk->eviction_sector);
+    if (route == NULL)
+        route = find_from(disk, 0);
+    disk->eviction_sector = route->end;
+    routes_forget(disk, route->sector, route->end);
+}
+
+static void free_routes(struct rb_root *routes)
 {
     struct route *route, *next;
+    rbtree_postorder_for_each_entry_safe (route, next, routes, node) {
+        kfree(route);
+        cond_resched();
+    }
+}
+
+static void sweep(struct work_struct *work)
+{
+    struct garbage *garbage = container_of(work, struct garbage, work);
+    free_routes(&garbage->routes);
+    kfree(garbage);
+}
+
+static void forget_all(struct disk *disk)
+{
     write_lock(&disk->routes_lock);
     struct rb_root old = disk->routes;
     disk->routes = RB_ROOT;
     write_unlock(&disk->routes_lock);
     disk->route_count = 0;
-    rbtree_postorder_for_each_entry_safe (route, next, &old, node) {
-        kfree(route);
-        cond_resched();
+    struct garbage *garbage = kmalloc(sizeof(*garbage), GFP_NOIO);
+    if (garbage == NULL) {
+        free_routes(&old);
+        return;
     }
+    garbage->routes = old;
+    INIT_WORK(&garbage->work, sweep);
+    queue_work(sweeper, &garbage->work);
 }
 
 void routes_recall(struct disk *disk)
@@ -108,7 +157,27 @@ void routes_recall(struct disk *disk)
 
 bool routes_are_drained(const struct disk *disk)
 {
-    return READ_ONCE(disk->is_recalled) && atomic_read_acquire(&disk->transfer_count) == 0;
+    return READ_ONCE(disk->is_recalled) && atomic_read_acquire(&disk->transfer_counts[0]) == 0 &&
+           atomic_read_acquire(&disk->transfer_counts[1]) == 0;
+}
+
+int routes_set_barrier(struct disk *disk)
+{
+    if (disk->has_barrier)
+        return -EBUSY;
+    write_lock(&disk->routes_lock);
+    WRITE_ONCE(disk->epoch, !disk->epoch);
+    write_unlock(&disk->routes_lock);
+    WRITE_ONCE(disk->has_barrier, true);
+    smp_mb(); // as for a recall
+    wake_up_all(&disk->news);
+    return 0;
+}
+
+bool routes_have_passed(const struct disk *disk)
+{
+    return READ_ONCE(disk->has_barrier) &&
+           atomic_read_acquire(&disk->transfer_counts[!READ_ONCE(disk->epoch)]) == 0;
 }
 
 void routes_release(struct disk *disk)
@@ -120,6 +189,7 @@ void routes_release(struct disk *disk)
         kfree(lun);
     }
     WRITE_ONCE(disk->is_recalled, false);
+    WRITE_ONCE(disk->has_barrier, false);
 }
 
 // --- adding --------------------------------------------------------------------------------------
@@ -195,9 +265,9 @@ int route_add(struct disk *disk, const struct direct_route *wanted)
     struct route *route = kmemdup(&planned, sizeof(planned), GFP_NOIO);
     if (route == NULL)
         return -ENOMEM;
-    if (disk->route_count >= ROUTES_MAX)
-        forget_all(disk);
     routes_forget(disk, route->sector, route->end);
+    if (disk->route_count >= ROUTES_MAX)
+        evict_one(disk);
     write_lock(&disk->routes_lock);
     rb_add(&route->node, &disk->routes, is_before);
     write_unlock(&disk->routes_lock);

@@ -11,6 +11,7 @@ struct transfer {
     struct disk *disk;
     struct lun *lun;
     struct bio *original;
+    bool epoch;
     u64 began_ns;
     unsigned long began_at; // for the disk's statistics
     struct bio clone;       // last
@@ -41,9 +42,10 @@ static bool is_gate_open(const struct disk *disk, u64 now_ns)
 }
 
 // Before the bio is ended or queued: until then its sender keeps the disk alive.
-static void leave(struct disk *disk)
+static void leave(struct disk *disk, bool epoch)
 {
-    if (atomic_dec_and_test(&disk->transfer_count) && READ_ONCE(disk->is_recalled))
+    if (atomic_dec_and_test(&disk->transfer_counts[epoch]) &&
+        (READ_ONCE(disk->is_recalled) || READ_ONCE(disk->has_barrier)))
         wake_up_all(&disk->news);
 }
 
@@ -118,6 +120,7 @@ static void on_transferred(struct bio *clone)
     struct transfer *transfer = container_of(clone, struct transfer, clone);
     struct disk *disk = transfer->disk;
     struct bio *bio = transfer->original;
+    bool epoch = transfer->epoch;
     u64 now_ns = ktime_get_boottime_ns();
     bool is_done = clone->bi_status == BLK_STS_OK &&
                    (bio_op(bio) == REQ_OP_WRITE || is_gate_open(disk, now_ns));
@@ -125,7 +128,7 @@ static void on_transferred(struct bio *clone)
         count(transfer, now_ns);
     bio_end_io_acct(bio, transfer->began_at);
     bio_put(clone);
-    leave(disk);
+    leave(disk, epoch);
     if (is_done)
         bio_endio(bio);
     else
@@ -144,7 +147,8 @@ static bool is_aligned(struct bio *bio, unsigned mask)
 
 // The lease is checked last, because the allocation may wait. The clone belongs to the root cgroup
 // and has the usual priority, so that nothing of the sender's can hold it back after that check.
-static bool send(struct disk *disk, struct bio *bio, struct lun *lun, sector_t lun_sector)
+static bool send(struct disk *disk, struct bio *bio, struct lun *lun, sector_t lun_sector,
+                 bool epoch)
 {
     if (!is_aligned(bio, lun->alignment_mask))
         return false;
@@ -160,6 +164,7 @@ static bool send(struct disk *disk, struct bio *bio, struct lun *lun, sector_t l
     transfer->disk = disk;
     transfer->lun = lun;
     transfer->original = bio;
+    transfer->epoch = epoch;
     transfer->began_ns = ktime_get_boottime_ns();
     if (!is_gate_open(disk, transfer->began_ns)) {
         bio_put(clone);
@@ -183,15 +188,16 @@ static struct bio *take_front(struct disk *disk, struct bio *bio, sector_t secto
     return front;
 }
 
-// True: the caller is counted, and `found` is a copy of the route.
-static bool enter(struct disk *disk, const struct bio *bio, struct route *found)
+// True: the caller is counted in `*epoch`, and `found` is a copy of the route.
+static bool enter(struct disk *disk, const struct bio *bio, struct route *found, bool *epoch)
 {
     read_lock(&disk->routes_lock);
     const struct route *route = route_find(disk, bio->bi_iter.bi_sector);
     bool is_entered = route != NULL && (route->is_writable || bio_op(bio) == REQ_OP_READ);
     if (is_entered) {
         *found = *route;
-        atomic_inc(&disk->transfer_count);
+        *epoch = disk->epoch;
+        atomic_inc(&disk->transfer_counts[*epoch]);
     }
     read_unlock(&disk->routes_lock);
     if (is_entered)
@@ -205,18 +211,19 @@ void transfer_submit(struct bio *bio)
     struct disk *disk = bio->bi_bdev->bd_disk->private_data;
     sector_t sector = bio->bi_iter.bi_sector, sectors = DIRECT_REQUEST_SECTORS_MAX;
     struct route route;
+    bool epoch = false;
     if (!bio_has_data(bio)) {
         request_queue(disk, bio);
         return;
     }
-    bool is_entered = !op_is_flush(bio->bi_opf) && enter(disk, bio, &route);
+    bool is_entered = !op_is_flush(bio->bi_opf) && enter(disk, bio, &route, &epoch);
     struct bio *front =
         take_front(disk, bio, is_entered ? min(sectors, route.end - sector) : sectors);
     if (is_entered && front != NULL &&
-        send(disk, front, disk->luns[route.lun], route.lun_sector + (sector - route.sector)))
+        send(disk, front, disk->luns[route.lun], route.lun_sector + (sector - route.sector), epoch))
         return;
     if (is_entered)
-        leave(disk);
+        leave(disk, epoch);
     if (front != NULL)
         request_queue(disk, front);
     else

@@ -16,6 +16,7 @@
 #include "base/random.h"
 #include "fs/data/written_ranges.h"
 #include "fs/lanes/pass.h"
+#include "fs/lanes/pass_pool.h"
 
 enum { FILE_BLOCKS = 6000 };
 
@@ -172,6 +173,101 @@ static void test_a_run_ends_at_the_size(void **state)
     assert_false(pass_translate(&pass, false, 2 * BLOCK_BYTES + 100, &offset, &run));
     assert_false(pass_translate(&pass, false, 3 * BLOCK_BYTES, &offset, &run));
     pass_deinit(&pass);
+}
+
+// Single blocks, so that the tree has three levels; and ranges that span its nodes.
+static void test_closed_ranges_against_an_array(void **state)
+{
+    (void)state;
+    struct random random;
+    struct pass pass;
+    struct pass_pool pool;
+    struct model *model = calloc(1, sizeof(*model));
+    random_init(&random, 5);
+    pass_pool_init(&pool, SIZE_MAX);
+    pass_init(&pass, NULL, NULL);
+    pass.pool = &pool;
+    pass_publish(&pass, PASS_READ, model->size = FILE_BLOCKS * BLOCK_BYTES, NULL, 0);
+    for (int round = 0; round < 100; round++) {
+        uint64_t first = random_below(&random, FILE_BLOCKS);
+        uint64_t end = first + 1 + random_below(&random, FILE_BLOCKS - first);
+        pass_close_range(&pass, first, end);
+        memset(&model->volume_blocks[first], 0, (end - first) * sizeof(uint64_t));
+        check_all(&pass, model);
+        for (int i = 0; i < 3000; i++) {
+            uint64_t block = random_below(&random, FILE_BLOCKS);
+            struct pass_extent extent = {block, 1 + random_below(&random, 1000000), 1, false};
+            pass_fill(&pass, &extent, 1);
+            if (block < first || block >= end)
+                model->volume_blocks[block] = extent.volume_block;
+        }
+        pass_open_range(&pass);
+        check_all(&pass, model);
+    }
+    pass_deinit(&pass);
+    pass_pool_deinit(&pool);
+    free(model);
+}
+
+// --- memory ----------------------------------------------------------------------------------
+
+enum { BATCH = 1000 };
+
+static void show_many(struct pass *pass, struct pass_pool *pool, uint64_t count)
+{
+    struct pass_extent extents[BATCH];
+    pass_init(pass, NULL, NULL);
+    pass->pool = pool;
+    pass_publish(pass, PASS_READ, count * BLOCK_BYTES, NULL, 0);
+    for (uint64_t first = 0; first < count; first += BATCH) {
+        for (uint64_t i = 0; i < BATCH; i++)
+            extents[i] = (struct pass_extent){first + i, 2 * (first + i), 1, false};
+        pass_fill(pass, extents, BATCH);
+        assert_true(pool->bytes <= pool->live_bytes_max);
+    }
+}
+
+static void test_no_step_grows_with_ten_million_extents(void **state)
+{
+    (void)state;
+    enum { COUNT = 10000000 };
+    struct pass pass;
+    struct pass_pool pool;
+    pass_pool_init(&pool, SIZE_MAX);
+    show_many(&pass, &pool, COUNT);
+    size_t bytes = pool.bytes;
+    assert_in_range(bytes / COUNT, 24, 25);
+    assert_true(pass_enter(&pass, PASS_READ)); // so that nothing is freed
+    pass_replace(&pass, &(struct pass_extent){COUNT / 2, 1, 1, false});
+    assert_in_range(pool.bytes - bytes, 1, 6 << 10);
+    pass_leave(&pass);
+    pass_close_range(&pass, COUNT / 4, COUNT / 2);
+    pass_open_range(&pass);
+    pass_publish(&pass, PASS_READ, 0, NULL, 0);
+    assert_int_equal(pool.live_bytes, 0);
+    pass_deinit(&pass);
+    assert_in_range(bytes - pool.bytes, 1, 512 << 10);
+    pass_pool_deinit(&pool);
+}
+
+static void test_the_largest_map_loses_extents(void **state)
+{
+    (void)state;
+    struct pass small, drained, large;
+    struct pass_pool pool;
+    uint64_t block = 0;
+    pass_pool_init(&pool, 1 << 20);
+    show_many(&small, &pool, 5000);
+    show_many(&drained, &pool, 30000);
+    pass_revoke(&drained, PASS_ALL);
+    show_many(&large, &pool, 200000);
+    assert_true(large.is_partial && drained.is_partial && !pass_is_published(&drained));
+    assert_false(pass_lacks(&small, &block, 5000));
+    assert_true(pool.live_bytes > 900 << 10);
+    pass_deinit(&small);
+    pass_deinit(&drained);
+    pass_deinit(&large);
+    pass_pool_deinit(&pool);
 }
 
 // --- the word --------------------------------------------------------------------------------
@@ -409,6 +505,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_maps_against_an_array),
         cmocka_unit_test(test_a_run_ends_at_the_size),
+        cmocka_unit_test(test_closed_ranges_against_an_array),
+        cmocka_unit_test(test_no_step_grows_with_ten_million_extents),
+        cmocka_unit_test(test_the_largest_map_loses_extents),
         cmocka_unit_test(test_kinds_and_drain),
         cmocka_unit_test(test_nothing_is_allowed_during_a_wait),
         cmocka_unit_test(test_a_rest_keeps_the_map),

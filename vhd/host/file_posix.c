@@ -24,10 +24,11 @@
 struct posix_file {
     struct vhd_file file; // first
     int fd;
-    struct timespec modified; // when it was opened
-    bool shares_by_copy;      // copy_file_range shares extents here
-    struct path_walk walk;    // paths to parents begin in its folder
-    struct draft draft;       // until vhd_posix_commit
+    struct timespec modified;      // when it was opened
+    bool shares_by_copy;           // copy_file_range shares extents here
+    struct path_walk walk;         // paths to parents begin in its folder
+    struct draft draft;            // until vhd_posix_commit
+    uint64_t data_begin, data_end; // the last answer of find_data
 };
 
 static int fd_of(const struct vhd_file *file)
@@ -92,8 +93,15 @@ static int flush(struct vhd_file *file)
     return fdatasync(fd_of(file)) == 0 ? 0 : -errno;
 }
 
+// SEEK_HOLE passes every extent up to the hole, so a copy must not ask again for each part.
 static int find_data(struct vhd_file *file, uint64_t offset, uint64_t *begin, uint64_t *end)
 {
+    struct posix_file *posix = (struct posix_file *)file;
+    if (file->is_read_only && offset >= posix->data_begin && offset < posix->data_end) {
+        *begin = offset;
+        *end = posix->data_end;
+        return 0;
+    }
     off_t data = lseek(fd_of(file), (off_t)offset, SEEK_DATA);
     *begin = *end = file->size_bytes;
     if (data < 0 && errno == ENXIO) // a hole up to the end
@@ -107,6 +115,8 @@ static int find_data(struct vhd_file *file, uint64_t offset, uint64_t *begin, ui
         *begin = (uint64_t)data;
     if ((uint64_t)hole < file->size_bytes)
         *end = (uint64_t)hole;
+    posix->data_begin = *begin;
+    posix->data_end = *end;
     return 0;
 }
 

@@ -97,7 +97,7 @@ static int enable(struct volume *volume, const struct feature *feature)
     int result = check_nodes(volume, feature);
     if (result == 0)
         result = set_feature(volume, feature);
-    return result != 0 ? result : check_nodes(volume, feature);
+    return result != 0 || SABOTAGE(space_feature_one_look) ? result : check_nodes(volume, feature);
 }
 
 // --- borrowing -----------------------------------------------------------------------------------
@@ -188,7 +188,7 @@ static int write_shared_maps(struct volume *volume, struct cluster_lock *lock)
 
 static bool lacks_shared_maps(const struct heartbeat_content *node)
 {
-    return node->lacks_shared_maps;
+    return node->lacks_shared_maps && !SABOTAGE(space_shares_beside_old);
 }
 
 static const struct feature shared_maps = {

@@ -150,7 +150,7 @@ endif
 
 # The same nodes on volumes whose groups and margins run out.
 SPACE_SIM_SOURCES := tests/sim/space/space_cut.c tests/sim/space/space_filler.c tests/sim/space/space_history.c tests/sim/space/space_model.c \
-                     tests/sim/node/ring2_fsck.c tests/sim/node/ring2_interrupt.c tests/sim/node/ring2_node.c \
+                     tests/sim/space/space_older.c tests/sim/node/ring2_fsck.c tests/sim/node/ring2_interrupt.c tests/sim/node/ring2_node.c \
                      tests/sim/lib/disk.c tests/sim/lib/disk_pages.c tests/sim/lib/world.c tests/sim/mutation/sabotage_switch.c
 
 TEST_PROGRAMS += tests/space-sim

@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "fs/cluster/fencing/heartbeat_block.h"
 #include "fs/format/format_find.h"
 #include "fs/operations/operation.h"
 #include "tests/sim/node/ring2_fsck.h"
@@ -112,34 +111,6 @@ static void draw_step(struct space_world *w)
         draw_burst(w, 500);
 }
 
-// --- a node of an older release ------------------------------------------------------------------
-
-static bool has_borrowed(const struct space_world *w)
-{
-    struct superblock_disk disk;
-    sim_disk_peek(w->lun, (uint64_t)FORMAT_SUPERBLOCK_BLOCK * BLOCK_BYTES, &disk, sizeof(disk));
-    return (le64_get(disk.feature_incompat) & FEATURE_INCOMPAT_BORROWING) != 0;
-}
-
-// It does nothing but beat, in the last slot.
-static void set_old_node(struct space_world *w, bool is_there)
-{
-    const struct geometry *g = &w->nodes[0].volume->geometry;
-    const struct heartbeat_content beat = {.state = is_there ? HEARTBEAT_RUNNING : HEARTBEAT_FREE,
-                                           .version = 1,
-                                           .lacks_borrowing = true,
-                                           .lacks_shared_maps = true,
-                                           .node_name = "old"};
-    uint8_t *block = block_buffer_new(BLOCK_BYTES);
-    if (w->has_old_node && has_borrowed(w))
-        space_fail(w, "the volume got a feature that one of its nodes lacks");
-    heartbeat_encode(block, g, g->slot_count - 1, &beat);
-    sim_disk_poke(w->lun, geometry_heartbeat_block(g, g->slot_count - 1) * BLOCK_BYTES, block,
-                  BLOCK_BYTES);
-    free(block);
-    w->has_old_node = is_there;
-}
-
 // --- phases --------------------------------------------------------------------------------------
 
 // Single blocks all over the disk get counts of their own, in groups that the disk has filled.
@@ -148,7 +119,7 @@ static void age_references(struct space_world *w)
     if (space_draw(w, 4) != 0)
         space_plug_groups(w);
     if (space_draw(w, 3) == 0)
-        set_old_node(w, true);
+        space_set_old_node(w, true);
     for (unsigned i = 0; i < 2 && space_goes_on(w); i++) {
         space_snapshot(w);
         run_burst(w, (unsigned)w->block_count / 3, 100, 0);
@@ -157,7 +128,7 @@ static void age_references(struct space_world *w)
         space_delete_snapshot(w);
     if (!w->has_old_node)
         return;
-    set_old_node(w, false);
+    space_set_old_node(w, false);
     environment_sleep(w->nodes[0].volume->environment, 1000000000); // a refusal lasts that long
     space_await_freeing(w);
 }
@@ -176,6 +147,8 @@ static void begin(void *argument)
 {
     struct space_world *w = argument;
     bool is_about_references = space_draw(w, 3) == 0;
+    if (!is_about_references && space_draw(w, 2) == 0)
+        space_race_with_old_node(w);
     space_make_disk(w, is_about_references || space_draw(w, 3) != 0,
                     is_about_references || space_draw(w, 2) == 0);
     w->is_exported = space_draw(w, 3) != 0;
@@ -330,8 +303,8 @@ static void run(struct space_world *w)
     ring2_run(&w->world, verify, w);
     ring2_run(&w->world, close_disk, w);
     unmount_and_check(w);
-    w->tally.borrowing_volumes += has_borrowed(w);
-    if (space_goes_on(w) && has_borrowed(w))
+    w->tally.borrowing_volumes += space_has_feature(w, FEATURE_INCOMPAT_BORROWING);
+    if (space_goes_on(w) && space_has_feature(w, FEATURE_INCOMPAT_BORROWING))
         repair(w, &geometry);
 }
 

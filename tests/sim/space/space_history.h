@@ -12,7 +12,7 @@
 //
 //   space_history.c  the course of a history      space_model.c  the disk, its snapshots, and
 //   space_filler.c   the file that takes it all                  operations on them
-//   space_cut.c      power cuts in between
+//   space_cut.c      power cuts in between        space_older.c  a node of an older release
 #pragma once
 
 #include <stdbool.h>

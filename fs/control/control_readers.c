@@ -29,6 +29,7 @@ static const struct {
     {"query", READER_ALLOWED_MAY_WAIT},
     {"df", READER_ALLOWED_MAY_WAIT},
     {"stat", READER_ALLOWED_MAY_WAIT},
+    {"upgrade-state", READER_ALLOWED_MAY_WAIT},
     {"quota-state", READER_ALLOWED_MAY_WAIT},
     {"quota-report", READER_ALLOWED_MAY_WAIT},
     {"quota-show", READER_ALLOWED_MAY_WAIT},

@@ -29,6 +29,7 @@
 #include "fs/control/status_quota.h"
 #include "fs/control/status_remount.h"
 #include "fs/control/status_scrub.h"
+#include "fs/control/status_stat.h"
 #include "fs/control/status_stats.h"
 #include "fs/control/status_volume.h"
 #include "fs/files/inode_table.h"
@@ -44,10 +45,7 @@
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 
-enum {
-    LOCKS_MAX = 5000,    // in one answer: the core must not be held up
-    EXTENTS_MAX = 20000, // likewise
-};
+enum { LOCKS_MAX = 5000 }; // in one answer: the core must not be held up
 
 typedef int handler(struct status_source *source, struct json_object *arguments,
                     struct json_object *result, const char **why);
@@ -414,73 +412,10 @@ static int handle_df(struct status_source *source, struct json_object *arguments
     return 0;
 }
 
-struct extent_list {
-    struct json_object *rows;
-    uint64_t from; // no rows for what ends before this byte of the file
-    size_t row_count;
-    size_t extent_count; // those that continue each other in the file and on the LUN are one
-    uint64_t bytes;
-    uint64_t file_end, volume_end; // of the last one
-};
-
-static void add_extent(void *context, const struct extent_report *extent)
-{
-    struct extent_list *list = context;
-    if (list->extent_count == 0 || extent->file_offset != list->file_end ||
-        extent->volume_offset != list->volume_end)
-        list->extent_count++;
-    list->bytes += extent->length;
-    list->file_end = extent->file_offset + extent->length;
-    list->volume_end = extent->volume_offset + extent->length;
-    if (list->file_end <= list->from || list->row_count++ >= EXTENTS_MAX)
-        return;
-    struct json_object *row = json_object_new_object();
-    json_add_number(row, "file_offset", extent->file_offset);
-    json_add_number(row, "volume_offset", extent->volume_offset);
-    json_add_number(row, "length", extent->length);
-    json_add_flag(row, "unwritten", extent->is_unwritten);
-    json_add_flag(row, "shared", extent->is_shared);
-    json_object_array_add(list->rows, row);
-}
-
 static int handle_stat(struct status_source *source, struct json_object *arguments,
                        struct json_object *result, const char **why)
 {
-    struct json_object *inode;
-    struct attributes attributes;
-    struct extent_list list = {.from = json_number(arguments, "from")};
-    if (!json_object_object_get_ex(arguments, "inode", &inode) ||
-        !json_object_is_type(inode, json_type_int)) {
-        *why = "missing argument: inode";
-        return -EINVAL;
-    }
-    uint64_t number = json_object_get_uint64(inode);
-    if (json_object_object_get_ex(arguments, "only_open", NULL) &&
-        open_inode_find(source->volume, number) == NULL) {
-        *why =
-            "permission denied: only root can examine a file that is not a readable regular file";
-        return -EACCES;
-    }
-    int error = operation_get_attributes(source->volume, number, &attributes);
-    if (error != 0)
-        return error;
-    list.rows = json_object_new_array();
-    if (S_ISREG(attributes.stat.st_mode))
-        error = operation_list_extents(source->volume, number, add_extent, &list);
-    json_add_number(result, "inode", attributes.inode);
-    json_add_number(result, "generation", attributes.generation);
-    json_add_number(result, "mode", attributes.stat.st_mode);
-    json_add_number(result, "links", attributes.stat.st_nlink);
-    json_add_number(result, "size", (uint64_t)attributes.stat.st_size);
-    json_add_number(result, "allocated_bytes", (uint64_t)attributes.stat.st_blocks * 512);
-    json_add_number(result, "disk_of_node", attributes.claim_node_id);
-    json_add_number(result, "disk_generation", attributes.claim_generation);
-    json_object_object_add(result, "extents", list.rows);
-    json_add_number(result, "extent_count", list.extent_count);
-    json_add_number(result, "mean_extent_bytes",
-                    list.extent_count > 0 ? list.bytes / list.extent_count : 0);
-    json_add_flag(result, "truncated", list.row_count > EXTENTS_MAX);
-    return error;
+    return status_stat(source->volume, arguments, result, why);
 }
 
 // --- fence -----------------------------------------------------------------------------------
@@ -627,6 +562,20 @@ static int handle_superblocks_add(struct status_source *source, struct json_obje
     return status_add_superblocks(source->volume, result, why);
 }
 
+static int handle_upgrade_state(struct status_source *source, struct json_object *arguments,
+                                struct json_object *result, const char **why)
+{
+    (void)arguments, (void)why;
+    return status_upgrade_state(source->volume, result);
+}
+
+static int handle_upgrade(struct status_source *source, struct json_object *arguments,
+                          struct json_object *result, const char **why)
+{
+    (void)arguments;
+    return status_upgrade(source->volume, result, why);
+}
+
 static int handle_slots(struct status_source *source, struct json_object *arguments,
                         struct json_object *result, const char **why)
 {
@@ -742,6 +691,8 @@ static const struct {
     {"grow", handle_grow, NEEDS_WRITABLE},
     {"slots", handle_slots, NEEDS_WRITABLE},
     {"superblocks-add", handle_superblocks_add, NEEDS_WRITABLE},
+    {"upgrade-state", handle_upgrade_state, NEEDS_VOLUME},
+    {"upgrade", handle_upgrade, NEEDS_WRITABLE},
     {"device-list", handle_device_list, NEEDS_VOLUME},
     {"device-add", handle_device_add, NEEDS_WRITABLE},
     {"device-cancel", handle_device_cancel, NEEDS_WRITABLE},

@@ -4,16 +4,22 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/error.h"
 #include "base/json.h"
+#include "base/memory.h"
 #include "base/text.h"
+#include "fs/admin/slots.h"
 #include "fs/admin/volume_change.h"
+#include "fs/admin/volume_features.h"
 #include "fs/admin/volume_slots.h"
 #include "fs/admin/volume_spread.h"
 #include "fs/allocator/allocator_discard.h"
 #include "fs/control/status_volume.h"
+#include "fs/locks/freeze.h"
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
+#include "fs/volume/volume_look.h"
 
 static int explain(struct json_object *result, int error, const struct text *sentence,
                    const char **why)
@@ -63,6 +69,36 @@ int status_add_superblocks(struct volume *volume, struct json_object *result, co
         return explain(result, count, &sentence, why);
     json_add_number(result, "copy_count", (uint64_t)count);
     return 0;
+}
+
+int status_upgrade_state(struct volume *volume, struct json_object *result)
+{
+    CLEANUP_FREE struct slot_survey *survey = memory_new(sizeof(*survey));
+    uint64_t failed_block;
+    volume_look(volume);
+    int error = slot_survey_read_some(survey, volume->device, volume->scheduler, &volume->geometry,
+                                      UINT64_MAX, &failed_block);
+    json_add_text(result, "shared_maps", status_shared_maps(&volume->geometry));
+    struct json_object *hosts = json_add_array(result, "older_hosts");
+    for (uint32_t i = 0; error == 0 && i < survey->slot_count; i++) {
+        if (survey->slots[i].is_in_use && survey->slots[i].heartbeat.lacks_shared_maps)
+            json_append_text(hosts, survey->slots[i].heartbeat.node_name);
+    }
+    return error;
+}
+
+int status_upgrade(struct volume *volume, struct json_object *result, const char **why)
+{
+    TEXT(sentence, 8);
+    // It would take effect after the thaw, when the command has long reported a failure.
+    if (freeze_is_under_way(volume->freeze))
+        return explain(result, -EBUSY, &sentence, why);
+    int refusal = volume_enable_shared_maps(volume);
+    int error = refusal == 0 || refusal == -EBUSY ? status_upgrade_state(volume, result) : refusal;
+    if (error != 0 || refusal == 0 || json_count(result, "older_hosts") > 0)
+        return error;
+    *why = "a host with an older release has only just left: try again";
+    return -EAGAIN;
 }
 
 int status_change_slots(struct volume *volume, struct json_object *arguments,

@@ -11,6 +11,10 @@ int status_change_label(struct volume *volume, struct json_object *arguments,
                         struct json_object *result, const char **why);
 // Writes the spread copies of the superblock; answers {"copy_count"}.
 int status_add_superblocks(struct volume *volume, struct json_object *result, const char **why);
+// {"shared_maps": status_shared_maps, "older_hosts": the names of those that lack them}
+int status_upgrade_state(struct volume *volume, struct json_object *result);
+// Enables shared maps, unless the answer, which is the same, has older hosts.
+int status_upgrade(struct volume *volume, struct json_object *result, const char **why);
 // {"from", "to"}: inodes of directories. The files of the one come into the place of those with the
 // same names in the other, all at once (operation_replace_files).
 int status_replace(struct volume *volume, struct json_object *arguments, struct json_object *result,

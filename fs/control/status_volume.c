@@ -10,6 +10,14 @@ const char *status_keep_sentence(struct json_object *result, const char *sentenc
     return json_text_or(result, "why", NULL);
 }
 
+const char *status_shared_maps(const struct geometry *geometry)
+{
+    if ((geometry->feature_incompat & FEATURE_INCOMPAT_SHARED_MAPS) != 0)
+        return "enabled";
+    bool is_allowed = (geometry->feature_compat & FEATURE_COMPAT_SHARED_MAPS_ALLOWED) != 0;
+    return is_allowed ? "automatic" : "disabled";
+}
+
 void status_volume_add(struct json_object *result, const struct geometry *geometry)
 {
     TEXT(uuid, 40);
@@ -27,6 +35,7 @@ void status_volume_add(struct json_object *result, const struct geometry *geomet
     json_add_number(result, "group_bytes", (uint64_t)BLOCK_BYTES << geometry->ag_block_shift);
     json_add_number(result, "protocol_version", geometry->protocol_version);
     json_add_number(result, "created_ns", geometry->created_ns);
+    json_add_text(result, "shared_maps", status_shared_maps(geometry));
     json_add_flag(result, "needs_fsck", geometry->state != 0);
 }
 

@@ -17,3 +17,5 @@ const char *status_keep_sentence(struct json_object *result, const char *sentenc
 // `paths`: of the first one and those behind it; NULL: it is not here.
 void status_devices_add(struct json_object *result, const struct geometry *geometry,
                         const char *const *paths);
+// "enabled", "disabled", or "automatic": the first clone of a large file enables them.
+const char *status_shared_maps(const struct geometry *geometry);

@@ -77,10 +77,23 @@ static void check_nodes(const struct host_facts *host, const struct volume_facts
     check_remedy("Upgrade lunfs there. Until then all hosts use the older protocol.");
 }
 
+static void check_format(const struct host_facts *host, const struct volume_facts *volume)
+{
+    (void)host;
+    if (strcmp(json_text(volume_facts_answer(volume, "info"), "shared_maps"), "disabled") != 0)
+        return;
+    check_finding(CHECK_NOTE, "shared extent maps are disabled, so a snapshot stops its guest for "
+                              "longer the more fragmented the disk is");
+    check_remedy(
+        "Once all hosts are upgraded and will not go back to 0.3.0, run lunfs upgrade --enable %s.",
+        volume->directory);
+}
+
 const struct check versions_checks[] = {
     {"versions.daemon", "The running daemon is the installed one", FOR_MOUNT | NEEDS_INFO,
      check_daemon},
     {"versions.nodes", "All hosts have the same cluster protocol",
      FOR_MOUNT | IF_CLUSTERED | NEEDS_NODES, check_nodes},
+    {"versions.format", "Clones can share extent maps", FOR_MOUNT | NEEDS_INFO, check_format},
     {0},
 };

@@ -14,7 +14,7 @@ struct open_file {
     bool is_impatient;    // its writes do not wait long for a full thin pool (fs/volume/io_retry.h)
     bool writes_whole;    // a write of up to 1 MiB fails rather than being short
     bool has_allocated;   // or may have: it has asked the core for a write or for space
-    uint64_t shown_block; // the last answer to SEEK_DATA under fs/files/ahead_seek.h; 0: none
+    uint64_t shown_block; // the last answer to SEEK_DATA under fs/walks/ahead_seek.h; 0: none
 };
 
 // Takes over a handle of `inode` (open_inode.handles counts it).

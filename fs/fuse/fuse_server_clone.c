@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Clones that programs ask for, and who shares a file's blocks (fs/protocol/clone_request.h).
+// Clones that programs ask for, and who shares a file's blocks (fs/protocol/clone_request.h,
+// fs/protocol/map_request.h).
 #include "fs/fuse/fuse_server_request.h"
 
 #include <errno.h>
@@ -10,7 +11,9 @@
 #include "base/block/block_device.h"
 #include "fs/fuse/fuse_clone_group.h"
 #include "fs/protocol/clone_request.h"
+#include "fs/protocol/map_request.h"
 #include "fs/volume/volume.h"
+#include "fs/walks/operation_map.h"
 
 // --- run: in a coroutine of the core -------------------------------------------------------------
 
@@ -123,10 +126,49 @@ static int run_clone_group(struct fuse_request *request)
     return result;
 }
 
+static int run_prepare(struct fuse_request *request)
+{
+    request->may_take_long = true;
+    request->meant.progress = NULL; // the next worker may repeat it, whatever it has changed
+    if ((request->handle->flags & O_ACCMODE) == O_WRONLY)
+        return -EBADF;
+    if (request->server->volume->options.read_only)
+        return -EROFS;
+    return operation_prepare_clone(request->server->volume, request->handle->inode);
+}
+
 static int run_usage(struct fuse_request *request)
 {
-    return operation_get_usage(request->server->volume, request->handle->inode,
-                               &request->out.usage);
+    int result = 0;
+    request->may_take_long = true;
+    request->out.usage = (struct file_usage){.is_complete = false};
+    while (result == 0 && !request->out.usage.is_complete) {
+        if (request->is_killed || request->server->is_stopping)
+            return -EINTR;
+        result = operation_count_usage(request->server->volume, request->handle->inode,
+                                       &request->out.usage);
+    }
+    return result;
+}
+
+static int run_map(struct fuse_request *request)
+{
+    struct lunfs_map_page *page = request->buffer;
+    const struct fuse_handle *other = find_source(request->server, page->other);
+    if ((request->handle->flags & O_ACCMODE) == O_WRONLY)
+        return -EBADF;
+    if (other == NULL && page->other != 0)
+        return -EINVAL;
+    return operation_read_map(request->server->volume, request->handle->inode,
+                              other != NULL ? other->inode : 0, page);
+}
+
+static int reply_map(struct fuse_request *request)
+{
+    const struct lunfs_map_page *page = request->buffer;
+    return fuse_reply_ioctl(request->fuse, 0, page,
+                            offsetof(struct lunfs_map_page, extents) +
+                                page->count * sizeof(page->extents[0]));
 }
 
 static int reply_usage(struct fuse_request *request)
@@ -167,6 +209,7 @@ static const struct {
     {LUNFS_IOC_CLONE_GROUP,
      sizeof(uint64_t),
      {"clone group", run_clone_group, reply_done, false, NULL}},
+    {LUNFS_IOC_CLONE_PREPARE, 0, {"clone prepare", run_prepare, reply_done, false, NULL}},
     {LUNFS_IOC_USAGE, 0, {"usage", run_usage, reply_usage, false, NULL}},
 };
 
@@ -185,9 +228,28 @@ static void forward(fuse_req_t fuse, fuse_ino_t node, const struct fuse_request_
     fuse_request_forward(request);
 }
 
+static void forward_map(fuse_req_t fuse, fuse_ino_t node, struct fuse_file_info *info,
+                        const void *in)
+{
+    static const struct fuse_request_type type = {"map", run_map, reply_map, false, NULL};
+    struct fuse_request *request =
+        fuse_request_new_buffered(fuse, &type, node, NULL, sizeof(struct lunfs_map_page));
+    if (request == NULL)
+        return;
+    memcpy(request->buffer, in, offsetof(struct lunfs_map_page, extents));
+    request->handle = fuse_handle_of(fuse, info);
+    fuse_request_forward(request);
+}
+
 bool fuse_server_handle_clone(fuse_req_t fuse, fuse_ino_t node, unsigned command,
                               struct fuse_file_info *info, const void *in, size_t in_bytes)
 {
+    if (fuse_handle_of(fuse, info) == NULL) // a directory
+        return false;
+    if (command == LUNFS_IOC_MAP && in_bytes >= sizeof(struct lunfs_map_page)) {
+        forward_map(fuse, node, info, in);
+        return true;
+    }
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         if (command != rows[i].command || in_bytes < rows[i].in_bytes)
             continue;

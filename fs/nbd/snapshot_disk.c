@@ -98,7 +98,7 @@ static bool open_image(struct snapshot_disk *disk, const char *path, enum vhd_fo
     return true;
 }
 
-// The map is read by path, so the path must lead to the open file afterwards, too.
+// An older daemon is asked by path, so the path must lead to the open file afterwards, too.
 static bool add_layer(struct snapshot_disk *disk, struct vhd_image *image, int file,
                       struct text *why)
 {
@@ -106,12 +106,15 @@ static bool add_layer(struct snapshot_disk *disk, struct vhd_image *image, int f
     struct stat held, named;
     disk->layers = memory_resize(disk->layers, disk->layer_count + 1, sizeof(*disk->layers));
     struct disk_layer *layer = &disk->layers[disk->layer_count++];
-    *layer = (struct disk_layer){.image = image};
+    *layer = (struct disk_layer){.image = image, .file = file};
     ssize_t length = readlink(tool_path_of_fd(file).bytes, path, sizeof(path) - 1);
     if (length < 0 || fstat(file, &held) != 0)
         return fail(why, "cannot examine the file of the snapshot", -errno);
     path[length] = '\0';
     layer->inode = held.st_ino;
+    if (changes_move_window(&layer->written, -1, file, 0, &(uint64_t){1}) == 0)
+        return true;
+    layer->is_read = true;
     if (!changes_init(&layer->written, NULL, path, why))
         return false;
     if (stat(path, &named) == 0 && named.st_ino == held.st_ino)
@@ -146,8 +149,10 @@ bool snapshot_disk_open(struct snapshot_disk *disk, const char *path, const char
 
 void snapshot_disk_close(struct snapshot_disk *disk)
 {
-    for (size_t i = 0; i < disk->layer_count; i++)
+    for (size_t i = 0; i < disk->layer_count; i++) {
         changes_deinit(&disk->layers[i].written);
+        changes_deinit(&disk->layers[i].changed);
+    }
     free(disk->layers);
     vhd_image_close(disk->image);
     cleanup_close_descriptor(&disk->file);
@@ -172,8 +177,8 @@ int snapshot_disk_read(const struct snapshot_disk *disk, uint64_t offset, void *
 
 // Where a range of the disk is stored.
 struct place {
-    const struct disk_layer *layer; // NULL: nowhere; it reads as zeroes
-    uint64_t offset;                // in that file
+    struct disk_layer *layer; // NULL: nowhere; it reads as zeroes
+    uint64_t offset;          // in that file
 };
 
 static int locate(const struct snapshot_disk *disk, uint64_t offset, uint64_t *length,
@@ -194,12 +199,40 @@ static int locate(const struct snapshot_disk *disk, uint64_t offset, uint64_t *l
             return 0;
         place->offset = extent.file_offset;
     }
-    const struct disk_layer *layer = disk->layers;
-    while (layer->image != holder)
-        layer++;
-    if (changes_find(&layer->written, place->offset, length) != CHANGE_NONE)
-        place->layer = layer;
+    place->layer = disk->layers;
+    while (place->layer->image != holder)
+        place->layer++;
     return 0;
+}
+
+// Sets `*has_data` if the place is no hole in its file.
+static int look_for_data(struct place place, uint64_t *length, bool *has_data)
+{
+    struct disk_layer *layer = place.layer;
+    if (layer == NULL)
+        return 0;
+    int result = layer->is_read
+                     ? 0
+                     : changes_move_window(&layer->written, -1, layer->file, place.offset, length);
+    if (result == 0 && changes_find(&layer->written, place.offset, length) != CHANGE_NONE)
+        *has_data = true;
+    return result;
+}
+
+static int compare_files(struct disk_layer *was, const struct disk_layer *is, uint64_t offset,
+                         uint64_t *length, bool *differs)
+{
+    if (was->is_read && is->is_read) {
+        const struct changes files = {was->written.after, is->written.after};
+        *differs = changes_find(&files, offset, length) != CHANGE_NONE;
+        return 0;
+    }
+    if (was->changed_to != is)
+        was->changed.after.end = 0;
+    was->changed_to = is;
+    int result = changes_move_window(&was->changed, was->file, is->file, offset, length);
+    *differs = result != 0 || changes_find(&was->changed, offset, length) != CHANGE_NONE;
+    return result;
 }
 
 // A file that has grown may have changed in the middle of a sector, but clients want whole ones.
@@ -226,13 +259,13 @@ int snapshot_disk_compare(const struct snapshot_disk *before, const struct snaps
         result = locate(disk, offset, length, &is);
     if (result != 0)
         return result;
-    if (was.layer == NULL || is.layer == NULL) {
-        *differs = was.layer != is.layer;
-    } else if (was.offset == is.offset) {
-        // Both may have the same template as a parent, whose blocks need not be shared.
-        const struct changes files = {was.layer->written.after, is.layer->written.after};
-        *differs = was.layer->inode != is.layer->inode &&
-                   changes_find(&files, is.offset, length) != CHANGE_NONE;
+    *differs = false;
+    if (was.layer == NULL || is.layer == NULL || was.offset != is.offset) {
+        result = look_for_data(was, length, differs);
+        return result != 0 ? result : look_for_data(is, length, differs);
     }
-    return 0;
+    // Both may have the same template as a parent, whose blocks need not be shared.
+    if (was.layer->inode == is.layer->inode)
+        return 0;
+    return compare_files(was.layer, is.layer, is.offset, length, differs);
 }

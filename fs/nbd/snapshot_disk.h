@@ -2,11 +2,11 @@
 // A file of a snapshot as a disk: its bytes, where it has data, and where it differs from the same
 // file in another snapshot. A VHD or VHDX image is the disk that its guest sees.
 //
-// Opening reads the extent maps and keeps the files open, so nothing depends on the snapshot's name
-// afterwards. One caller at a time; a forked process may use its copy.
+// The files stay open, so nothing depends on the snapshot's name afterwards. Their extent maps are
+// read as they are asked for. One caller at a time; a forked process may use its copy.
 #pragma once
 
-#include "base/host/changes.h"
+#include "fs/protocol/changes.h"
 
 struct text;
 struct vhd_image;
@@ -15,7 +15,11 @@ struct vhd_image;
 struct disk_layer {
     struct vhd_image *image; // NULL: the file is the disk
     uint64_t inode;
+    int file;
+    bool is_read;           // `written` is no window, but complete: an older daemon has no windows
     struct changes written; // from an empty file to this one
+    struct changes changed; // a window from this file to `changed_to`
+    const struct disk_layer *changed_to;
 };
 
 struct snapshot_disk {

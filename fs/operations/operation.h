@@ -275,7 +275,7 @@ void operation_recall(struct volume *volume, uint64_t inode);
 // that no node has open, completes truncates.
 int operation_process_orphans(struct volume *volume, uint32_t slot);
 
-// One extent of `lunfs stat`.
+// One extent of a file.
 struct extent_report {
     uint64_t file_offset, volume_offset, length; // bytes
     bool is_unwritten;

@@ -14,7 +14,6 @@
 #include "fs/data/data_io.h"
 #include "fs/data/file_inline.h"
 #include "fs/data/written_ranges.h"
-#include "fs/files/ahead_seek.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
@@ -25,6 +24,7 @@
 #include "fs/files/open_inode.h"
 #include "fs/operations/operation_private.h"
 #include "fs/volume/volume.h"
+#include "fs/walks/ahead_seek.h"
 
 struct allocating {
     struct open_inode *open;

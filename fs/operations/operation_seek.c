@@ -1,50 +1,50 @@
 // SPDX-License-Identifier: Apache-2.0
-// Where a file's data and holes are: lseek(2), and its extents for `lunfs stat`.
+// Where a file's data and holes are: lseek(2), and the list of its extents.
 #include <errno.h>
 #include <unistd.h>
 
 #include "base/block/block_device.h"
-#include "base/sabotage.h"
 #include "fs/data/file_inline.h"
-#include "fs/files/ahead_seek.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/operations/operation_private.h"
 #include "fs/structures/extent_map.h"
 #include "fs/volume/volume.h"
+#include "fs/walks/ahead_seek.h"
+#include "fs/walks/extent_walk.h"
 
-// Locks and loads, with everything in the map.
-static int acquire_flushed(struct inode *inode, struct lock_set *set, struct volume *volume,
-                           uint64_t number)
+struct seeking {
+    bool seeks_data, is_found;
+    uint64_t at, end;
+};
+
+static bool pass_over(void *context, const struct extent *extent)
 {
-    struct open_inode *open = open_inode_find(volume, number);
-    bool is_dirty = open != NULL && open_inode_is_dirty(open);
-    int result =
-        live_inode_acquire(inode, set, volume, number, is_dirty ? LOCK_EXCLUSIVE : LOCK_SHARED);
-    if (result != 0 || !is_dirty || SABOTAGE(seek_skip_flush))
-        return result;
-    result = open_inode_flush(open_inode_find(volume, number), inode);
-    if (result != 0)
-        live_inode_release(inode, set);
-    return result;
+    struct seeking *seeking = context;
+    seeking->is_found = (extent->state == EXTENT_WRITTEN_RUN) == seeking->seeks_data;
+    if (!seeking->is_found)
+        seeking->at = extent_end(extent);
+    return !seeking->is_found && seeking->at < seeking->end;
 }
 
-static int find_block(struct open_file *file, struct inode *inode, uint64_t block, uint64_t end,
-                      int whence, uint64_t *found)
+static int find_block(struct open_file *file, struct extent_walk *walk, uint64_t block,
+                      uint64_t end, int whence, uint64_t *found)
 {
     if (ahead_seek_applies(file))
-        return ahead_seek(file, inode, block, end, whence == SEEK_HOLE, found);
-    return whence == SEEK_DATA ? extent_map_seek_data(inode, block, end, found)
-                               : extent_map_seek_hole(inode, block, end, found);
+        return ahead_seek(file, walk, block, end, whence == SEEK_HOLE, found);
+    struct seeking seeking = {.seeks_data = whence == SEEK_DATA, .at = block, .end = end};
+    int result = extent_walk_iterate(walk, block, pass_over, &seeking);
+    *found = seeking.at;
+    return result == 0 && seeking.seeks_data && !seeking.is_found ? -ENXIO : result;
 }
 
-static off_t seek_blocks(struct open_file *file, struct inode *inode, uint64_t offset,
+static off_t seek_blocks(struct open_file *file, struct extent_walk *walk, uint64_t offset,
                          uint64_t size, int whence)
 {
     uint64_t block = offset / BLOCK_BYTES, found;
     uint64_t end = (size + BLOCK_BYTES - 1) / BLOCK_BYTES;
-    int result = find_block(file, inode, block, end, whence, &found);
+    int result = find_block(file, walk, block, end, whence, &found);
     if (result != 0)
         return result;
     uint64_t at = found <= block ? offset : found * BLOCK_BYTES;
@@ -53,8 +53,9 @@ static off_t seek_blocks(struct open_file *file, struct inode *inode, uint64_t o
     return at < size ? (off_t)at : (off_t)size;
 }
 
-static off_t seek_loaded(struct open_file *file, struct inode *inode, off_t offset, int whence)
+static off_t seek_loaded(struct open_file *file, struct extent_walk *walk, off_t offset, int whence)
 {
+    struct inode *inode = &walk->inode;
     uint64_t size = open_inode_size(open_inode_find(inode->volume, inode->number), inode);
     if ((uint64_t)offset >= size)
         return -ENXIO;
@@ -63,13 +64,12 @@ static off_t seek_loaded(struct open_file *file, struct inode *inode, off_t offs
         return is_inline;
     if (is_inline)
         return whence == SEEK_DATA ? offset : (off_t)size;
-    return seek_blocks(file, inode, (uint64_t)offset, size, whence);
+    return seek_blocks(file, walk, (uint64_t)offset, size, whence);
 }
 
 off_t operation_seek(struct volume *volume, struct open_file *file, off_t offset, int whence)
 {
-    struct inode inode;
-    LOCK_SET(set);
+    struct extent_walk walk;
     if (whence != SEEK_DATA && whence != SEEK_HOLE)
         return -EINVAL;
     if (offset < 0)
@@ -77,11 +77,11 @@ off_t operation_seek(struct volume *volume, struct open_file *file, off_t offset
     // A hole that was written through a mapping is none: cp(1) would leave it out.
     int result = operation_call_pages_in(volume, file->inode->number);
     if (result == 0)
-        result = acquire_flushed(&inode, &set, volume, file->inode->number);
+        result = extent_walk_begin(&walk, volume, file->inode->number);
     if (result != 0)
         return result;
-    off_t found = seek_loaded(file, &inode, offset, whence);
-    live_inode_release(&inode, &set);
+    off_t found = seek_loaded(file, &walk, offset, whence);
+    extent_walk_release(&walk);
     return found;
 }
 
@@ -111,13 +111,12 @@ int operation_list_extents(struct volume *volume, uint64_t number,
                            void *context)
 {
     struct extent_listing listing = {emit, context};
-    struct inode inode;
-    LOCK_SET(set);
-    int result = acquire_flushed(&inode, &set, volume, number);
+    struct extent_walk walk;
+    int result = extent_walk_begin(&walk, volume, number);
     if (result != 0)
         return result;
-    if (inode_is_regular(&inode))
-        result = extent_map_iterate(&inode, 0, report_extent, &listing);
-    live_inode_release(&inode, &set);
+    if (inode_is_regular(&walk.inode))
+        result = extent_walk_iterate(&walk, 0, report_extent, &listing);
+    extent_walk_release(&walk);
     return result == -ENOENT ? 0 : result;
 }

@@ -18,6 +18,11 @@
 // that will start it. E2BIG: the group has LUNFS_CLONE_FILES_MAX targets. ENFILE: all groups of the
 // mount together have twice as many.
 //
+// The first clone of a large file reads its extent map once. A program that stops a guest for the
+// clone has that done beforehand; it does nothing where maps cannot be shared:
+//
+//   ioctl(from, LUNFS_IOC_CLONE_PREPARE);           ENOTTY from release 0.3.0 and older
+//
 // A token is good until `from` is closed. Errors: EBADF (not open for that), EINVAL (no such token
 // on this mount, or a target is a source), EPERM, ENOSPC, EDQUOT, EIO; ENOTTY where there are no
 // clones.
@@ -38,9 +43,10 @@ struct lunfs_clone_part {
     uint64_t source, group; // tokens
 };
 
-#define LUNFS_IOC_CLONE_SOURCE _IOR(0xec, 1, uint64_t)
-#define LUNFS_IOC_CLONE        _IOW(0xec, 2, uint64_t)
-#define LUNFS_IOC_CLONE_PART   _IOW(0xec, 3, struct lunfs_clone_part)
-#define LUNFS_IOC_CLONE_GROUP  _IOW(0xec, 4, uint64_t)
-#define LUNFS_IOC_USAGE        _IOR(0xec, 5, struct lunfs_usage)
-#define LUNFS_IOC_CLONE_ADD    _IOW(0xec, 6, struct lunfs_clone_part)
+#define LUNFS_IOC_CLONE_SOURCE  _IOR(0xec, 1, uint64_t)
+#define LUNFS_IOC_CLONE         _IOW(0xec, 2, uint64_t)
+#define LUNFS_IOC_CLONE_PART    _IOW(0xec, 3, struct lunfs_clone_part)
+#define LUNFS_IOC_CLONE_GROUP   _IOW(0xec, 4, uint64_t)
+#define LUNFS_IOC_USAGE         _IOR(0xec, 5, struct lunfs_usage)
+#define LUNFS_IOC_CLONE_ADD     _IOW(0xec, 6, struct lunfs_clone_part)
+#define LUNFS_IOC_CLONE_PREPARE _IO(0xec, 8)

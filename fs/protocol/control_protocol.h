@@ -30,3 +30,4 @@ enum {
 #define CONTROL_NOT_A_MEMBER   "permission denied: run as root or as a member of group " CONTROL_GROUP
 
 enum { CONTROL_IO_THRESHOLD_MS_MAX = 1000 }; // of io-control-set
+enum { CONTROL_EXTENTS_MAX = 20000 };        // rows in one answer to stat

@@ -9,11 +9,11 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "base/host/changes.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/protocol/changes.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/file_identity.h"
 #include "fs/replicate/states.h"
@@ -41,6 +41,7 @@ static struct json_object *ask_stat(const struct replicated *replicated, int fil
     if (result == 0) {
         json_add_number(arguments, "inode", status.st_ino);
         json_add_number(arguments, "from", from);
+        json_add_flag(arguments, "no_extents", from == INT64_MAX);
         result = control_client_call(replicated->volume.socket, "stat", arguments, &answer, &cause);
     }
     if (result == 0)
@@ -67,7 +68,10 @@ static bool read_extents(const struct replicated *replicated, int file,
 bool contents_changes(const struct replicated *replicated, int before, int after,
                       struct changes *changes)
 {
-    *changes = (struct changes){.before.count = 0};
+    int result = changes_read(changes, before, after);
+    if (result != -ENOTTY)
+        return result == 0 || replicated_refuse(replicated, "cannot read the extents of a file: %s",
+                                                strerror(-result));
     return (before < 0 || read_extents(replicated, before, &changes->before)) &&
            read_extents(replicated, after, &changes->after);
 }

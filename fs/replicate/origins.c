@@ -6,10 +6,10 @@
 #include <sys/param.h>
 
 #include "base/cleanup.h"
-#include "base/host/changes.h"
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/protocol/changes.h"
 #include "fs/replicate/contents.h"
 
 // Sending a smaller file costs less than reading the base's extents.
@@ -143,8 +143,10 @@ const char *origins_find(struct origins *origins, const struct changes *changes)
         read_base(origins);
     CLEANUP_FREE uint64_t *shared = memory_new((origins->files.count + 1) * sizeof(*shared));
     size_t best = 0;
-    for (size_t i = 0; i < changes->after.count; i++)
-        count_shared(origins, &changes->after.each[i], shared);
+    for (size_t i = 0; i < changes->after.count; i++) {
+        if (!changes->after.each[i].is_common)
+            count_shared(origins, &changes->after.each[i], shared);
+    }
     for (size_t i = 0; i < origins->files.count; i++)
         best = shared[i] > shared[best] ? i : best;
     return shared[best] >= all - changed + WORTH_BYTES ? origins->files.each[best] : NULL;

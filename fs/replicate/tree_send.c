@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "base/host/changes.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "fs/protocol/changes.h"
 #include "fs/replicate/contents.h"
 #include "fs/replicate/origins.h"
 #include "fs/replicate/states.h"

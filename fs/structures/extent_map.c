@@ -203,24 +203,6 @@ int extent_map_seek_data(struct inode *inode, uint64_t file_block, uint64_t end_
     return seeking.is_found ? 0 : -ENXIO;
 }
 
-static bool seek_not_written(void *context, const struct extent *extent)
-{
-    struct seeking *seeking = context;
-    if (extent->state != EXTENT_WRITTEN_RUN)
-        return false;
-    seeking->found = extent_end(extent);
-    return seeking->found < seeking->end_block;
-}
-
-int extent_map_seek_hole(struct inode *inode, uint64_t file_block, uint64_t end_block,
-                         uint64_t *found)
-{
-    struct seeking seeking = {.end_block = end_block, .found = file_block};
-    int result = extent_map_iterate(inode, file_block, seek_not_written, &seeking);
-    *found = seeking.found < end_block ? seeking.found : end_block;
-    return result;
-}
-
 // --- changing items --------------------------------------------------------------------------
 
 static struct extent_disk encode(const struct extent *extent)

@@ -62,12 +62,8 @@ int extent_map_iterate(struct inode *inode, uint64_t file_block,
 int extent_map_iterate_from(struct inode *inode, uint64_t file_block,
                             bool (*emit)(void *context, const struct extent *extent),
                             void *context);
-// The first block at or behind `file_block` that is written (data) or is not (hole, unwritten).
-// -ENXIO if only holes follow (data). Up to `end_block` (the size) only; a hole is at `end_block`
-// at the latest.
+// The first written block of [file_block, end_block), or -ENXIO.
 int extent_map_seek_data(struct inode *inode, uint64_t file_block, uint64_t end_block,
-                         uint64_t *found);
-int extent_map_seek_hole(struct inode *inode, uint64_t file_block, uint64_t end_block,
                          uint64_t *found);
 
 // Maps a hole: `extent` is a run of newly allocated blocks, EXTENT_UNWRITTEN_RUN or

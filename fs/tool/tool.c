@@ -47,6 +47,7 @@ extern const struct cli_command tool_thaw_command;
 extern const struct cli_command tool_top_command;
 extern const struct cli_command tool_trim_command;
 extern const struct cli_command tool_unreserve_command;
+extern const struct cli_command tool_upgrade_command;
 extern const struct cli_command tool_uuid_command;
 
 static const struct cli_command *const subcommands[] = {
@@ -86,6 +87,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_label_command,
     &tool_uuid_command,
     &tool_superblocks_command,
+    &tool_upgrade_command,
     &tool_protect_command,
 
     CLI_HEADING("Operate the cluster"),

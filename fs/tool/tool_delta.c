@@ -12,11 +12,11 @@
 #include "base/cleanup.h"
 #include "base/crc32c.h"
 #include "base/endian.h"
-#include "base/host/changes.h"
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/protocol/changes.h"
 
 #define MAGIC "lunfsdl1" // the digit is the version
 

@@ -32,6 +32,7 @@ static void print_volume(struct json_object *info)
            json_number(info, "journal_bytes") >> 20);
     printf("%-14s %llu of %llu MiB\n", "alloc groups", json_number(info, "group_count"),
            json_number(info, "group_bytes") >> 20);
+    print_line("shared maps", json_text(info, "shared_maps"));
 }
 
 static void print_mount(struct json_object *info)

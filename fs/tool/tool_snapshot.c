@@ -26,6 +26,7 @@
 #include "fs/trees/tool_path.h"
 #include "fs/trees/tool_revert.h"
 #include "fs/trees/tool_snapshot_vm.h"
+#include "fs/trees/tool_tree_maps.h"
 
 enum { CHOSEN_NAME_BYTES = 40 };
 
@@ -208,6 +209,17 @@ static bool create(struct snapshot *snapshot)
     return true;
 }
 
+static bool prepare(struct snapshot *snapshot)
+{
+    struct tool_maps maps = {.only = snapshot->only};
+    if (!tool_clone_check_mount(&snapshot->directory, snapshot->why) || !check_source(snapshot))
+        return false;
+    tool_maps_prepare(&snapshot->directory, &maps);
+    return maps.failed_count == 0 ||
+           tool_tree_refuse(snapshot->why, &snapshot->directory, snapshot->only,
+                            "not all files were prepared");
+}
+
 // --- delete, revert ------------------------------------------------------------------------------
 
 static bool refuse_missing(const struct snapshot *snapshot)
@@ -310,19 +322,38 @@ static bool look_at(const struct snapshot *snapshot, const char *name, time_t *m
     return true;
 }
 
+// False after a warning.
+static bool measure(const struct snapshot *snapshot, const char *name, uint64_t *bytes)
+{
+    struct tool_maps maps = {.only = name};
+    tool_maps_measure(&snapshot->snapshots, &maps);
+    *bytes = maps.exclusive_bytes;
+    return maps.failed_count == 0;
+}
+
 static void show(const struct snapshot *snapshot, const char *name, time_t made,
                  struct json_object *rows)
 {
     char text[32];
     struct tm utc;
     strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&made, &utc));
+    uint64_t bytes = 0;
+    bool has_space = cli_has(snapshot->call, "space");
+    bool is_measured = has_space && measure(snapshot, name, &bytes);
     if (!cli_has(snapshot->call, "json")) {
-        escape_printf("%s  %s\n", text, name);
+        TEXT(size, 32);
+        text_add_size(&size, bytes);
+        if (has_space)
+            escape_printf("%s  %10s  %s\n", text, is_measured ? size.bytes : "unknown", name);
+        else
+            escape_printf("%s  %s\n", text, name);
         return;
     }
     struct json_object *row = json_append_object(rows);
     json_add_text(row, "name", name);
     json_add_text(row, "made", text);
+    if (is_measured)
+        json_add_number(row, "exclusive_bytes", bytes);
 }
 
 // How many there are, or -1.
@@ -367,10 +398,13 @@ static bool list(struct snapshot *snapshot)
 
 // --- the verb ------------------------------------------------------------------------------------
 
-enum action { CREATE, LIST, REVERT, DELETE };
+enum action { CREATE, PREPARE, LIST, REVERT, DELETE };
 
-static bool (*const actions[])(struct snapshot *snapshot) = {
-    [CREATE] = create, [LIST] = list, [REVERT] = revert, [DELETE] = delete_one};
+static bool (*const actions[])(struct snapshot *snapshot) = {[CREATE] = create,
+                                                             [PREPARE] = prepare,
+                                                             [LIST] = list,
+                                                             [REVERT] = revert,
+                                                             [DELETE] = delete_one};
 
 // A file is looked for in the directory that it stands in.
 static bool find_target(const char *target, struct tool_path_parts *parts,
@@ -429,12 +463,26 @@ static const struct cli_command create_command = {
     .id = CREATE,
 };
 
+static const struct cli_command prepare_command = {
+    .name = "prepare",
+    .operands = "DIRECTORY|FILE",
+    .summary = "Do the slow part of a large file's first snapshot",
+    .notes =
+        "Run it before you freeze or pause a guest for a snapshot or clone. lunvm does so itself.",
+    .examples = "lunfs snapshot prepare /vm/guest1\n",
+    .options = {tool_no_result_options},
+    .run = run_snapshot,
+    .id = PREPARE,
+};
+
 static const struct cli_command list_command = {
     .name = "list",
     .operands = "DIRECTORY|FILE",
     .summary = "List the snapshots",
     .examples = "lunfs snapshot list /vm/guest1\n",
-    .options = {cli_json_options},
+    .options = {CLI_OPTIONS(
+                    {.name = "space", .help = "Show how much space deleting each one would free"}),
+                cli_json_options},
     .run = run_snapshot,
     .id = LIST,
 };
@@ -477,6 +525,6 @@ const struct cli_command tool_snapshot_command = {
     .summary = "Manage snapshots",
     .notes = "A snapshot keeps the files of a directory, or one file, as they were at one point in "
              "time.",
-    .subcommands = CLI_COMMANDS(&create_command, &list_command, &revert_command, &delete_command,
-                                &tool_snapshot_serve_command),
+    .subcommands = CLI_COMMANDS(&create_command, &prepare_command, &list_command, &revert_command,
+                                &delete_command, &tool_snapshot_serve_command),
 };

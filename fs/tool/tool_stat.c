@@ -13,6 +13,7 @@
 #include "base/plural.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/client/tool_extents.h"
 #include "fs/control/status_volume.h"
 
 static void add_extent(struct cli_table *table, struct json_object *extent)
@@ -42,18 +43,29 @@ static void print_extents(struct json_object *result)
 static void print_stat(const char *file, struct json_object *result)
 {
     escape_printf("%s: inode %llu generation %llu, mode %llo, %llu link%s, %llu byte%s, %llu "
-                  "allocated, %llu extent%s, mean %llu bytes\n",
+                  "allocated",
                   file, json_number(result, "inode"), json_number(result, "generation"),
                   json_number(result, "mode"), json_number(result, "links"),
                   plural_s(json_number(result, "links")), json_number(result, "size"),
-                  plural_s(json_number(result, "size")), json_number(result, "allocated_bytes"),
-                  json_number(result, "extent_count"),
-                  plural_s(json_number(result, "extent_count")),
-                  json_number(result, "mean_extent_bytes"));
+                  plural_s(json_number(result, "size")), json_number(result, "allocated_bytes"));
+    if (json_object_object_get_ex(result, "extent_count", NULL))
+        printf(", %llu extent%s, mean %llu bytes", json_number(result, "extent_count"),
+               plural_s(json_number(result, "extent_count")),
+               json_number(result, "mean_extent_bytes"));
+    putchar('\n');
     if (json_number(result, "disk_of_node") != 0)
         printf("in use as a VM disk on node %llu; all other writes are refused\n",
                json_number(result, "disk_of_node"));
     print_extents(result);
+}
+
+static struct json_object *ask_attributes(const struct tool_target *target, uint64_t inode)
+{
+    CLEANUP_JSON struct json_object *arguments = json_object_new_object();
+    json_add_number(arguments, "inode", inode);
+    json_add_flag(arguments, "no_extents", true);
+    json_add_number(arguments, "from", TOOL_EXTENTS_NO_ROWS); // for an older daemon
+    return tool_target_ask(target, "stat", arguments);
 }
 
 static int run_stat(const struct cli_call *call)
@@ -75,11 +87,9 @@ static int run_stat(const struct cli_call *call)
                                  ? open(file, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
                                  : -1;
     (void)held;
-    struct json_object *arguments = json_object_new_object();
-    json_add_number(arguments, "inode", found.st_ino);
-    json_add_number(arguments, "from", from);
-    struct json_object *result = tool_target_ask(&target, "stat", arguments);
-    json_object_put(arguments);
+    struct json_object *result = cli_has(call, "no-extents")
+                                     ? ask_attributes(&target, found.st_ino)
+                                     : tool_extents_ask(&target, found.st_ino, from);
     if (result == NULL)
         return TOOL_EXIT_FAILURE;
     if (cli_has(call, "json"))
@@ -96,6 +106,8 @@ const struct cli_command tool_stat_command = {
     .notes = "Lists at most 20000 extents, starting at OFFSET.",
     .examples = "lunfs stat /vm/guest1.img\n"
                 "lunfs stat /vm/guest1.img 20G\n",
-    .options = {cli_json_options},
+    .options = {CLI_OPTIONS({.name = "no-extents",
+                             .help = "Show only the inode, without reading the extent map"}),
+                cli_json_options},
     .run = run_stat,
 };

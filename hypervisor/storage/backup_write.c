@@ -9,11 +9,11 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "base/host/changes.h"
 #include "base/host/clock.h"
 #include "base/host/path_beneath.h"
 #include "base/host/progress.h"
 #include "base/text.h"
+#include "fs/protocol/changes.h"
 #include "fs/protocol/file_identity.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/backup.h"

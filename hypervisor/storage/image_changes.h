@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/block/change_map.h"
-#include "base/host/changes.h"
+#include "fs/protocol/changes.h"
 #include "vhd/vhd.h"
 
 enum { IMAGE_CHANGES_STEP_BYTES = 1 << 20 };

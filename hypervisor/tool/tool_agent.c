@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/vm.h"
 
 // NULL: standard error has been told why.
@@ -38,6 +39,7 @@ static int switch_freeze(const struct vm *vm, const char *command, const char *w
 static int freeze(struct vm *vm, const struct tool_options *options)
 {
     (void)options;
+    snapshot_prepare_maps(vm); // a snapshot or a clone is likely to follow
     return switch_freeze(vm, "guest-fsfreeze-freeze", "frozen until `lunvm thaw`");
 }
 

@@ -80,6 +80,7 @@ static int create_frozen(const struct vm *vm, const char *name)
     TEXT(why, WHY_BYTES);
     TEXT(of_agent, WHY_BYTES);
     TEXT(of_thaw, WHY_BYTES);
+    snapshot_prepare_maps(vm);
     CLEANUP_CLOSE int agent = vm_connect(vm, "agent", &of_agent);
     enum freeze before = find_freeze(agent, &of_agent);
     int count =
@@ -174,6 +175,16 @@ static int describe(struct vm *vm, const struct tool_options *options)
 
 // --- the others ----------------------------------------------------------------------------------
 
+// The time, and the space if that was counted.
+static void add_figures(struct text *text, struct json_object *row)
+{
+    TEXT(size, 32);
+    text_add_size(&size, json_number(row, "exclusive_bytes"));
+    text_add(text, "%s", json_text(row, "made"));
+    if (json_object_object_get_ex(row, "exclusive_bytes", NULL))
+        text_add(text, "  %10s", size.bytes);
+}
+
 static void print_snapshots(struct json_object *rows)
 {
     struct cli_table table;
@@ -181,7 +192,9 @@ static void print_snapshots(struct json_object *rows)
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
         bool has_memory = json_flag(row, "memory");
-        cli_table_add(&table, "%s", json_text_or(row, "made", NULL));
+        TEXT(figures, 80);
+        add_figures(&figures, row);
+        cli_table_add(&table, "%s", figures.bytes);
         cli_table_add(&table, "%s", has_memory ? "memory" : "disks");
         cli_table_add(&table, "%s", json_text_or(row, "name", NULL));
     }
@@ -197,8 +210,10 @@ static void print_tree(struct json_object *rows, const char *parent, int depth)
         const char *description = json_text(row, "description");
         if (strcmp(json_text(row, "parent"), parent) != 0)
             continue;
-        escape_printf("%s  %*s%s%s%s%.*s\n", json_text(row, "made"), 2 * depth, "",
-                      json_text(row, "name"), json_flag(row, "current") ? " (current)" : "",
+        TEXT(figures, 80);
+        add_figures(&figures, row);
+        escape_printf("%s  %*s%s%s%s%.*s\n", figures.bytes, 2 * depth, "", json_text(row, "name"),
+                      json_flag(row, "current") ? " (current)" : "",
                       *description != '\0' ? ": " : "", (int)strcspn(description, "\n"),
                       description);
         print_tree(rows, json_text(row, "name"), depth + 1);
@@ -207,7 +222,9 @@ static void print_tree(struct json_object *rows, const char *parent, int depth)
 
 static int list(struct vm *vm, const struct tool_options *options)
 {
-    const char *const arguments[] = {"lunfs", "snapshot", "list", vm->directory, "--json", NULL};
+    const char *space = tool_is_given(options, "space") ? "--space" : NULL;
+    const char *const arguments[] = {"lunfs",  "snapshot", "list", vm->directory,
+                                     "--json", space,      NULL};
     struct json_object *rows = program_ask(arguments);
     if (rows == NULL)
         return tool_fail(CODE_PROGRAM_FAILED, "%s: cannot list its snapshots", vm->name);
@@ -339,7 +356,8 @@ static const struct cli_command list_command = {
     .summary = "List the snapshots of a VM",
     .examples = "lunvm snapshot list web\n",
     .options = {CLI_OPTIONS(
-                    {.name = "tree", .help = "Show each below its parent, with its description"}),
+                    {.name = "tree", .help = "Show each below its parent, with its description"},
+                    {.name = "space", .help = "Show how much space deleting each one would free"}),
                 cli_json_options},
     .run = run_snapshot_list,
 };

@@ -244,7 +244,7 @@ struct claim_found {
 
 static struct claim_found find_claim(const char *file)
 {
-    const char *const arguments[] = {"lunfs", "stat", file, "--json", NULL};
+    const char *const arguments[] = {"lunfs", "stat", file, "--json", "--no-extents", NULL};
     struct json_object *answer = has_daemon(file) ? program_ask(arguments) : NULL;
     const struct claim_found claim = {json_signed(answer, "disk_of_node"),
                                       json_number(answer, "disk_generation")};

@@ -109,7 +109,7 @@ static bool is_taken(const struct vm *vm, struct json_object *record, unsigned i
 static void add_default(const char *file, struct text *serial)
 {
     struct json_object *answer =
-        program_ask((const char *const[]){"lunfs", "stat", file, "--json", NULL});
+        program_ask((const char *const[]){"lunfs", "stat", file, "--json", "--no-extents", NULL});
     if (answer != NULL)
         text_add(serial, "%llx.%llx", json_number(answer, "inode"),
                  json_number(answer, "generation") & 0xffffff);

@@ -14,6 +14,7 @@ import sys
 import ageing
 import costs
 import filling
+import maps
 import recovery
 from model import Failure
 from volume import Node, Volume
@@ -40,6 +41,8 @@ STEPS = {step.__name__: step for step in (
     ageing.install, ageing.update_and_revert, ageing.rounds, ageing.scrub,
     costs.thin_disks, costs.first_writes, costs.compare_rounds,
     filling.thick_disk, filling.write_while_filling, filling.write_thick, filling.things_to_delete, filling.free_space,
+    maps.fragmented_disk, maps.clone_map, maps.list_extents, maps.ask_directory, maps.compare, maps.change,
+    maps.count_reads, maps.count_space, maps.free_listed_space, maps.upgrade_until,
     recovery.exhaust_group, recovery.exhaust_volume, recovery.try_exhausted_group, recovery.use_exhausted_group,
     recovery.free_exhausted_volume, recovery.write_thick_on_first)}
 

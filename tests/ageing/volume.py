@@ -41,7 +41,7 @@ class Node:
     def path(self, name: str = "") -> str:
         return f"/proc/{self.pid}/root{self.mount}/{name}"
 
-    def run(self, *command: str) -> None:
+    def run(self, *command: str) -> str:
         done = subprocess.run(
             ["nsenter", "--target", str(self.pid), "--mount", "--net", "--uts", "--ipc", "--pid",
              f"--wdns={self.mount}", "--", *command],
@@ -49,6 +49,7 @@ class Node:
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         if done.returncode != 0:
             raise Failure(f"{self.name}: {' '.join(command)}: status {done.returncode}: {done.stdout.strip()}")
+        return done.stdout
 
     def available_bytes(self) -> int:
         status = os.statvfs(self.path())
@@ -167,7 +168,7 @@ class Volume:
                 while has_space_for(os.posix_fallocate, filler.fileno(), os.fstat(filler.fileno()).st_size, step):
                     pass
         if (left := node.available_bytes()) > 64 * MIB:
-            self._wait(node, lambda: node.available_bytes() <= 64 * MIB, f"{left >> 20} MiB cannot be allocated")
+            self.wait(node, lambda: node.available_bytes() <= 64 * MIB, f"{left >> 20} MiB cannot be allocated")
 
     def use_up_inodes(self, node: Node) -> None:
         """On a full volume: creates empty files until that fails too, unless its margins hold too many."""
@@ -177,7 +178,7 @@ class Volume:
             while has_space_for(os.mknod, f"{folder}/{count}"):
                 count += 1
 
-    def _wait(self, node: Node, is_done: Callable[[], bool], complaint: str) -> None:
+    def wait(self, node: Node, is_done: Callable[[], bool], complaint: str) -> None:
         deadline = time.monotonic() + FREEING_SECONDS_MAX
         while not is_done():
             if time.monotonic() > deadline:
@@ -186,10 +187,10 @@ class Volume:
             time.sleep(0.1)
 
     def wait_for_space(self, node: Node, size: int, after: str) -> None:
-        self._wait(node, lambda: node.available_bytes() >= size, f"{size >> 20} MiB should be available after {after}")
+        self.wait(node, lambda: node.available_bytes() >= size, f"{size >> 20} MiB should be available after {after}")
 
     def wait_for_free_blocks(self, node: Node, size: int, after: str) -> None:
-        self._wait(node, lambda: node.free_bytes() >= size, f"{size >> 20} MiB should be free after {after}")
+        self.wait(node, lambda: node.free_bytes() >= size, f"{size >> 20} MiB should be free after {after}")
 
     def expect_space(self, node: Node, size: int, after: str) -> None:
         """statfs must show it, and a file must get it."""

@@ -38,6 +38,7 @@ const struct command_event_row lunfs_command_rows[] = {
     {"label", "volume.label", "set", "set", "the label of %1 to %2", 0, "2"},
     {"uuid", "volume.uuid", "change", "changed", "the UUID of %1", 0, "new"},
     {"superblocks add", "volume.superblocks", "add", "added", "superblock copies to %1", 0, NULL},
+    {"upgrade", "volume.upgrade", "enable", "enabled", "shared extent maps on %1", 0, "enable"},
     {"protect", "volume.protect", "add", "added", "signatures to %1", 0, NULL},
     {"freeze", "volume.freeze", "freeze", "froze", "%1", 0, NULL},
     {"thaw", "volume.thaw", "thaw", "thawed", "%1", 0, NULL},
@@ -84,6 +85,7 @@ const struct command_event_row lunfs_command_rows[] = {
     {.name = "schedule list"},
     {.name = "schedule run-due"}, // records its failures itself
     {.name = "snapshot list"},
+    {.name = "snapshot prepare"},
     {.name = "snapshot serve"},
     {.name = "replicate list"},
     {.name = "replicate status"},

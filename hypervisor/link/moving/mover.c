@@ -169,6 +169,7 @@ static bool snapshot(struct mover *mover)
     const char *name = mover->departure->wish.name;
     char directory[VM_PATH_BYTES];
     snapshot_path(vm, name, "", directory);
+    snapshot_prepare_maps(vm);
     return snapshot_prepare(vm, name, &mover->why) && write_state(mover) &&
            snapshot_create(vm, name, &mover->why) &&
            state_file_name(&mover->to, directory, SNAPSHOT_STATE);

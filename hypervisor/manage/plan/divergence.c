@@ -8,10 +8,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/host/changes.h"
 #include "base/json.h"
 #include "base/plural.h"
 #include "base/text.h"
+#include "fs/protocol/changes.h"
 #include "hypervisor/manage/plan/copies.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"

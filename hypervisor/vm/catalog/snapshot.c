@@ -136,6 +136,13 @@ bool snapshot_prepare(const struct vm *vm, const char *name, struct text *why)
     return false;
 }
 
+void snapshot_prepare_maps(const struct vm *vm)
+{
+    TEXT(ignored, 256);
+    program_run_quietly((const char *const[]){"lunfs", "snapshot", "prepare", vm->directory, NULL},
+                        &ignored);
+}
+
 bool snapshot_create(const struct vm *vm, const char *name, struct text *why)
 {
     return ask_lunfs(vm, "create", name, why);

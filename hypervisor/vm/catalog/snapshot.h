@@ -25,6 +25,9 @@ bool snapshot_load(struct vm *described, const struct vm *vm, const char *name, 
 
 // Before a guest is made to wait for it.
 bool snapshot_prepare(const struct vm *vm, const char *name, struct text *why);
+// Likewise: the slow part of a disk's first snapshot. After a failure the snapshot does that
+// itself.
+void snapshot_prepare_maps(const struct vm *vm);
 bool snapshot_create(const struct vm *vm, const char *name, struct text *why);
 bool snapshot_delete(const struct vm *vm, const char *name, struct text *why);
 // The machine has been taken. It is loaded anew, and is saved no more.

@@ -19,6 +19,7 @@
 #include "fs/operations/clone_group.h"
 #include "fs/operations/operation.h"
 #include "fs/operations/resume.h"
+#include "fs/walks/operation_map.h"
 
 enum { FAKE_FILE_BYTES_MAX = 1 << 20 };
 
@@ -444,11 +445,24 @@ int operation_clone(struct volume *volume, uint64_t from, struct open_file *to)
     return -EOPNOTSUPP;
 }
 
-int operation_get_usage(struct volume *volume, uint64_t inode, struct file_usage *usage)
+int operation_count_usage(struct volume *volume, uint64_t inode, struct file_usage *usage)
 {
     (void)volume, (void)inode;
-    *usage = (struct file_usage){0, 0};
+    *usage = (struct file_usage){.is_complete = true};
     return 0;
+}
+
+int operation_read_map(struct volume *volume, uint64_t inode, uint64_t other,
+                       struct lunfs_map_page *page)
+{
+    (void)volume, (void)inode, (void)other, (void)page;
+    return -EOPNOTSUPP;
+}
+
+int operation_prepare_clone(struct volume *volume, uint64_t inode)
+{
+    (void)volume, (void)inode;
+    return -EOPNOTSUPP;
 }
 
 int operation_clone_group(struct volume *volume, const struct clone_pair *pairs, size_t count)

@@ -198,17 +198,13 @@ static void check_lookup(struct subject *subject, uint64_t file_block)
 
 static void check_seek(struct subject *subject, uint64_t from)
 {
-    uint64_t data = from, hole = from, found;
+    uint64_t data = from, found;
     while (data < FILE_BLOCKS && subject->model[data].state != EXTENT_WRITTEN_RUN)
         data++;
-    while (hole < FILE_BLOCKS && subject->model[hole].state == EXTENT_WRITTEN_RUN)
-        hole++;
     int result = extent_map_seek_data(&subject->inode, from, FILE_BLOCKS, &found);
     assert_int_equal(result, data < FILE_BLOCKS ? 0 : -ENXIO);
     if (result == 0)
         assert_int_equal(found, data);
-    assert_int_equal(extent_map_seek_hole(&subject->inode, from, FILE_BLOCKS, &found), 0);
-    assert_int_equal(found, hole);
 }
 
 struct walk {
@@ -357,7 +353,6 @@ static void run_hostile(void *argument)
     for (uint64_t i = 0; i < FILE_BLOCKS; i += 97) {
         extent_map_lookup(&subject->inode, i, &extent);
         extent_map_seek_data(&subject->inode, i, FILE_BLOCKS, &found);
-        extent_map_seek_hole(&subject->inode, i, FILE_BLOCKS, &found);
     }
     for (int i = 0; i < 30; i++) {
         struct step step;

@@ -14,12 +14,14 @@ struct file_extent {
     uint64_t offset, end; // in the file, bytes
     uint64_t place;       // on the volume
     bool is_shared;
+    bool is_common; // no extent, but a range of extents and holes that is the same in both files
 };
 
 struct file_extents {
     struct file_extent *each; // the written ones, in their order
     size_t count;
-    uint64_t size; // of the file
+    uint64_t size;       // of the file
+    uint64_t begin, end; // of a window: the bytes that it tells of
 };
 
 struct changes {
@@ -30,6 +32,13 @@ enum change { CHANGE_NONE, CHANGE_TO_DATA, CHANGE_TO_ZEROES };
 
 // `before` NULL: as from an empty file. False with one sentence in `why`; deinit in any case.
 bool changes_init(struct changes *changes, const char *before, const char *after, struct text *why);
+// The same for open files; `before` may be -1. Where both share their maps, those are not read. 0
+// or -errno. -ENOTTY: the daemon is of release 0.3.0 or older, and must be asked with `stat`.
+int changes_read(struct changes *changes, int before, int after);
+// For random access: `changes` is a window, all zero at first. Moves it to `offset` if need be, and
+// cuts `*length` to its end. Results as above.
+int changes_move_window(struct changes *changes, int before, int after, uint64_t offset,
+                        uint64_t *length);
 // Adds one answer of `lunfs stat`, which was asked from `*from` on, and advances `*from`.
 // Returns 1 if the list goes on, 0 at its end, and -1 if the answer is NULL or does not advance.
 int changes_add_extents(struct file_extents *extents, struct json_object *answer, uint64_t *from);

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct extent_walk;
 struct inode;
 struct open_file;
 
@@ -16,9 +17,10 @@ struct open_file;
 // has no O_DIRECT, and has allocated nothing. Programs that copy a file open it read-only.
 bool ahead_seek_applies(const struct open_file *file);
 
-// As extent_map_seek_data, or as extent_map_seek_hole if `seeks_hole`. LOCK_INODE is held. Waits.
-int ahead_seek(struct open_file *file, struct inode *inode, uint64_t file_block, uint64_t end_block,
-               bool seeks_hole, uint64_t *found);
+// The first block of [file_block, end_block) that counts as data, or -ENXIO. With `seeks_hole` the
+// first that does not, or `end_block`. Waits.
+int ahead_seek(struct open_file *file, struct extent_walk *walk, uint64_t file_block,
+               uint64_t end_block, bool seeks_hole, uint64_t *found);
 
 // Called after a punch through `file`. If a range of data ends in zeros and the next one begins
 // with zeros, util-linux 2.38 adds their lengths and punches from the first, so that it misses the

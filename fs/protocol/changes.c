@@ -1,18 +1,105 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "base/host/changes.h"
+#include "fs/protocol/changes.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
 #include "base/host/program_answer.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/protocol/clone_request.h"
+#include "fs/protocol/map_request.h"
 
 enum { BLOCK_BYTES = 4096, INODE_BYTES = BLOCK_BYTES };
+
+// A small file's bytes are stored in its inode. There is room for one more extent.
+static void add_inline_bytes(struct file_extents *extents)
+{
+    if (extents->count == 0)
+        extents->each[extents->count++] = (struct file_extent){.end = INODE_BYTES};
+}
+
+// --- from open files -----------------------------------------------------------------------------
+
+// A restart of the daemon ends a token. The answer without one is longer, but says the same.
+static int ask_page(int file, int other, struct lunfs_map_page *page)
+{
+    if (other >= 0 && ioctl(other, LUNFS_IOC_CLONE_SOURCE, &page->other) == 0 &&
+        ioctl(file, LUNFS_IOC_MAP, page) == 0)
+        return 0;
+    page->other = 0;
+    return ioctl(file, LUNFS_IOC_MAP, page) == 0 ? 0 : -errno;
+}
+
+static int add_page(struct file_extents *extents, int file, int other)
+{
+    struct lunfs_map_page page = {.offset = extents->end};
+    int result = ask_page(file, other, &page);
+    if (result != 0)
+        return result;
+    if (page.count > LUNFS_MAP_EXTENTS_MAX || page.offset <= extents->end)
+        return -EPROTO;
+    extents->each =
+        memory_resize(extents->each, extents->count + page.count + 1, sizeof(*extents->each));
+    for (const struct lunfs_extent *row = page.extents; row < page.extents + page.count; row++) {
+        extents->each[extents->count++] = (struct file_extent){
+            row->offset, row->end, row->place, (row->flags & LUNFS_EXTENT_SHARED) != 0,
+            (row->flags & LUNFS_EXTENT_COMMON) != 0};
+    }
+    if (extents->end == 0 && page.offset == LUNFS_MAP_END)
+        add_inline_bytes(extents);
+    extents->size = page.size;
+    extents->end = page.offset;
+    return 0;
+}
+
+static int add_all_pages(struct file_extents *extents, int file, int other)
+{
+    int result = 0;
+    while (file >= 0 && result == 0 && extents->end != LUNFS_MAP_END)
+        result = add_page(extents, file, other);
+    return result;
+}
+
+int changes_read(struct changes *changes, int before, int after)
+{
+    *changes = (struct changes){.before.count = 0};
+    int result = add_all_pages(&changes->before, before, after);
+    if (result == 0)
+        result = add_all_pages(&changes->after, after, before);
+    if (result != 0)
+        changes->before.count = changes->after.count = 0;
+    return result;
+}
+
+int changes_move_window(struct changes *changes, int before, int after, uint64_t offset,
+                        uint64_t *length)
+{
+    struct file_extents *was = &changes->before, *is = &changes->after;
+    if (offset < is->begin || offset >= is->end) {
+        was->count = is->count = 0;
+        was->begin = was->end = is->begin = is->end = offset - offset % BLOCK_BYTES;
+        int result = before >= 0 ? add_page(was, before, after) : 0;
+        if (result == 0)
+            result = add_page(is, after, before);
+        if (result != 0)
+            return result;
+        if (before >= 0 && was->end < is->end)
+            is->end = was->end;
+    }
+    if (*length > is->end - offset)
+        *length = is->end - offset;
+    return 0;
+}
+
+// --- from `stat` ---------------------------------------------------------------------------------
 
 // Returns where the last row ends.
 static uint64_t add_rows(struct file_extents *extents, struct json_object *rows)
@@ -26,8 +113,9 @@ static uint64_t add_rows(struct file_extents *extents, struct json_object *rows)
         uint64_t offset = json_number(row, "file_offset");
         end = offset + json_number(row, "length");
         if (json_number(row, "unwritten") == 0)
-            extents->each[extents->count++] = (struct file_extent){
-                offset, end, json_number(row, "volume_offset"), json_number(row, "shared") != 0};
+            extents->each[extents->count++] =
+                (struct file_extent){offset, end, json_number(row, "volume_offset"),
+                                     json_number(row, "shared") != 0, false};
     }
     return end;
 }
@@ -43,8 +131,7 @@ int changes_add_extents(struct file_extents *extents, struct json_object *answer
         *from = end;
         return advances ? 1 : -1;
     }
-    if (extents->count == 0) // a small file's bytes stand in its inode
-        extents->each[extents->count++] = (struct file_extent){.end = INODE_BYTES};
+    add_inline_bytes(extents);
     return 0;
 }
 
@@ -67,9 +154,16 @@ static bool read_extents(struct file_extents *extents, const char *path, struct 
     return result == 0;
 }
 
+// --- the comparison ------------------------------------------------------------------------------
+
 bool changes_init(struct changes *changes, const char *before, const char *after, struct text *why)
 {
+    CLEANUP_CLOSE int old = before != NULL ? path_named_open(before, O_RDONLY, 0) : -1;
+    CLEANUP_CLOSE int new = path_named_open(after, O_RDONLY, 0);
     *changes = (struct changes){.before.count = 0};
+    if (new >= 0 && (before == NULL || old >= 0) && changes_read(changes, old, new) == 0)
+        return true;
+    // An older daemon answers this way. Otherwise `lunfs stat` says what is wrong.
     return read_extents(&changes->before, before, why) && read_extents(&changes->after, after, why);
 }
 
@@ -120,6 +214,8 @@ enum change changes_find(const struct changes *changes, uint64_t offset, uint64_
 {
     const struct file_extent *before = find(&changes->before, offset, length);
     const struct file_extent *after = find(&changes->after, offset, length);
+    if ((before != NULL && before->is_common) || (after != NULL && after->is_common))
+        return CHANGE_NONE;
     if (after == NULL)
         return before == NULL ? CHANGE_NONE : CHANGE_TO_ZEROES;
     bool is_same = before != NULL && before->is_shared && after->is_shared &&

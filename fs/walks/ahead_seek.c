@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/ahead_seek.h"
+#include "fs/walks/ahead_seek.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,6 +10,7 @@
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/structures/extent_map.h"
+#include "fs/walks/extent_walk.h"
 
 // 64 MiB ahead of a stream, rounded up to a MiB, and the MiB before the next write.
 enum { STRETCH_BLOCKS_MAX = (66 << 20) / BLOCK_BYTES };
@@ -61,11 +62,11 @@ static bool visit(void *context, const struct extent *extent)
     return !search->seeks_hole || search->unwritten <= STRETCH_BLOCKS_MAX;
 }
 
-int ahead_seek(struct open_file *file, struct inode *inode, uint64_t file_block, uint64_t end_block,
-               bool seeks_hole, uint64_t *found)
+int ahead_seek(struct open_file *file, struct extent_walk *walk, uint64_t file_block,
+               uint64_t end_block, bool seeks_hole, uint64_t *found)
 {
     struct search search = {.seeks_hole = seeks_hole, .end_block = end_block, .at = file_block};
-    int result = extent_map_iterate(inode, file_block, visit, &search);
+    int result = extent_walk_iterate(walk, file_block, visit, &search);
     if (result != 0)
         return result;
     if (!search.is_found)

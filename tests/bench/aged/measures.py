@@ -117,8 +117,9 @@ def costs(store: Store) -> None:
              "Deleting a snapshot": store.delete_oldest}
     if not hasattr(store, "changes"):
         del steps["Changed blocks"]
-    for row, action in steps.items():
-        cost = cost_of(store, action)
+    spent = {row: cost_of(store, action) for row, action in steps.items()}
+    spent["All steps"] = Cost(*map(sum, zip(*spent.values())))
+    for row, cost in spent.items():
         note(store, "cpu", row, cost.cpu_ms)
         note(store, "read", row, cost.read_mib)
         note(store, "written", row, cost.written_mib)

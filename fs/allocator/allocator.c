@@ -305,6 +305,16 @@ static uint64_t left(uint64_t total, uint64_t used)
     return total > used ? total - used : 0;
 }
 
+// Their free space is in shorter pieces than are asked for.
+static int try_other_groups(struct allocator_reservation *space)
+{
+    if (space->passed_count + space->group_count > ALLOCATOR_PASSED_MAX)
+        return -ENOSPC;
+    for (uint32_t i = 0; i < space->group_count; i++)
+        space->passed_groups[space->passed_count++] = space->groups[i]->number;
+    return retry(space);
+}
+
 int allocator_allocate(struct allocator_reservation *space, struct journal_handle *handle,
                        uint64_t goal, uint64_t min, uint64_t max, uint64_t alignment,
                        struct block_run *run)
@@ -323,13 +333,15 @@ int allocator_allocate(struct allocator_reservation *space, struct journal_handl
     int result = allocator_spend_change(space);
     if (result != 0)
         return result;
-    struct run_request request = {
-        .min = min, .max = max < usable ? max : usable, .alignment = alignment};
+    struct run_request request = {.min = min,
+                                  .max = max < usable ? max : usable,
+                                  .alignment = alignment,
+                                  .is_hasty = space->is_optional && min > 1};
     result = take_anywhere(space, handle, ALLOCATOR_FOR_DATA, goal != 0 ? goal : space->goal,
                            &request, run);
     if (result == 0)
         space->data_blocks_used += run->block_count;
-    return result;
+    return result == -ENOSPC && request.is_hasty ? try_other_groups(space) : result;
 }
 
 // The next attempt insists only on what this one has shown to be necessary: a volume that has just

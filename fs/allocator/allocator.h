@@ -132,7 +132,8 @@ void allocator_want_sharing(struct allocator_reservation *space, uint32_t count)
 void allocator_allow_margin(struct allocator_reservation *space);
 // The same for any purpose; the default is ALLOCATOR_FOR_METADATA. Data never uses a margin.
 void allocator_set_purpose(struct allocator_reservation *space, enum allocator_purpose purpose);
-// The caller has another way: -ENOSPC may come without a look at every group or a commit.
+// The caller has another way: -ENOSPC may come without a look at every group or a commit. A group
+// that has no run of the least length at hand is then passed over for another.
 void allocator_set_optional(struct allocator_reservation *space);
 // The operation has changed nothing yet, or ends well here: lock_table_interrupt may end a wait of
 // allocator_reserve for a lock, with its error (rule 34).

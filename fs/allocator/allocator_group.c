@@ -307,7 +307,8 @@ struct search {
     struct allocator_group *group;
     const struct run_request *request;
     struct block_run best;
-    unsigned pieces; // looked at
+    unsigned pieces;     // looked at
+    uint64_t last_start; // of these
 };
 
 static uint64_t lesser(uint64_t a, uint64_t b)
@@ -334,6 +335,7 @@ static bool consider(struct search *search, uint64_t start, uint64_t count)
     }
     count = lesser(count, request->max);
     search->pieces++;
+    search->last_start = start;
     if (count > search->best.block_count)
         search->best = (struct block_run){start, count};
     return count == request->max;
@@ -383,7 +385,8 @@ static int scan(struct search *search, uint64_t from, uint64_t to)
         uint64_t start = found.start_block < from ? from : found.start_block;
         if (consider_extent(search, start, found.start_block + found.block_count))
             break;
-        if (search->pieces >= SCAN_MAX && search->best.block_count >= search->request->min)
+        if (search->pieces >= SCAN_MAX &&
+            (search->best.block_count >= search->request->min || search->request->is_hasty))
             break;
         result = free_extents_scan_next(&extents, &found);
     }
@@ -422,7 +425,7 @@ static int search_group(struct search *search, uint64_t cursor)
     bool is_satisfied =
         search->best.block_count >= search->request->min &&
         (search->best.block_count == search->request->max || search->pieces >= SCAN_MAX);
-    if (result == 0 && !is_satisfied)
+    if (result == 0 && !is_satisfied && !(search->request->is_hasty && search->pieces >= SCAN_MAX))
         result = scan(search, begin, cursor);
     return result;
 }
@@ -433,11 +436,13 @@ int allocator_group_find(struct allocator_group *group, const struct run_request
     struct search search = {.group = group, .request = request};
     bool found = false;
     int result = request->goal != 0 ? try_goal(&search, &found) : 0;
-    bool is_small = request->max <= SMALL_RUN_MAX;
+    bool is_small = request->max <= SMALL_RUN_MAX && !request->is_hasty;
     if (result == 0 && !found)
         result = search_group(&search, is_small ? group->small_cursor : group->large_cursor);
     if (result != 0)
         return result;
+    if (request->is_hasty && search.pieces >= SCAN_MAX)
+        group->large_cursor = search.last_start;
     if (search.best.block_count < request->min || search.best.block_count == 0)
         return -ENOSPC;
     *run = search.best;

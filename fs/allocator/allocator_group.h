@@ -223,6 +223,7 @@ struct allocator_group *allocator_held_group(const struct allocator_reservation 
 struct run_request {
     uint64_t goal; // 0, or a block of the group
     uint64_t min, max, alignment;
+    bool is_hasty; // gives up after some pieces, behind which the next search begins
 };
 int allocator_group_find(struct allocator_group *group, const struct run_request *request,
                          struct block_run *run);

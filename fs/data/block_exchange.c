@@ -21,6 +21,9 @@ static int exchange_part(struct transaction *t, const struct exchange_change *ch
     spare.file_block += skipped;
     spare.volume_block += skipped;
     spare.block_count = old->block_count;
+    if (old->state == EXTENT_HOLE)
+        return extent_map_move(exchange->inode, t->handle, &spare, old->file_block,
+                               EXTENT_WRITTEN_RUN);
     int result = extent_map_move(exchange->inode, t->handle, old, change->past_block + skipped,
                                  EXTENT_WRITTEN_RUN);
     if (result != 0)
@@ -50,7 +53,9 @@ int block_exchange_run(const struct block_exchange *exchange)
     if (result != 0)
         return result;
     transaction_init(&t, inode->volume, inode->number);
-    t.is_owed = true; // the file gets no more data
+    t.is_owed = true; // unless the file gets more data
+    for (unsigned i = 0; i < exchange->count; i++)
+        t.is_owed &= exchange->old[i].state != EXTENT_HOLE;
     transaction_add_credits(&t, 1);
     // In the file, and behind it.
     transaction_add_cost(&t, extent_map_change_cost(inode, 5 * exchange->count));

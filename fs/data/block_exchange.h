@@ -14,7 +14,7 @@ struct block_exchange {
     bool is_owed;        // the write was acknowledged: the map's reserve may be used
 };
 
-// The new blocks are written or not as the old ones were. LOCK_INODE is held EXCLUSIVE, and nobody
-// writes to the old blocks. 0; -ERROR_JOURNAL_FULL if these are too many parts; or another error,
-// with nothing changed. Waits.
+// The new blocks are written or not as the old ones were, and written in the place of a hole.
+// LOCK_INODE is held EXCLUSIVE, and nobody writes to the old blocks. 0; -ERROR_JOURNAL_FULL if
+// these are too many parts; or another error, with nothing changed. Waits.
 int block_exchange_run(const struct block_exchange *exchange);

@@ -31,7 +31,10 @@
 enum {
     COPY_BLOCKS_MAX = 256, // 1 MiB: at once
     SPARE_BLOCKS = 256,    // allocated at once, if there is space enough
-    FRAGMENTS_MAX = 2,     // spare runs that one copy passes over because they are too short
+    // Holes are filled by one copy in so many at most, over so many copies.
+    COPIES_OF_A_FILLING = 16,
+    FILLING_COST_MAX = 256,
+    FRAGMENTS_MAX = 3, // spare runs that one copy passes over
 };
 
 static uint64_t unit_of(uint64_t block)
@@ -174,12 +177,16 @@ static int choose_parts(struct copy *copy, struct open_inode *open, unsigned cou
         int result = file_map_lookup(copy->inode, open, at, &run);
         if (result != 0)
             return result;
-        bool is_break = !run.is_shared || copy->part_count == count_max;
+        bool is_part = run.is_shared ||
+                       (run.state == EXTENT_HOLE && copy->fills_holes && unit_of(at) == first);
+        if (!run.is_shared)
+            run.block_count = MIN(run.block_count, unit_of(at) + COPY_UNIT_BLOCKS - at);
+        bool is_break = !is_part || copy->part_count == count_max;
         if (is_break && at > block)
             break;
         if (is_break)
             copy->part_count = 0;
-        if (run.is_shared)
+        if (is_part)
             copy->parts[copy->part_count++] = run;
     }
     narrow(copy, first, end);
@@ -197,10 +204,21 @@ static void shorten(struct copy *copy, uint64_t count)
     narrow(copy, first, end < copy->end_block && unit_of(end) > block ? unit_of(end) : end);
 }
 
-static bool would_split_unit(const struct copy *copy)
+// How many of the first spare blocks do not suit the copy. A unit should stay in one piece, and
+// begin at a multiple of its size: otherwise the free space of an old volume ends up in gaps
+// between units.
+static uint64_t count_unsuited(const struct copy *copy)
 {
-    uint64_t end = MIN(copy->end_block, unit_of(copy->first_block) + COPY_UNIT_BLOCKS);
-    return copy->spare.block_count < end - copy->first_block;
+    const struct extent *spare = &copy->spare;
+    uint64_t needed =
+        MIN(copy->end_block, unit_of(copy->first_block) + COPY_UNIT_BLOCKS) - copy->first_block;
+    uint64_t skipped = (copy->first_block - spare->volume_block) % COPY_UNIT_BLOCKS;
+    if (spare->block_count < needed)
+        return spare->block_count;
+    bool is_long = copy->end_block - copy->first_block >= COPY_UNIT_BLOCKS;
+    bool loses_unit =
+        skipped > spare->block_count % COPY_UNIT_BLOCKS && spare->block_count < SPARE_BLOCKS;
+    return is_long && !loses_unit && spare->block_count >= skipped + needed ? skipped : 0;
 }
 
 // `batched`: the open file, if it takes its spare blocks in batches.
@@ -209,14 +227,17 @@ static int take_spare(struct copy *copy, struct open_inode *batched)
     uint64_t wanted =
         allocator_is_short(copy->volume) ? copy->end_block - copy->first_block : SPARE_BLOCKS;
     unsigned fragments = 0;
+    struct extent unsuited;
     do {
         int result = batched != NULL
                          ? spare_blocks_provide_batch(copy->inode, batched, &copy->spare)
                          : spare_blocks_provide(copy->inode, wanted, &copy->spare);
         if (result != 0)
             return result;
-    } while (would_split_unit(copy) && fragments++ < FRAGMENTS_MAX &&
-             spare_blocks_pass_over(copy->inode, &copy->spare));
+        unsuited = copy->spare;
+        unsuited.block_count = count_unsuited(copy);
+    } while (unsuited.block_count > 0 && fragments++ < FRAGMENTS_MAX &&
+             spare_blocks_pass_over(copy->inode, &unsuited));
     shorten(copy, copy->spare.block_count);
     copy->spare.block_count = copy->end_block - copy->first_block;
     return 0;
@@ -230,7 +251,7 @@ static size_t add_pieces(const struct copy *copy, uint64_t first, uint64_t end,
 {
     for (const struct extent *part = copy->parts; part < copy->parts + copy->part_count; part++) {
         uint64_t from = MAX(first, part->file_block), to = MIN(end, extent_end(part));
-        if (from < to)
+        if (from < to && part->state != EXTENT_HOLE)
             pieces[count++] =
                 (struct data_piece){part->volume_block + (from - part->file_block), to - from,
                                     copy->buffer + (from - copy->first_block) * BLOCK_BYTES};
@@ -316,13 +337,15 @@ static int end_pending(struct open_inode *open, struct inode *inode)
 int copy_on_write(struct inode *inode, struct open_inode *open, const struct copy_patch *patch,
                   uint64_t size, uint64_t *end)
 {
-    struct copy copy = {.inode = inode, .volume = inode->volume, .patch = patch};
+    struct copy copy = {
+        .inode = inode, .volume = inode->volume, .patch = patch, .fills_holes = patch->fills_holes};
     if (open != NULL) // on a full volume, one may be in place in an extent that keeps its flag
         open_inode_end_writes(open);
     int result = end_pending(open, inode);
     if (result == 0)
         result = run_copy(&copy, COPY_PARTS_MAX, size, end);
-    if (result == -ERROR_JOURNAL_FULL && copy.part_count > 1)
+    copy.fills_holes = false;
+    if ((result == -ERROR_JOURNAL_FULL || result == -EDQUOT) && copy.part_count > 1)
         result = run_copy(&copy, 1, size, end);
     if (result != 0)
         return result;
@@ -332,6 +355,25 @@ int copy_on_write(struct inode *inode, struct open_inode *open, const struct cop
     if (open != NULL)
         open_inode_note_aside(open);
     return 0;
+}
+
+bool copy_on_write_should_fill(struct inode *inode, struct open_inode *open, uint64_t block)
+{
+    uint64_t end = unit_of(block) + COPY_UNIT_BLOCKS, hole_blocks = 0;
+    struct extent run;
+    open->filling_cost -= open->filling_cost > 0;
+    if (!inode_has_map_tree(inode) || end > inode_size(inode) / BLOCK_BYTES ||
+        open->filling_cost > FILLING_COST_MAX)
+        return false;
+    for (uint64_t at = unit_of(block); at < end; at = extent_end(&run)) {
+        if (file_map_lookup(inode, open, at, &run) != 0 ||
+            (run.state != EXTENT_HOLE && !run.is_shared))
+            return false;
+        hole_blocks += run.is_shared ? 0 : MIN(run.block_count, end - at);
+    }
+    bool fills = hole_blocks > 0 && hole_blocks <= COPY_UNIT_BLOCKS / 2;
+    open->filling_cost += fills ? COPIES_OF_A_FILLING : 0;
+    return fills;
 }
 
 // --- pending copies ------------------------------------------------------------------------------

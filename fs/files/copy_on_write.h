@@ -34,7 +34,11 @@ struct copy_patch {
     uint64_t offset; // in a shared extent
     uint64_t length;
     const uint8_t *data; // NULL: zeros
+    bool fills_holes;    // of its first unit, with zeros; only for copy_on_write
 };
+// Whether a write to the shared `block` should do that. Small discards would otherwise split the
+// units of a disk for good. It cannot be a pending copy, so few writes are told to.
+bool copy_on_write_should_fill(struct inode *inode, struct open_inode *open, uint64_t block);
 // Puts the patch into the file, or as much of it as goes at once: `*end` is the offset behind. What
 // stands behind `size`, the file's, becomes zeros. `open` may be NULL. 0; -ENOSPC and other errors
 // with nothing done.
@@ -50,6 +54,7 @@ struct copy {
     uint64_t first_block, end_block;     // of the file: what is copied
     struct extent parts[COPY_PARTS_MAX]; // the shared extents there
     unsigned part_count;
+    bool fills_holes;    // which are then among the parts
     struct extent spare; // where to; its places are those of spare blocks
     uint8_t *buffer;     // NULL: the patch has all of the data
 };

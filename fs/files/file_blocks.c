@@ -88,6 +88,20 @@ int file_blocks_allocate_ahead(struct inode *inode, uint64_t file_block, uint64_
     return allocate_at(inode, file_block, block_count, true, allocated);
 }
 
+int file_blocks_allocate_long(struct inode *inode, uint64_t file_block, uint64_t least,
+                              uint64_t block_count, uint64_t *allocated)
+{
+    struct allocation allocation = {
+        .inode = inode,
+        .file_block = file_block,
+        .least = least,
+        .block_count = block_count,
+        .is_optional = true,
+    };
+    int result = file_map_goal(inode, file_block, &allocation.goal);
+    return result != 0 ? result : allocate(&allocation, allocated);
+}
+
 int file_blocks_allocate_spare(struct inode *inode, uint64_t block_count, uint64_t goal,
                                uint64_t room)
 {
@@ -351,13 +365,32 @@ static int remove_what_fits(struct remover *remover)
     return result == -ENOSPC && is_in_use ? put_aside(remover) : result;
 }
 
-int file_blocks_remove_some(struct inode *inode, uint64_t file_block, uint64_t block_count,
-                            bool *has_more)
+static int remove_runs(struct removal_step *step)
 {
-    struct remover remover = {inode, file_block, file_block + block_count,
-                              .step_max = EXTENT_MAP_STEP_MAX};
-    int result = remove_what_fits(&remover);
-    *has_more = remover.has_more;
+    struct inode *inode = step->inode;
+    bool is_in_map =
+        inode_has_map_tree(inode) && step->plan.runs[0].file_block < EXTENT_FILE_BLOCKS;
+    struct transaction t;
+    transaction_init(&t, inode->volume, inode->number);
+    allocator_allow_margin(&t.space);
+    allocator_want_free(&t.space, step->plan.runs[0].volume_block);
+    // One of them may lose its front, which is two changes.
+    transaction_add_cost(
+        &t, tree_change_cost(is_in_map ? &inode->map : &inode->tree, step->plan.count + 1));
+    add_cost(&t, &step->plan);
+    return transaction_run(&t, change_removal, step);
+}
+
+int file_blocks_remove_runs(struct inode *inode, struct extent_removal *removal)
+{
+    struct removal_step step = {.inode = inode, .plan = *removal};
+    int result;
+    step.plan.has_more = false;
+    while (((result = remove_runs(&step)) == -ERROR_JOURNAL_FULL || result == -ENOSPC) &&
+           step.plan.count > 1)
+        step.plan.count /= 2;
+    if (result == 0)
+        *removal = step.applied;
     return result;
 }
 

@@ -17,6 +17,10 @@ int file_blocks_allocate(struct inode *inode, uint64_t file_block, uint64_t bloc
 int file_blocks_allocate_ahead(struct inode *inode, uint64_t file_block, uint64_t block_count,
                                uint64_t *allocated);
 
+// The same for a run of at least `least` blocks. A few groups are tried, each for a short time.
+int file_blocks_allocate_long(struct inode *inode, uint64_t file_block, uint64_t least,
+                              uint64_t block_count, uint64_t *allocated);
+
 // The same for spare blocks, all in one run near `goal` (0: anywhere), where at least `room` blocks
 // are free. -ENOSPC if there is no such run.
 int file_blocks_allocate_spare(struct inode *inode, uint64_t block_count, uint64_t goal,
@@ -33,13 +37,14 @@ int file_blocks_discard(struct inode *inode, uint64_t file_block, uint64_t block
 // The same of all that the inode owns besides (FORMAT_FILE_SPARE_BLOCK on), and its debts are paid.
 // Costs little if there is nothing.
 int file_blocks_remove_aside(struct inode *inode);
-// As file_blocks_remove, but one transaction of it; `*has_more` says whether to go on.
-int file_blocks_remove_some(struct inode *inode, uint64_t file_block, uint64_t block_count,
-                            bool *has_more);
+// One transaction for the first runs of `removal`, which lie anywhere in one of the inode's trees
+// and in one group, and are counted (rule 93). It becomes what was removed; `has_more` then says
+// that the front of its last run is left. -ENOSPC: not even the first could be.
+int file_blocks_remove_runs(struct inode *inode, struct extent_removal *removal);
 
-// The same inside a transaction that does something else, too. Plans at most `step_max` runs (fewer
-// if so many groups cannot be locked together; removal->has_more says so) and adds what they cost.
-// -ERROR_JOURNAL_FULL if debts must be paid first.
+// A removal inside a transaction that does something else, too. Plans at most `step_max` runs
+// (fewer if so many groups cannot be locked together; removal->has_more says so) and adds what they
+// cost. -ERROR_JOURNAL_FULL if debts must be paid first.
 int file_blocks_plan_removal(struct transaction *t, struct inode *inode, uint64_t file_block,
                              uint64_t block_count, unsigned step_max,
                              struct extent_removal *removal);

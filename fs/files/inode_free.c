@@ -8,7 +8,6 @@
 #include "base/runtime/coroutine.h"
 #include "base/sabotage.h"
 #include "fs/files/file_blocks.h"
-#include "fs/files/map_debts.h"
 #include "fs/files/map_free.h"
 #include "fs/files/room_file.h"
 #include "fs/locks/lock_set.h"
@@ -236,15 +235,6 @@ static int is_on_list(struct inode *inode, bool *is_there)
     return result;
 }
 
-// Unless debts are left. `aside_result` is returned if all goes well.
-static int free_map_tree(struct inode *inode, int aside_result)
-{
-    int result = map_debts_pay_all(inode);
-    if (result == 0)
-        result = map_free(inode);
-    return result != 0 ? result : aside_result;
-}
-
 int inode_free(struct inode *inode)
 {
     CHECK(inode_link_count(inode) == 0);
@@ -258,9 +248,9 @@ int inode_free(struct inode *inode)
     }
     result = remove_xattrs(inode);
     if (result == 0)
+        result = map_free(inode);
+    if (result == 0)
         result = file_blocks_remove_aside(inode);
-    if (result == 0 || result == -ENOSPC)
-        result = free_map_tree(inode, result);
     if (result == 0)
         result = free_with_list(inode);
     // What is freed on the way may give the rest the nodes that it lacks.

@@ -1,185 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-// Each step of a payment asks again whether the node has other owners, since they can go at any
-// time. They cannot come back.
-//
-//   it has    the next runs get an owner more ─► all have: the node gets one less
-//   it has not    the runs paid so far get one less ─► none is left: the node is freed
 #include "fs/files/map_debts.h"
 
 #include <errno.h>
-#include <sys/param.h>
 
-#include "base/error.h"
-#include "base/runtime/coroutine.h"
 #include "base/sabotage.h"
+#include "fs/files/debt_batch.h"
 #include "fs/structures/map_tree.h"
 #include "fs/structures/transaction.h"
-#include "fs/volume/volume.h"
-#include "fs/volume/volume_look.h"
-#include "journal/journal.h"
-
-// What the count of one run costs in a reference tree of two levels.
-enum { RUN_CREDITS = 32 };
-
-struct payment {
-    struct inode *inode;
-    struct format_debt debt;
-    struct format_map_runs runs; // of its node
-    unsigned run_count;          // that one transaction may change
-};
-
-// --- the oldest debt -----------------------------------------------------------------------------
-
-static const char *decode_runs(struct payment *payment, const struct tree_block_disk *disk)
-{
-    struct volume *volume = payment->inode->volume;
-    struct format_node node;
-    const char *reason = NULL;
-    if (format_node_open(&node, disk->area, sizeof(disk->area), &reason) != 0)
-        return reason;
-    if (format_map_runs(&node, &volume->geometry, &payment->runs, &reason) != 0) {
-        volume_look(volume); // one may be in a new group
-        if (format_map_runs(&node, &volume->geometry, &payment->runs, &reason) != 0)
-            return reason;
-    }
-    return payment->debt.paid_blocks > payment->runs.block_count ? "a debt is overpaid" : NULL;
-}
-
-static int load(struct payment *payment, struct inode *inode)
-{
-    struct cache *cache = inode->volume->cache;
-    struct cache_block *block;
-    payment->inode = inode;
-    payment->run_count =
-        MIN(MAP_DEBTS_STEP_MAX, journal_credits_max(inode->volume->journal) / RUN_CREDITS);
-    int result = map_tree_oldest_debt(inode, &payment->debt);
-    if (result != 0)
-        return result;
-    struct cache_identity identity = {payment->debt.node, inode->number, BLOCK_TYPE_TREE_NODE,
-                                      inode->map.lock, .is_shared = true};
-    result = cache_read(cache, &identity, &block);
-    if (result != 0)
-        return result;
-    const char *reason = decode_runs(payment, (const struct tree_block_disk *)block->bytes);
-    cache_put(block);
-    if (reason == NULL)
-        return 0;
-    return cache_report_damage(cache, -ERROR_CORRUPT_TREE, "block %llu of owner %llu: %s",
-                               (unsigned long long)identity.address,
-                               (unsigned long long)inode->number, reason);
-}
-
-// The run that has block `*offset` of all runs, and the offset in it.
-static unsigned run_at(const struct format_map_runs *runs, uint64_t *offset)
-{
-    unsigned index = 0;
-    while (index < runs->count && *offset >= runs->all[index].block_count)
-        *offset -= runs->all[index++].block_count;
-    return index;
-}
-
-static void list_next(const struct payment *payment, struct counted_blocks *blocks)
-{
-    uint64_t offset = payment->debt.paid_blocks;
-    blocks->all[0] = payment->debt.node;
-    blocks->count = 1;
-    for (unsigned i = run_at(&payment->runs, &offset);
-         i < payment->runs.count && blocks->count <= payment->run_count; i++, offset = 0)
-        blocks->all[blocks->count++] = payment->runs.all[i].start_block + offset;
-}
-
-int map_debts_look_ahead(struct inode *inode, struct counted_blocks *blocks)
-{
-    struct payment payment;
-    int result = load(&payment, inode);
-    if (result == 0)
-        list_next(&payment, blocks);
-    return result;
-}
-
-// --- paying --------------------------------------------------------------------------------------
-
-static int raise_next(struct transaction *t, const struct format_map_runs *runs, uint64_t *paid)
-{
-    uint64_t offset = *paid, done = 0;
-    const struct format_map_run *run = &runs->all[run_at(runs, &offset)];
-    int result = allocator_share(&t->space, t->handle, run->start_block + offset,
-                                 run->block_count - offset, &done);
-    *paid += done;
-    return result;
-}
-
-static int lower_last(struct transaction *t, const struct format_map_runs *runs, uint64_t *paid)
-{
-    uint64_t offset = *paid - 1, done = 0;
-    const struct format_map_run *run = &runs->all[run_at(runs, &offset)];
-    int result = allocator_give_up(&t->space, t->handle, run->start_block, offset + 1, &done);
-    *paid -= done;
-    return result;
-}
-
-static int end_debt(struct transaction *t, const struct payment *payment, bool has_other)
-{
-    uint64_t node = payment->debt.node, done;
-    if (!has_other)
-        cache_forget_shared(t->volume->cache, node, payment->inode->number);
-    int result = has_other ? allocator_give_up(&t->space, t->handle, node, 1, &done)
-                           : allocator_free_node(&t->space, t->handle, node);
-    return result != 0 ? result : map_tree_remove_debt(payment->inode, t->handle, &payment->debt);
-}
-
-static int change_counts(struct transaction *t, void *context)
-{
-    const struct payment *payment = context;
-    struct format_debt debt = payment->debt;
-    bool has_other = false;
-    transaction_change_inode(t, payment->inode);
-    int result = allocator_has_other_owner(&t->space, debt.node, &has_other);
-    uint64_t goal = has_other ? payment->runs.block_count : 0;
-    for (unsigned i = 0; result == 0 && i < payment->run_count; i++) {
-        if (debt.paid_blocks == goal || (!has_other && SABOTAGE(map_debt_paid_twice)))
-            return end_debt(t, payment, has_other);
-        result = has_other ? raise_next(t, &payment->runs, &debt.paid_blocks)
-                           : lower_last(t, &payment->runs, &debt.paid_blocks);
-    }
-    return result != 0 ? result : map_tree_update_debt(payment->inode, t->handle, &debt);
-}
-
-static int pay(struct payment *payment)
-{
-    struct inode *inode = payment->inode;
-    struct counted_blocks blocks;
-    struct transaction t;
-    transaction_init(&t, inode->volume, inode->number);
-    list_next(payment, &blocks);
-    for (unsigned i = 0; i < blocks.count && i <= payment->run_count; i++) {
-        if (!allocator_want_free(&t.space, blocks.all[i]))
-            payment->run_count = i - 1;
-    }
-    allocator_allow_margin(&t.space);
-    allocator_want_sharing(&t.space, payment->run_count);
-    transaction_add_space_changes(&t, payment->run_count + 1);
-    transaction_add_cost(&t, tree_change_cost(&inode->tree, 1));
-    return transaction_run(&t, change_counts, payment);
-}
-
-int map_debts_pay_some(struct inode *inode)
-{
-    struct payment payment;
-    int result = load(&payment, inode);
-    if (result != 0)
-        return result;
-    while (((result = pay(&payment)) == -ERROR_JOURNAL_FULL || result == -ENOSPC) &&
-           payment.run_count > 1)
-        payment.run_count /= 2;
-    return result;
-}
 
 int map_debts_pay_all(struct inode *inode)
 {
-    int result;
-    while ((result = map_debts_pay_some(inode)) == 0)
-        coroutine_pause(inode->volume->scheduler);
+    struct debt_batch batch = {.phase = DEBTS_GATHERING};
+    bool had_debts = true;
+    int result = -ENOENT;
+    while (result == -ENOENT && had_debts) {
+        while ((result = debt_batch_step(&batch, inode)) == 0)
+            transaction_pause(inode->volume);
+        had_debts = batch.debt_count > 0;
+        debt_batch_end(&batch);
+    }
     return result == -ENOENT ? 0 : result;
 }
 

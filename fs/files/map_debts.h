@@ -10,18 +10,8 @@
 
 #include "fs/structures/extent_map.h"
 
-enum { MAP_DEBTS_STEP_MAX = 32 }; // runs of one transaction
-
-// One transaction for the oldest debt. 0; -ENOENT: there is none; -ENOSPC and other errors.
-int map_debts_pay_some(struct inode *inode);
+// 0; -ENOSPC and other errors.
 int map_debts_pay_all(struct inode *inode);
-
-// The blocks whose counts the next map_debts_pay_some will look at, most likely; -ENOENT.
-struct counted_blocks {
-    uint64_t all[MAP_DEBTS_STEP_MAX + 1];
-    unsigned count;
-};
-int map_debts_look_ahead(struct inode *inode, struct counted_blocks *blocks);
 
 // Whether the groups count this file as an owner of `run`, a shared or a past extent.
 int map_debts_is_counted(struct inode *inode, const struct extent *run, bool *is_counted);

@@ -2,13 +2,18 @@
 #include "fs/files/map_free.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "base/error.h"
 #include "base/sabotage.h"
-#include "fs/files/file_blocks.h"
+#include "fs/files/extent_sweep.h"
+#include "fs/files/map_debts.h"
 #include "fs/structures/map_tree.h"
+#include "fs/structures/transaction.h"
 #include "fs/volume/volume.h"
+
+enum { WINDOW_NODES = 128 };
 
 static void begin(struct transaction *t, struct inode *inode)
 {
@@ -109,9 +114,14 @@ static int change_owners(struct transaction *t, void *context)
     return result != 0 ? result : tree_cut_shared(map, t->handle, key);
 }
 
+// The node is sought again, because its neighbours have gone meanwhile.
 static int leave_or_take_over(struct parting *parting)
 {
     struct transaction t;
+    int result =
+        map_tree_find(parting->inode, parting->node.end_block - 1, MAP_CHILD_MARKS, &parting->node);
+    if (result != 0 || parting->node.marks == 0)
+        return result;
     begin(&t, parting->inode);
     allocator_want_free(&t.space, parting->node.address);
     allocator_want_sharing(&t.space, 1);
@@ -120,56 +130,98 @@ static int leave_or_take_over(struct parting *parting)
     return transaction_run(&t, change_owners, parting);
 }
 
-static int empty_leaf(struct inode *inode, const struct map_node *leaf)
+// The next subtrees that are shared, and private leaves between them.
+struct window {
+    uint64_t first, end;
+    struct map_node shared[WINDOW_NODES];
+    unsigned shared_count;
+    bool has_freed; // in this pass over the map
+};
+
+static int open_window(struct inode *inode, struct window *window)
 {
-    struct tree_key first, last;
-    struct extent extent;
-    int result = tree_leaf_keys(&inode->map, map_tree_key(leaf->first_block), &first, &last);
-    if (result != 0)
-        return result;
-    if (first.kind != ITEM_EXTENT || last.kind != ITEM_EXTENT || last.major >= EXTENT_FILE_BLOCKS)
-        return cache_report_damage(inode->volume->cache, -ERROR_CORRUPT_INODE,
-                                   "inode %llu: unexpected item in an extent map",
-                                   (unsigned long long)inode->number);
-    result = extent_map_find(inode, last.major, &extent);
-    return result != 0 ? result
-                       : file_blocks_remove(inode, first.major, extent_end(&extent) - first.major);
+    window->end = window->first;
+    window->shared_count = 0;
+    for (unsigned i = 0; i < WINDOW_NODES && window->end < EXTENT_FILE_BLOCKS; i++) {
+        struct map_node *node = &window->shared[window->shared_count];
+        int result = map_tree_find(inode, window->end, MAP_CHILD_MARKS, node);
+        if (result != 0)
+            return result;
+        window->end = node->end_block;
+        window->shared_count += node->marks != 0;
+    }
+    return 0;
 }
 
-// What lacks a node is passed over, because the rest may free one (rule 89).
-static int free_in_one_pass(struct inode *inode, bool *has_freed)
+static int by_address(const void *a, const void *b)
 {
-    *has_freed = false;
-    for (uint64_t end = EXTENT_FILE_BLOCKS; end > 0 && !tree_is_empty(&inode->map);) {
-        struct parting parting = {.inode = inode};
-        int result = map_tree_find(inode, end - 1, MAP_CHILD_MARKS, &parting.node);
-        if (result == 0)
-            result = parting.node.marks != 0 ? leave_or_take_over(&parting)
-                                             : empty_leaf(inode, &parting.node);
-        if (result == -ENOSPC)
-            end = parting.node.first_block;
-        else if (result != 0)
+    const struct map_node *x = a, *y = b;
+    return x->address < y->address ? -1 : x->address > y->address;
+}
+
+// -ENOSPC if none of them could be done.
+static int part_with_shared(struct inode *inode, struct window *window)
+{
+    int outcome = -ENOSPC;
+    qsort(window->shared, window->shared_count, sizeof(window->shared[0]), by_address);
+    for (unsigned i = 0; i < window->shared_count; i++) {
+        int result = leave_or_take_over(&(struct parting){inode, window->shared[i]});
+        if (result != 0 && result != -ENOSPC)
             return result;
-        *has_freed |= result == 0;
+        outcome = result == 0 ? 0 : outcome;
         transaction_pause(inode->volume);
     }
-    return tree_is_empty(&inode->map) ? 0 : -ENOSPC;
+    return outcome;
+}
+
+// Once no shared node is left in the window, its extents go. A node that cannot go for lack of
+// space is passed over, because the rest may free some (rule 89).
+static int free_in_window(struct inode *inode, struct window *window)
+{
+    uint64_t first = window->first, end = window->end;
+    int result = part_with_shared(inode, window);
+    window->has_freed |= result == 0;
+    if (result != -ENOSPC)
+        return result;
+    window->first = end;
+    for (unsigned i = 0; i < window->shared_count; i++) {
+        end = MIN(end, window->shared[i].first_block);
+        window->first = MIN(window->first, window->shared[i].end_block);
+    }
+    result = extent_sweep_all(inode, first, end, &window->has_freed);
+    return result == -ENOSPC ? 0 : result;
+}
+
+static int free_in_one_pass(struct inode *inode, bool *has_freed)
+{
+    struct window window = {.first = 0};
+    int result = 0;
+    while (result == 0 && window.first < EXTENT_FILE_BLOCKS) {
+        result = open_window(inode, &window);
+        if (result == 0)
+            result = free_in_window(inode, &window);
+    }
+    *has_freed = window.has_freed;
+    return result != 0 || tree_is_empty(&inode->map) ? result : -ENOSPC;
 }
 
 int map_free(struct inode *inode)
 {
     struct transaction t;
-    if (tree_is_empty(&inode->map))
-        return 0;
+    bool has_freed = false;
+    int result = map_debts_pay_all(inode);
+    if (result != 0 || tree_is_empty(&inode->map))
+        return result;
+    result = extent_sweep_all(inode, FORMAT_FILE_PAST_BLOCK, FORMAT_FILE_BLOCKS_END, &has_freed);
     begin(&t, inode);
-    int result = map_tree_is_dying(inode) ? 0 : transaction_run(&t, change_to_dying, inode);
+    if (result == 0 || result == -ENOSPC)
+        result = map_tree_is_dying(inode) ? 0 : transaction_run(&t, change_to_dying, inode);
     while (result == 0 && map_tree_released_end(inode) < EXTENT_FILE_BLOCKS) {
         result = release_some(inode, map_tree_released_end(inode));
         transaction_pause(inode->volume);
     }
     if (result != 0)
         return result;
-    bool has_freed;
     while ((result = free_in_one_pass(inode, &has_freed)) == -ENOSPC && has_freed)
         continue;
     return result;

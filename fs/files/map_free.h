@@ -5,6 +5,6 @@
 
 struct inode;
 
-// The inode has no debts, and LOCK_INODE is held EXCLUSIVE. Does nothing without a map tree.
+// Pays its debts first. LOCK_INODE is held EXCLUSIVE. Does nothing without a map tree.
 // -ENOSPC if something is left because a reference tree lacks a node. Waits.
 int map_free(struct inode *inode);

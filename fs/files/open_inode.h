@@ -86,6 +86,7 @@ struct open_inode {
     bool has_written;       // since this node got LOCK_INODE: the intent flag is its own
     struct spare_batch spare_batch;
     struct map_debt map_debt;
+    unsigned filling_cost; // of copy_on_write_should_fill
 
     struct block_ranges block_ranges; // of writes under way in the core
     unsigned writes_in_flight;        // of these, the ones that hold no lock

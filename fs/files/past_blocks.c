@@ -10,16 +10,17 @@
 #include "base/memory.h"
 #include "base/sabotage.h"
 #include "fs/allocator/allocator_usage.h"
-#include "fs/files/file_blocks.h"
+#include "fs/files/debt_batch.h"
+#include "fs/files/extent_sweep.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/live_inode.h"
-#include "fs/files/map_debts.h"
 #include "fs/files/open_inode.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
 #include "fs/structures/map_tree.h"
+#include "fs/structures/transaction.h"
 #include "fs/volume/volume.h"
 
 enum {
@@ -29,7 +30,12 @@ enum {
 
 struct job {
     uint64_t number;
-    struct counted_blocks next; // of its next step; none: it has not looked yet, or is done
+    // A batch of each in turn.
+    struct debt_batch debts;
+    struct extent_sweep sweep;
+    bool is_sweeping;
+    bool has_paid, lacks_space; // the last batch of debts
+    bool has_begun;
     UT_hash_handle by_number;
     TAILQ_ENTRY(job) link;
 };
@@ -83,58 +89,66 @@ static void note_returned(struct open_inode *open, struct inode *inode)
     open->unread_past_end = result == 0 ? MIN(end, open->unread_past_end) : 0;
 }
 
-static int return_some(struct open_inode *open, struct inode *inode, uint64_t end)
+static int sweep_some(struct job *job, struct open_inode *open, struct inode *inode)
 {
-    bool has_more;
-    int result = wait_for_readers(open, inode, &end);
-    uint64_t count = end - FORMAT_FILE_PAST_BLOCK;
+    uint64_t end;
+    int result = find_due_end(inode, &end);
+    if (result != 0 || end == FORMAT_FILE_PAST_BLOCK)
+        return result != 0 ? result : -ENOENT;
+    result = wait_for_readers(open, inode, &end);
     if (result == 0)
-        result = file_blocks_remove_some(inode, FORMAT_FILE_PAST_BLOCK, count, &has_more);
-    if (result == -ENOSPC) // the others may free the node that the last one lacks
-        result = file_blocks_remove(inode, FORMAT_FILE_PAST_BLOCK, count);
+        result = extent_sweep_step(&job->sweep, inode, FORMAT_FILE_PAST_BLOCK, end);
     note_returned(open, inode);
     return result;
 }
 
-// -ENOENT: nothing is left.
-static int step(struct open_inode *open, struct inode *inode)
+static void job_end(struct job *job)
 {
-    uint64_t end;
-    int result = find_due_end(inode, &end);
-    if (result != 0)
+    debt_batch_end(&job->debts);
+    extent_sweep_end(&job->sweep);
+}
+
+// Either batch may free the node that the other lacks, so the work ends when neither gets on.
+static int step_in_turn(struct job *job, struct open_inode *open, struct inode *inode)
+{
+    int result;
+    if (!job->is_sweeping) {
+        result = debt_batch_step(&job->debts, inode);
+        if (result != -ENOENT && result != -ENOSPC)
+            return result;
+        job->has_paid = job->debts.next > 0;
+        job->lacks_space = result == -ENOSPC;
+        job->is_sweeping = true;
+    }
+    result = sweep_some(job, open, inode);
+    if (result != -ENOENT)
         return result;
-    inode->is_tidying = true;
-    result =
-        end > FORMAT_FILE_PAST_BLOCK ? return_some(open, inode, end) : map_debts_pay_some(inode);
-    if (result == -ENOSPC && end > FORMAT_FILE_PAST_BLOCK && map_debts_pay_some(inode) == 0)
+    const struct extent_sweep *sweep = &job->sweep;
+    if (job->has_paid || sweep->has_removed || (sweep->count > 0 && !sweep->lacks_space))
         result = 0;
+    else if (job->lacks_space || sweep->lacks_space)
+        result = -ENOSPC;
+    job_end(job);
+    job->is_sweeping = false;
+    return result;
+}
+
+// -ENOENT: nothing is left.
+static int step(struct job *job, struct open_inode *open, struct inode *inode)
+{
+    inode->is_tidying = job->has_begun = true;
+    int result = step_in_turn(job, open, inode);
     inode->is_tidying = false;
     return result;
 }
 
-static int look_ahead(const struct open_inode *open, struct inode *inode,
-                      struct counted_blocks *next)
-{
-    struct extent_removal plan;
-    uint64_t end;
-    next->count = 0;
-    int result = find_due_end(inode, &end);
-    if (result != 0 || end == FORMAT_FILE_PAST_BLOCK)
-        return result != 0 ? result : map_debts_look_ahead(inode, next);
-    if (open != NULL && open->unread_past_end > FORMAT_FILE_PAST_BLOCK)
-        end = MIN(end, open->unread_past_end);
-    result = extent_map_plan_removal(inode, FORMAT_FILE_PAST_BLOCK, end - FORMAT_FILE_PAST_BLOCK,
-                                     EXTENT_MAP_STEP_MAX, &plan);
-    for (unsigned i = 0; result == 0 && i < plan.count; i++)
-        next->all[next->count++] = plan.runs[i].volume_block + plan.runs[i].block_count - 1;
-    return result == 0 && plan.count == 0 ? -ENOENT : result;
-}
-
 int past_blocks_return(struct open_inode *open, struct inode *inode)
 {
+    struct job job = {.number = inode->number};
     int result = 0;
-    for (unsigned i = 0; i < LOCKED_STEPS_MAX && (result = step(open, inode)) == 0; i++)
+    for (unsigned i = 0; i < LOCKED_STEPS_MAX && (result = step(&job, open, inode)) == 0; i++)
         coroutine_pause(inode->volume->scheduler);
+    job_end(&job);
     if (result == 0)
         past_blocks_start(inode->volume, inode->number);
     return result == -ENOENT ? 0 : result;
@@ -150,13 +164,18 @@ int past_blocks_or_spare_exist(struct inode *inode)
 // --- one slice -----------------------------------------------------------------------------------
 
 // An error is left for the step to meet.
-static void fetch_counts(struct volume *volume, const struct counted_blocks *blocks)
+static void fetch_counts(struct volume *volume, const struct job *job)
 {
+    struct counted_blocks blocks;
     uint64_t shared;
-    if (blocks->count == 0 || freeze_enter(volume->freeze) != 0)
+    if (job->is_sweeping)
+        extent_sweep_look_ahead(&job->sweep, &volume->geometry, &blocks);
+    else
+        debt_batch_look_ahead(&job->debts, &volume->geometry, &blocks);
+    if (blocks.count == 0 || freeze_enter(volume->freeze) != 0)
         return;
-    for (unsigned i = 0; i < blocks->count; i++)
-        allocator_count_shared(volume, blocks->all[i], 1, &shared);
+    for (unsigned i = 0; i < blocks.count; i++)
+        allocator_count_shared(volume, blocks.all[i], 1, &shared);
     freeze_leave(volume->freeze);
 }
 
@@ -168,16 +187,12 @@ static int run_slice(struct volume *volume, struct job *job)
     int result = live_inode_acquire(&inode, &set, volume, job->number, LOCK_EXCLUSIVE);
     if (result != 0)
         return result;
-    struct open_inode *open = open_inode_find(volume, job->number);
-    if (job->next.count > 0)
-        result = step(open, &inode);
-    if (result == 0)
-        result = look_ahead(open, &inode, &job->next);
+    result = step(job, open_inode_find(volume, job->number), &inode);
     live_inode_release(&inode, &set);
     if (result != 0)
         return result;
     transaction_pause(volume);
-    fetch_counts(volume, &job->next);
+    fetch_counts(volume, job);
     return 0;
 }
 
@@ -187,6 +202,7 @@ int past_blocks_return_unlocked(struct volume *volume, uint64_t number)
     int result = transaction_check_writable(volume);
     while (result == 0)
         result = run_slice(volume, &job);
+    job_end(&job);
     return result == -ENOENT ? 0 : result;
 }
 
@@ -196,7 +212,7 @@ int past_blocks_return_unlocked(struct volume *volume, uint64_t number)
 static bool may_continue(const struct past_blocks *past, const struct job *job)
 {
     struct cluster_lock *lock = cluster_lock_get(past->volume->locks, lock_name_inode(job->number));
-    bool is_here = cluster_lock_is_cached(lock, job->next.count > 0 ? LOCK_SHARED : LOCK_EXCLUSIVE);
+    bool is_here = cluster_lock_is_cached(lock, job->has_begun ? LOCK_SHARED : LOCK_EXCLUSIVE);
     cluster_lock_put(lock);
     return is_here && !past->is_stopping && transaction_check_writable(past->volume) == 0;
 }
@@ -212,6 +228,7 @@ static void work(void *argument)
             continue;
         }
         HASH_DELETE(by_number, past->jobs, job);
+        job_end(job);
         free(job);
         coroutine_pause_in_loop(past->volume->scheduler, i);
     }

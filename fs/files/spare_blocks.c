@@ -78,7 +78,11 @@ int spare_blocks_provide(struct inode *inode, uint64_t wanted, struct extent *sp
     int result = spare_blocks_find(inode, spare);
     if (result != -ENOENT)
         return result;
-    result = file_blocks_allocate(inode, first_unreserved(inode), wanted, &allocated);
+    uint64_t first = first_unreserved(inode);
+    result =
+        file_blocks_allocate_long(inode, first, MIN(wanted, COPY_UNIT_BLOCKS), wanted, &allocated);
+    if (result == -ENOSPC)
+        result = file_blocks_allocate(inode, first, wanted, &allocated);
     return result != 0 ? result : spare_blocks_find(inode, spare);
 }
 
@@ -93,21 +97,31 @@ static uint64_t next_batch(struct open_inode *open)
     return open->spare_batch.block_count;
 }
 
-// 0 if it got any. One allocation stays inside a group, and a small volume has small groups.
+// How many blocks it got, in runs of at least `least`. One allocation stays inside a group, and a
+// small volume has small groups.
+static uint64_t allocate_runs(struct inode *inode, uint64_t first, uint64_t least, uint64_t wanted)
+{
+    uint64_t done = 0, allocated;
+    for (unsigned runs = 0; done + least <= wanted && runs < BATCH_RUNS_MAX; runs++) {
+        if (file_blocks_allocate_long(inode, first + done, least, wanted - done, &allocated) != 0)
+            break;
+        done += allocated;
+    }
+    return done;
+}
+
+// 0 if it got any. Runs that are shorter than a unit of copying come last.
 static int allocate_batch(struct inode *inode, struct open_inode *open, uint64_t first,
                           bool is_needed)
 {
-    uint64_t wanted = next_batch(open), done = 0;
-    for (unsigned runs = 0; done < wanted && runs < BATCH_RUNS_MAX; runs++) {
-        uint64_t allocated;
-        int result = is_needed && done == 0 ? file_blocks_allocate(inode, first, wanted, &allocated)
-                                            : file_blocks_allocate_ahead(inode, first + done,
-                                                                         wanted - done, &allocated);
+    uint64_t wanted = next_batch(open), allocated;
+    if (allocate_runs(inode, first, COPY_UNIT_BLOCKS, wanted) == 0) {
+        int result = is_needed ? file_blocks_allocate(inode, first, wanted, &allocated) : -ENOSPC;
         if (result != 0)
-            return done == 0 ? result : 0;
-        open_inode_note_aside(open);
-        done += allocated;
+            return result;
+        allocate_runs(inode, first + allocated, 1, wanted - allocated);
     }
+    open_inode_note_aside(open);
     return 0;
 }
 

@@ -23,7 +23,7 @@ int spare_blocks_provide_batch(struct inode *inode, struct open_inode *open, str
 // its commit. Returns the ticket that the caller should commit after it has released the lock, or
 // 0.
 uint64_t spare_blocks_provide_early(struct inode *inode, struct open_inode *open);
-// Gives up `spare`, which spare_blocks_find has found and which is too short. False: it stays,
+// Gives up `spare`, the front or all of what spare_blocks_find has found. False: it stays,
 // because the volume may have nothing better.
 bool spare_blocks_pass_over(struct inode *inode, const struct extent *spare);
 // A write is going to use `spare`: it owes the commit of that batch.

@@ -612,6 +612,11 @@ static inline uint64_t geometry_ag_first_block(const struct geometry *g, uint32_
 {
     return g->ag_base_block + ((uint64_t)ag << g->ag_block_shift);
 }
+// Of two blocks that lie in groups.
+static inline bool geometry_is_same_ag(const struct geometry *g, uint64_t a, uint64_t b)
+{
+    return ((a - g->ag_base_block) ^ (b - g->ag_base_block)) >> g->ag_block_shift == 0;
+}
 // Blocks of group `ag`, its header included; the last group may be shorter.
 uint64_t geometry_ag_block_count(const struct geometry *g, uint32_t ag);
 // The group that holds `block`; false if it lies in none.

@@ -20,6 +20,7 @@
 #include "fs/files/map_clone.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/past_blocks.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
 #include "fs/operations/clone_group.h"
@@ -323,6 +324,17 @@ static int clone_all(struct group *group)
     return result != 0 ? result : written;
 }
 
+// Snapshots may follow each other more quickly than the timer returns what they keep.
+static void tidy_sources(const struct group *group)
+{
+    for (size_t i = 0; i < group->count; i++) {
+        const struct open_inode *open = open_inode_find(group->volume, group->pairs[i].from);
+        if (open != NULL && open->has_aside)
+            past_blocks_start(group->volume, open->number);
+        coroutine_pause_in_loop(group->volume->scheduler, i);
+    }
+}
+
 int operation_clone_group(struct volume *volume, const struct clone_pair *pairs, size_t count)
 {
     struct group group = {.volume = volume, .pairs = pairs, .count = count};
@@ -346,6 +358,7 @@ int operation_clone_group(struct volume *volume, const struct clone_pair *pairs,
     if (result == 0)
         result = clone_all(&group);
     inode_locks_release(&group.locks);
+    tidy_sources(&group);
     return result;
 }
 

@@ -64,6 +64,7 @@ struct writing {
     bool is_part;                // of blocks: lanes are kept out
     bool is_growing;             // the file
     bool defers_copy;            // of shared blocks, if it comes to one
+    bool fills_holes;            // that copy
     bool has_met_shared;         // it has come to one
     bool extends_tail;           // appends to a last block that has a record of its own
     bool is_unlocked;            // the lock went before the data
@@ -486,7 +487,8 @@ static bool is_in_place(const struct writing *w)
 
 static struct copy_patch patch_of(const struct writing *w)
 {
-    return (struct copy_patch){.offset = w->offset, .length = w->length, .data = w->data};
+    return (struct copy_patch){
+        .offset = w->offset, .length = w->length, .data = w->data, .fills_holes = w->fills_holes};
 }
 
 static int transfer_copy(struct writing *w, struct copy *copy)
@@ -566,6 +568,8 @@ static int write_range(struct writing *w)
         result = zero_old_tail(w);
     if (result == 0)
         result = map_blocks(w, &is_shared);
+    w->fills_holes = is_shared && copy_on_write_should_fill(&w->inode, w->open, w->first_block);
+    w->defers_copy &= !w->fills_holes;
     if (result == 0 && is_shared && w->defers_copy)
         w->defers_copy = spare_blocks_cover(&w->inode, w->open, SPARE_BLOCKS_ITEMS_OF_A_RECORD);
     w->has_met_shared = is_shared;

@@ -167,7 +167,7 @@ int extent_map_iterate_from(struct inode *inode, uint64_t file_block,
     int result = tree_cursor_seek(&cursor, key_of(file_block), TREE_CEILING);
     if (result == 0)
         result = decode(inode, &cursor, &extent);
-    while (result == 0 && extent.file_block < EXTENT_FILE_BLOCKS && emit(context, &extent))
+    while (result == 0 && emit(context, &extent))
         result = next(inode, &cursor, &extent);
     return result == -ENOENT ? 0 : result;
 }

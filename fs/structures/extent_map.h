@@ -58,7 +58,7 @@ int extent_map_end(struct inode *inode, uint64_t file_block, uint64_t end, uint6
 // The first may begin before `file_block`. A hole is reported where an extent follows it.
 int extent_map_iterate(struct inode *inode, uint64_t file_block,
                        bool (*emit)(void *context, const struct extent *extent), void *context);
-// The same without holes, of the extents that begin at `file_block` or behind it.
+// The same without holes, of the extents that begin at `file_block` or behind it in the same tree.
 int extent_map_iterate_from(struct inode *inode, uint64_t file_block,
                             bool (*emit)(void *context, const struct extent *extent),
                             void *context);

@@ -67,6 +67,11 @@ int map_tree_oldest_debt(struct inode *inode, struct format_debt *debt)
     return seek_debt(inode, 0, TREE_CEILING, debt);
 }
 
+int map_tree_find_debt(struct inode *inode, uint64_t sequence, struct format_debt *debt)
+{
+    return seek_debt(inode, sequence, TREE_CEILING, debt);
+}
+
 int map_tree_update_debt(struct inode *inode, struct journal_handle *handle,
                          const struct format_debt *debt)
 {

@@ -65,6 +65,8 @@ void map_tree_note_unwritten(struct inode *inode, uint64_t file_block, uint64_t 
 
 // -ENOENT: there is none.
 int map_tree_oldest_debt(struct inode *inode, struct format_debt *debt);
+// The same from a sequence number on.
+int map_tree_find_debt(struct inode *inode, uint64_t sequence, struct format_debt *debt);
 int map_tree_update_debt(struct inode *inode, struct journal_handle *handle,
                          const struct format_debt *debt);
 int map_tree_remove_debt(struct inode *inode, struct journal_handle *handle,

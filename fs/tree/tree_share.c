@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/tree/tree_share.h"
 
-#include <errno.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -46,22 +45,6 @@ int tree_visit_path(struct tree *tree, struct tree_key key,
 {
     TREE_CURSOR(path, tree);
     return visit_path(&path, key, visit, context);
-}
-
-int tree_leaf_keys(struct tree *tree, struct tree_key key, struct tree_key *first,
-                   struct tree_key *last)
-{
-    TREE_CURSOR(path, tree);
-    bool is_before;
-    int result = tree_path_descend(&path, key, &is_before);
-    if (result != 0)
-        return result;
-    struct tree_node leaf = tree_path_node(&path, path.depth - 1);
-    if (tree_node_count(leaf) == 0)
-        return -ENOENT;
-    *first = tree_node_key(leaf, 0);
-    *last = tree_node_key(leaf, tree_node_count(leaf) - 1);
-    return 0;
 }
 
 static bool is_private(void *context, const struct tree_child *child)

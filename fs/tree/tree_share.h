@@ -35,10 +35,6 @@ struct tree_child {
 // read only to find the next one, so a leaf never is.
 int tree_visit_path(struct tree *tree, struct tree_key key,
                     bool (*visit)(void *context, const struct tree_child *child), void *context);
-// The keys of the first and the last item in the private leaf to which `key` leads; -ENOENT if the
-// tree is empty.
-int tree_leaf_keys(struct tree *tree, struct tree_key key, struct tree_key *first,
-                   struct tree_key *last);
 
 // Copies the shared nodes on the way to the item at `key`; -ENOENT.
 int tree_own(struct tree *tree, struct journal_handle *handle, struct tree_key key);

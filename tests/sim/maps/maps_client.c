@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The operations of a history. The volume has space for all of them, so any error fails it.
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/falloc.h>
 #include <stdlib.h>
@@ -10,8 +11,8 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/memory.h"
+#include "fs/files/debt_batch.h"
 #include "fs/files/live_inode.h"
-#include "fs/files/map_debts.h"
 #include "fs/locks/lock_set.h"
 #include "fs/operations/operation.h"
 #include "fs/structures/map_tree.h"
@@ -169,6 +170,7 @@ static void copy_range(struct maps_world *w, struct maps_file *from, uint64_t fr
 static void look_at_map(struct maps_world *w, const struct maps_file *file, struct volume *volume,
                         uint64_t steps)
 {
+    struct debt_batch batch = {.phase = DEBTS_GATHERING};
     struct format_debt debt;
     struct map_node node;
     struct inode inode;
@@ -179,8 +181,11 @@ static void look_at_map(struct maps_world *w, const struct maps_file *file, stru
         w->tally.deep_clones += node.level >= 2;
         w->tally.indebted_clones += map_tree_oldest_debt(&inode, &debt) == 0;
     }
-    for (; steps > 0 && map_tree_oldest_debt(&inode, &debt) == 0; steps--)
-        judge(w, file, "payment for", debt.node, map_debts_pay_some(&inode));
+    for (int result = 0; steps > 0 && result == 0; steps--) {
+        result = debt_batch_step(&batch, &inode);
+        judge(w, file, "payment", steps, result == -ENOENT ? 0 : result);
+    }
+    debt_batch_end(&batch);
     live_inode_release(&inode, &set);
 }
 
@@ -242,7 +247,7 @@ static void step_of_one(struct maps_world *w, struct maps_file *file)
     } else if (luck == 2) {
         maps_close(w, file);
     } else if (luck < 5) {
-        look_at_map(w, file, file->volume, 1 + maps_draw(w, 8));
+        look_at_map(w, file, file->volume, 1 + maps_draw(w, 24));
     } else if (luck < 8) {
         sync_file(w, file);
         maps_verify(w, any_node(w), file);

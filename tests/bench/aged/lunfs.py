@@ -8,11 +8,12 @@ import subprocess
 import time
 from collections.abc import Iterator
 
-from store import BUILD, EXTENT, IS_EMULATED, IS_SCATTERED, MEMORY, QUIET_SECONDS, Store, cpu_ms_of, run, wait_until
+from store import BUILD, EXTENT, IS_EMULATED, IS_SCATTERED, MEMORY, CutShort, Store, cpu_ms_of, run, wait_until
 
 MOUNT = f"{os.environ['RUN_DIR']}/mount"
 FOLDER = f"{MOUNT}/directory-1"
 DISK = f"{FOLDER}/file-1"
+QUIET_SECONDS = 0.3
 
 
 class Lunfs(Store):
@@ -99,11 +100,19 @@ class Lunfs(Store):
     def unclone(self) -> None:
         self.run("rm", f"{MOUNT}/clone")
 
+    def _scan(self, *command: object) -> None:
+        try:
+            self.run("timeout", "--signal=INT", os.environ["AGEING_SCAN_SECONDS"], "lunfs", *command)
+        except subprocess.CalledProcessError as error:
+            if error.returncode == 124:
+                raise CutShort from error
+            raise
+
     def du(self) -> None:
-        self.run("lunfs", "du", DISK)
+        self._scan("du", DISK)
 
     def scrub(self) -> None:
-        self.run("lunfs", "scrub", MOUNT, "--rate", 0)
+        self._scan("scrub", MOUNT, "--rate", 0)
 
     def extent_count(self) -> int:
         return json.loads(self.run("lunfs", "stat", DISK, "--json"))["extent_count"]

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 
 from lunfs import MOUNT, CopiedMaps, Lunfs
-from store import GIB, IS_EMULATED, MIB, Cost, Guest, Store
+from store import GIB, IS_EMULATED, MIB, Cost, CutShort, Guest, Store
 
 TAIL_SECONDS = 0.25  # a command's effects on the guest may follow it
 FREEING_SECONDS = 0.75
@@ -38,7 +38,12 @@ def cost_of(store: Store, action: Callable[[], object]) -> Cost:
 
 def watch(store: Store, guest: Guest, path: str, row: str, action: Callable[[], object], tail: float) -> None:
     """One window begins where the last one ended, so that no request is missed."""
-    took_ms = ms_of(action)
+    began = time.monotonic()
+    try:
+        action()
+    except CutShort:
+        row += ", interrupted"
+    took_ms = (time.monotonic() - began) * 1000
     time.sleep(tail)
     note(store, "stall", row, guest.mark(), path, store.node)
     note(store, "duration", row, took_ms, path, store.node)

@@ -60,13 +60,11 @@ def measure(store: Store, parts: list[Callable[[Store], None]], mode: str, packe
 def main(mode: str, folder: str = "") -> int:
     stores = chosen("AGEING_STORES", NATIVE | EMULATED)
     parts = chosen("AGEING_PARTS", PARTS)
-    limits = {} if mode == "native" else chosen("AGEING_EMULATED_LIMITS", PARTS)
     sizes = [count_of(word) for word in os.environ["AGEING_EXTENTS"].split()]
     jobs, status = [], 0
     for name, kind in (NATIVE if mode == "native" else EMULATED).items():
         for size in (size for size in sizes if size <= stores.get(name, 0)):
-            due = [part for part in measures.ON_AGED_DISK
-                   if size <= min(parts.get(part.__name__, 0), limits.get(part.__name__, size))]
+            due = [part for part in measures.ON_AGED_DISK if size <= parts.get(part.__name__, 0)]
             if due:
                 jobs.append((name, kind(size), [measures.first_snapshot, *due]))
         if name in stores and "rounds" in parts and mode == "native":

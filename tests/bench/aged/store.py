@@ -16,7 +16,6 @@ MEMORY = pathlib.Path(os.environ["RUN_DIR"], "memory")
 IS_EMULATED = "IS_EMULATED_HOST" in os.environ
 IS_SCATTERED = os.environ["AGEING_LAYOUT"] == "scattered"
 PATIENCE_SECONDS = 600
-QUIET_SECONDS = 0.3
 
 
 def run(*command: object) -> str:
@@ -37,6 +36,10 @@ def cpu_ms_of(*pids: int) -> float:
     ended = resource.getrusage(resource.RUSAGE_CHILDREN)
     clocks = (~pid << 3 | 2 for pid in pids)  # as clock_getcpuclockid(3) makes them
     return (ended.ru_utime + ended.ru_stime + sum(map(time.clock_gettime, clocks))) * 1000
+
+
+class CutShort(Exception):
+    """A command was interrupted at its time limit."""
 
 
 class Cost(NamedTuple):

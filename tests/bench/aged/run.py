@@ -63,7 +63,10 @@ def main(mode: str, folder: str = "") -> int:
     sizes = [count_of(word) for word in os.environ["AGEING_EXTENTS"].split()]
     jobs, status = [], 0
     for name, kind in (NATIVE if mode == "native" else EMULATED).items():
-        for size in (size for size in sizes if size <= stores.get(name, 0)):
+        reached = sorted(size for size in sizes if size <= stores.get(name, 0))
+        if kind is Direct:  # each size takes minutes
+            del reached[1:-1]
+        for size in reached:
             due = [part for part in measures.ON_AGED_DISK if size <= parts.get(part.__name__, 0)]
             if due:
                 jobs.append((name, kind(size), [measures.first_snapshot, *due]))

@@ -22,6 +22,8 @@
 
 enum {
     SMALL_RUN_MAX = 16,
+    UNIT_BLOCKS = 16,
+    FEW_UNITS = 8,
     SCAN_MAX = 128, // pieces looked at for a better one than the best so far
 };
 
@@ -333,12 +335,16 @@ static bool consider(struct search *search, uint64_t start, uint64_t count)
         start += skip;
         count -= skip;
     }
+    // An old volume's free space is in units of copying, and a single block would spoil one.
+    bool spoils_unit =
+        request->max == 1 && count % UNIT_BLOCKS == 0 && count <= FEW_UNITS * UNIT_BLOCKS;
     count = lesser(count, request->max);
     search->pieces++;
     search->last_start = start;
-    if (count > search->best.block_count)
+    bool is_enough = count == request->max && !spoils_unit;
+    if (count > search->best.block_count || is_enough)
         search->best = (struct block_run){start, count};
-    return count == request->max;
+    return is_enough;
 }
 
 // Goes over the parts of [start, end) that are not busy.

@@ -38,10 +38,10 @@ bool tool_file_open(const char *name, int flags, struct tool_file *file)
     return false;
 }
 
-struct json_object *tool_file_ask(const struct tool_file *file, const char *verb,
-                                  const char *action)
+static struct json_object *ask(const struct tool_file *file, const char *verb, const char *action,
+                               struct json_object *options)
 {
-    struct json_object *arguments = json_object_new_object();
+    struct json_object *arguments = options != NULL ? options : json_object_new_object();
     json_add_number(arguments, "inode", file->found.st_ino);
     json_add_text(arguments, "action", action);
     struct json_object *answer = tool_target_follow(&file->target, verb, arguments);
@@ -49,7 +49,14 @@ struct json_object *tool_file_ask(const struct tool_file *file, const char *verb
     return answer;
 }
 
-bool tool_file_work(const struct tool_file *file, const char *verb)
+struct json_object *tool_file_ask(const struct tool_file *file, const char *verb,
+                                  const char *action)
+{
+    return ask(file, verb, action, NULL);
+}
+
+bool tool_file_work(const struct tool_file *file, const char *verb, struct json_object *options,
+                    struct json_object **last)
 {
     const struct timespec pause = {0, LOOK_EVERY_MS * 1000000L};
     uint64_t size = (uint64_t)file->found.st_size;
@@ -58,7 +65,7 @@ bool tool_file_work(const struct tool_file *file, const char *verb)
     stop_request_init(&stop);
     progress_init(&progress);
     progress_begin(&progress, file->name, "B");
-    struct json_object *answer = tool_file_ask(file, verb, "start");
+    struct json_object *answer = ask(file, verb, "start", options);
     while (answer != NULL && json_flag(answer, "running")) {
         uint64_t offset = json_number(answer, "offset");
         progress_update(&progress, clock_now_ns(CLOCK_MONOTONIC), offset < size ? offset : size,
@@ -72,6 +79,8 @@ bool tool_file_work(const struct tool_file *file, const char *verb)
     bool is_good = answer != NULL && reason[0] == '\0' && !stop_request_has_come(&stop);
     if (reason[0] != '\0')
         tool_fail(0, "%s: stopped before completion: %s", file->name, reason);
+    if (last != NULL)
+        *last = json_object_get(answer);
     json_object_put(answer);
     return is_good;
 }

@@ -23,5 +23,8 @@ bool tool_file_open(const char *name, int flags, struct tool_file *file);
 struct json_object *tool_file_ask(const struct tool_file *file, const char *verb,
                                   const char *action);
 // Begins the job `verb`, or watches it if it is under way, until it ends. False: the reason was
-// printed, or it was ended by Ctrl-C.
-bool tool_file_work(const struct tool_file *file, const char *verb);
+// printed, or it was ended by Ctrl-C. `options` has further arguments of the start, and is
+// released.
+// `*last` is the daemon's last answer or NULL, for the caller to release. Both may be NULL.
+bool tool_file_work(const struct tool_file *file, const char *verb, struct json_object *options,
+                    struct json_object **last);

@@ -699,6 +699,7 @@ static const struct {
     {"trim", handle_trim, NEEDS_WRITABLE},
     {"replace", handle_replace, NEEDS_WRITABLE},
     {"defrag", handle_defrag, NEEDS_WRITABLE},
+    {"fragments", status_fragments, NEEDS_WRITABLE},
     {"zero", handle_zero, NEEDS_WRITABLE},
     {"quota-state", handle_quota_state, NEEDS_VOLUME},
     {"quota-switch", handle_quota_switch, NEEDS_WRITABLE},

@@ -6,7 +6,9 @@
 
 #include "base/error.h"
 #include "base/json.h"
+#include "fs/control/status.h"
 #include "fs/control/status_volume.h"
+#include "fs/walks/operation_fragments.h"
 
 static const char *reason_of(int error)
 {
@@ -22,7 +24,14 @@ static const char *reason_of(int error)
     return error_text(error);
 }
 
-static void look(const struct file_jobs *jobs, struct json_object *result)
+static void add_left(struct json_object *reasons, const char *name, struct defragment_left left)
+{
+    struct json_object *figures = json_add_object(reasons, name);
+    json_add_number(figures, "extent_count", left.extent_count);
+    json_add_number(figures, "bytes", left.bytes);
+}
+
+static void look(const struct file_jobs *jobs, enum file_job_kind kind, struct json_object *result)
 {
     struct file_job_status status;
     file_jobs_status_get(jobs, &status);
@@ -30,6 +39,12 @@ static void look(const struct file_jobs *jobs, struct json_object *result)
     json_add_number(result, "offset", status.offset);
     if (!status.is_running && status.result != 0 && status.result != -ECANCELED)
         json_add_text(result, "ended_by", reason_of(status.result));
+    if (kind != FILE_JOB_DEFRAGMENT)
+        return;
+    json_add_number(result, "moved_bytes", status.report.moved_bytes);
+    struct json_object *reasons = json_add_object(result, "left");
+    add_left(reasons, "shared", status.report.shared);
+    add_left(reasons, "no_space", status.report.no_space);
 }
 
 int status_file_job(struct file_jobs *jobs, enum file_job_kind kind, struct json_object *arguments,
@@ -45,12 +60,26 @@ int status_file_job(struct file_jobs *jobs, enum file_job_kind kind, struct json
     }
     uint64_t inode = json_object_get_uint64(number);
     const char *action = json_object_get_string(word);
+    struct file_job_options options = {json_number(arguments, "bytes_per_s"),
+                                       json_flag(arguments, "unshare")};
     if (strcmp(action, "start") == 0)
-        error = file_jobs_start(jobs, kind, inode);
+        error = file_jobs_start(jobs, kind, inode, options);
     else if (strcmp(action, "stop") == 0)
         file_jobs_cancel(jobs, inode);
     if (error == -EBUSY)
         *why = "another file is being defragmented or zeroed through this mount";
-    look(jobs, result);
+    look(jobs, kind, result);
     return error == -EALREADY ? 0 : error;
+}
+
+int status_fragments(struct status_source *source, struct json_object *arguments,
+                     struct json_object *result, const char **why)
+{
+    uint64_t count, inode = json_number(arguments, "inode");
+    int error = inode != 0 ? operation_estimate_fragments(source->volume, inode, &count) : -EINVAL;
+    if (error == 0)
+        json_add_number(result, "mergeable_extents", count);
+    else if (error == -EINVAL)
+        *why = "invalid argument: inode must be the number of a regular file";
+    return error;
 }

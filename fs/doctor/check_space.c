@@ -1,15 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whether the volume has room, and is undamaged.
 #include <errno.h>
+#include <fts.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool_promised.h"
 #include "fs/doctor/check.h"
+#include "fs/protocol/control_client.h"
 
 enum { PERCENT_TIGHT = 75, PERCENT_NEARLY_FULL = 90, PERCENT_FULL = 98 };
+enum {
+    DISK_MIB_MIN = 32,
+    FRAGMENTS_MIN = 256, // and one for each MiB of the disk
+    NAMED_MAX = 10,
+    SEARCH_MS = 4000,
+};
 
 #define MAKE_ROOM                                                                                  \
     "Delete files or snapshots, enlarge the LUN and run lunfs grow, or add a LUN with lunfs "      \
@@ -92,6 +102,73 @@ static void check_overcommitted(const struct host_facts *host, const struct volu
         report_provisioned(space);
 }
 
+// False: the daemon cannot tell, and the check is skipped.
+static bool judge_disk(const struct volume_facts *volume, const FTSENT *file, uint64_t deadline_ms,
+                       unsigned *found)
+{
+    uint64_t mib = (uint64_t)file->fts_statp->st_blocks >> 11;
+    TEXT(why, 512);
+    if (mib < DISK_MIB_MIN)
+        return true;
+    struct json_object *arguments = json_object_new_object(), *answer = NULL;
+    json_add_number(arguments, "inode", file->fts_statp->st_ino);
+    int result;
+    do { // an attempt that takes too long for a reply still fills the daemon's cache
+        text_init(&why, why.bytes, why.capacity);
+        result = control_client_call(json_text(volume->answers, "socket"), "fragments", arguments,
+                                     &answer, &why);
+    } while (result == -EBUSY && clock_now_ms(CLOCK_MONOTONIC) < deadline_ms);
+    unsigned long long count = json_number(answer, "mergeable_extents");
+    json_object_put(arguments);
+    json_object_put(answer);
+    if (count >= FRAGMENTS_MIN && count >= mib && (*found)++ < NAMED_MAX)
+        check_finding(CHECK_NOTE, "%s is fragmented: about %llu extents could be merged",
+                      file->fts_path, count);
+    if (result == 0 || result == -ENOENT || result == -ESTALE)
+        return true;
+    check_finding(CHECK_SKIPPED, "cannot examine %s: %s", file->fts_path, why.bytes);
+    return false;
+}
+
+static void find_fragmented(const struct volume_facts *volume, FTS *walk)
+{
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + SEARCH_MS;
+    unsigned found = 0;
+    FTSENT *entry;
+    while ((entry = fts_read(walk)) != NULL) {
+        if (entry->fts_info == FTS_D && strcmp(entry->fts_name, ".snapshots") == 0)
+            fts_set(walk, entry, FTS_SKIP);
+        if (entry->fts_info == FTS_F && !judge_disk(volume, entry, deadline_ms, &found))
+            break;
+        if (clock_now_ms(CLOCK_MONOTONIC) > deadline_ms) {
+            check_finding(CHECK_SKIPPED, "not all files could be examined in %d s",
+                          SEARCH_MS / 1000);
+            break;
+        }
+    }
+    if (found > NAMED_MAX)
+        check_finding(CHECK_NOTE, "%u more files are fragmented", found - NAMED_MAX);
+    if (found > 0)
+        check_remedy("Run `lunfs defrag FILE` on the host that uses the file. It may stay in use.");
+}
+
+static void check_fragmented(const struct host_facts *host, const struct volume_facts *volume)
+{
+    char *const roots[] = {(char *)volume->directory, NULL};
+    FTS *walk;
+    (void)host;
+    if (geteuid() != 0) {
+        check_denied();
+    } else if (!can_walk(volume)) {
+        check_finding(CHECK_SKIPPED, "files are not examined while the cluster is waiting");
+    } else if ((walk = fts_open(roots, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL)) == NULL) {
+        check_finding(CHECK_SKIPPED, "cannot examine the files: %s", strerror(errno));
+    } else {
+        find_fragmented(volume, walk);
+        fts_close(walk);
+    }
+}
+
 static void check_damage(const struct host_facts *host, const struct volume_facts *volume)
 {
     (void)host;
@@ -106,6 +183,8 @@ const struct check space_checks[] = {
     {"space.full", "The volume is less than 90% full", FOR_MOUNT | NEEDS_INFO, check_full},
     {"space.overcommitted", "The volume can hold its thin files at their full size",
      FOR_MOUNT | NEEDS_INFO | NEEDS_NODES, check_overcommitted},
+    {"space.fragmented", "No disk would gain much from lunfs defrag",
+     FOR_MOUNT | NEEDS_INFO | NEEDS_NODES, check_fragmented},
     {"space.damage", "The volume is not marked as damaged", FOR_VOLUME | NEEDS_INFO, check_damage},
     {0},
 };

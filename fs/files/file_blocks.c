@@ -7,6 +7,7 @@
 #include "fs/files/file_map.h"
 #include "fs/files/map_debts.h"
 #include "fs/files/past_blocks.h"
+#include "fs/files/spare_blocks.h"
 #include "fs/structures/map_tree.h"
 #include "fs/volume/volume.h"
 
@@ -107,7 +108,7 @@ int file_blocks_allocate_spare(struct inode *inode, uint64_t block_count, uint64
 {
     struct allocation allocation = {
         .inode = inode,
-        .file_block = FORMAT_FILE_SPARE_BLOCK,
+        .file_block = SPARE_BLOCKS_FOR_MOVES,
         .least = block_count,
         .block_count = block_count,
         .goal = goal,

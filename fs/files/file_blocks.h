@@ -21,8 +21,8 @@ int file_blocks_allocate_ahead(struct inode *inode, uint64_t file_block, uint64_
 int file_blocks_allocate_long(struct inode *inode, uint64_t file_block, uint64_t least,
                               uint64_t block_count, uint64_t *allocated);
 
-// The same for spare blocks, all in one run near `goal` (0: anywhere), where at least `room` blocks
-// are free. -ENOSPC if there is no such run.
+// The same for SPARE_BLOCKS_FOR_MOVES, all in one run near `goal` (0: anywhere), where at least
+// `room` blocks are free. -ENOSPC if there is no such run.
 int file_blocks_allocate_spare(struct inode *inode, uint64_t block_count, uint64_t goal,
                                uint64_t room);
 

@@ -3,23 +3,23 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/block/block_device.h"
 #include "base/error.h"
+#include "base/sabotage.h"
 #include "fs/allocator/allocator.h"
 #include "fs/data/block_exchange.h"
 #include "fs/data/data_io.h"
 #include "fs/files/file_blocks.h"
-#include "fs/files/file_map.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/spare_blocks.h"
+#include "fs/locks/freeze.h"
 #include "fs/volume/volume.h"
 
 enum {
-    LONG_BLOCKS = 4096,                  // 16 MiB: runs of that length stay where they are
-    WINDOW_BLOCKS_MAX = 4 * LONG_BLOCKS, // moved to one new run
-    MOVE_BLOCKS_MAX = 256,               // 1 MiB: for which lanes are kept out once
-    PARTS_MAX = 64,                      // exchanged in one transaction
+    MOVE_BLOCKS_MAX = 256, // 1 MiB: for which lanes are kept out once
+    PARTS_MAX = 64,        // exchanged in one transaction
 };
 
 static void begin_at(struct extent *extent, uint64_t file_block)
@@ -30,74 +30,7 @@ static void begin_at(struct extent *extent, uint64_t file_block)
     extent->block_count -= skipped;
 }
 
-// --- the plan ------------------------------------------------------------------------------------
-
-// Extents that follow each other in the file. Those that do so on the volume, too, are one run.
-struct stretch {
-    uint64_t first, end;
-    uint64_t volume_end; // of its last extent
-    unsigned run_count;
-    uint64_t second_run_end;
-};
-
-static void begin_stretch(struct stretch *stretch, uint64_t file_block)
-{
-    *stretch = (struct stretch){.first = file_block, .end = file_block};
-}
-
-static void add_extent(struct stretch *stretch, const struct extent *extent)
-{
-    if (stretch->run_count == 0 || extent->volume_block != stretch->volume_end)
-        stretch->run_count++;
-    stretch->end = extent_end(extent);
-    stretch->volume_end = extent->volume_block + extent->block_count;
-    if (stretch->run_count <= 2)
-        stretch->second_run_end = stretch->end;
-}
-
-// Long enough, and what follows is no part of its last run.
-static bool is_full(const struct stretch *stretch, const struct extent *next)
-{
-    uint64_t count = stretch->end - stretch->first;
-    bool goes_on = next->volume_block == stretch->volume_end;
-    return goes_on ? count >= WINDOW_BLOCKS_MAX && stretch->run_count > 1 : count >= LONG_BLOCKS;
-}
-
-static bool plan_extent(void *context, const struct extent *extent)
-{
-    struct stretch *stretch = context;
-    struct extent next = *extent;
-    begin_at(&next, stretch->end);
-    bool stays = next.state == EXTENT_HOLE || next.is_shared || next.block_count >= LONG_BLOCKS;
-    if (stays || is_full(stretch, &next)) {
-        if (stretch->run_count > 1)
-            return false;
-        begin_stretch(stretch, stays ? extent_end(&next) : next.file_block);
-    }
-    if (!stays)
-        add_extent(stretch, &next);
-    return true;
-}
-
-// As long a run as there is, `*count` blocks; -ENOSPC if the free space is in shorter pieces than
-// would help: two runs at least are to become one.
-static int take_spare(struct inode *inode, const struct stretch *stretch, uint64_t *count)
-{
-    uint64_t goal, half_group = geometry_ag_block_count(&inode->volume->geometry, 0) / 2;
-    uint64_t least = stretch->second_run_end - stretch->first;
-    *count = stretch->end - stretch->first;
-    int result = file_map_goal(inode, stretch->first, &goal);
-    if (result == 0)
-        result = file_blocks_allocate_spare(inode, *count, goal, 0);
-    if (result == -ENOSPC) // in pieces there: a group that is half empty has longer ones
-        result = file_blocks_allocate_spare(inode, *count, 0, half_group);
-    while (result == -ENOSPC && *count > least) {
-        *count -= (*count + 3) / 4;
-        *count = *count > least ? *count : least;
-        result = file_blocks_allocate_spare(inode, *count, goal, 0);
-    }
-    return result;
-}
+// --- the new run ---------------------------------------------------------------------------------
 
 // Another node may have made room since this one last looked.
 static bool is_short(struct volume *volume)
@@ -108,23 +41,48 @@ static bool is_short(struct volume *volume)
     return allocator_is_short(volume);
 }
 
-int file_defragment_plan(struct inode *inode, struct defragment_window *window)
+int file_defragment_prepare(struct volume *volume, uint64_t inode,
+                            const struct defragment_window *window)
 {
-    struct stretch stretch;
-    uint64_t count;
-    begin_stretch(&stretch, window->at);
-    int result = extent_map_iterate(inode, window->at, plan_extent, &stretch);
-    window->at = window->end = stretch.run_count > 1 ? stretch.first : EXTENT_FILE_BLOCKS;
-    if (result != 0 || stretch.run_count < 2)
+    struct allocator_reservation space;
+    int result = is_short(volume) ? -ENOSPC : freeze_enter(volume->freeze);
+    if (result != 0)
         return result;
-    if (is_short(inode->volume))
-        return -ENOSPC;
-    result = take_spare(inode, &stretch, &count);
+    allocator_reservation_init(&space, volume, window->goal != 0 ? window->goal : inode);
+    allocator_want_data(&space, window->end - window->at, window->end - window->at);
+    allocator_set_optional(&space);
+    if (allocator_reserve(&space) == 0) // an error is left for the allocation to meet
+        allocator_release(&space);
+    freeze_leave(volume->freeze);
+    return 0;
+}
+
+int file_defragment_end(struct inode *inode)
+{
+    return file_blocks_remove(inode, SPARE_BLOCKS_FOR_MOVES,
+                              FORMAT_FILE_RESERVE_BLOCK - SPARE_BLOCKS_FOR_MOVES);
+}
+
+int file_defragment_begin(struct inode *inode, struct open_inode *open,
+                          struct defragment_window *window)
+{
+    uint64_t half_group = geometry_ag_block_count(&inode->volume->geometry, 0) / 2;
+    uint64_t count = window->end - window->at, least = window->least_end - window->at;
+    int result = file_defragment_end(inode); // a crash may have left a run
+    if (result != 0)
+        return result;
+    result = file_blocks_allocate_spare(inode, count, window->goal, 0);
+    if (result == -ENOSPC) // in pieces there: a group that is half empty has longer ones
+        result = file_blocks_allocate_spare(inode, count, 0, half_group);
+    while (result == -ENOSPC && count > least) {
+        count = MAX(count * 3 / 4, least);
+        result = file_blocks_allocate_spare(inode, count, window->goal, 0);
+    }
     if (result == 0)
-        window->end = stretch.first + count;
-    else if (result == -ENOSPC)
-        window->at = window->end = stretch.end;
-    return result == -ENOSPC ? 0 : result;
+        window->end = window->at + count;
+    if (result == 0 && open != NULL)
+        open_inode_note_aside(open);
+    return result;
 }
 
 // --- moving --------------------------------------------------------------------------------------
@@ -134,6 +92,7 @@ struct move {
     struct extent parts[PARTS_MAX];
     unsigned count;
     uint64_t skipped_to; // it begins with what stays
+    bool takes_shared;
     uint8_t *buffer;
 };
 
@@ -146,7 +105,7 @@ static bool add_part(void *context, const struct extent *extent)
         return false;
     if (extent_end(&part) > move->end)
         part.block_count = move->end - part.file_block;
-    if (part.state == EXTENT_HOLE || part.is_shared) { // since the plan
+    if (part.state == EXTENT_HOLE || (part.is_shared && !move->takes_shared)) { // since the plan
         if (move->count == 0)
             move->skipped_to = extent_end(&part);
         return false;
@@ -203,63 +162,59 @@ static int exchange(struct inode *inode, struct move *move, const struct extent 
 }
 
 // Lanes read and write there from now on.
-static void show_lanes(struct open_inode *open, const struct move *move, uint64_t volume_block)
+static void note_moved(struct open_inode *open, const struct move *move, uint64_t volume_block,
+                       struct defragment_window *window)
 {
-    for (unsigned i = 0; i < move->count && open != NULL; i++) {
+    for (unsigned i = 0; i < move->count; i++) {
         const struct extent *part = &move->parts[i];
         uint64_t place = volume_block + (part->file_block - move->parts[0].file_block);
         struct pass_extent extent = {part->file_block, place, part->block_count, false};
-        if (part->state == EXTENT_WRITTEN_RUN)
+        if (part->state != EXTENT_WRITTEN_RUN)
+            continue;
+        window->copied_blocks += part->block_count;
+        if (open != NULL)
             pass_replace(&open->pass, &extent);
     }
-}
-
-static int move_parts(struct inode *inode, struct open_inode *open, struct move *move,
-                      const struct extent *spare)
-{
-    move->buffer = block_buffer_new((move->at - move->parts[0].file_block) * BLOCK_BYTES);
-    int result = copy_data(inode->volume, move, spare->volume_block);
-    free(move->buffer);
-    if (result == 0)
-        result = exchange(inode, move, spare);
-    if (result != 0)
-        return result;
-    show_lanes(open, move, spare->volume_block);
     if (open != NULL)
         open_inode_note_aside(open);
-    return 0;
+    if (move->count > 0)
+        window->at = move->at;
+    else // a hole, or blocks that others own by now; or the file ends here
+        window->at = move->skipped_to != 0 ? move->skipped_to : window->end;
 }
 
-static int move_some(struct inode *inode, struct open_inode *open, struct defragment_window *window)
+static int move_closed(struct inode *inode, struct open_inode *open, struct move *move,
+                       const struct extent *spare)
 {
-    struct extent spare;
-    struct move move = {.at = window->at, .end = window->end};
-    int result = spare_blocks_find(inode, &spare);
-    if (result == -ENOENT) {
-        window->end = window->at; // writes have taken them
-        return 0;
-    }
-    uint64_t room = spare.block_count < MOVE_BLOCKS_MAX ? spare.block_count : MOVE_BLOCKS_MAX;
-    if (move.end > move.at + room)
-        move.end = move.at + room;
+    int result = open_inode_flush(open, inode);
     if (result == 0)
-        result = extent_map_iterate(inode, window->at, add_part, &move);
-    if (result == 0 && move.count > 0)
-        result = move_parts(inode, open, &move, &spare);
-    else if (result == 0) // a hole, or blocks that others own by now; or the file ends here
-        move.at = move.skipped_to != 0 ? move.skipped_to : window->end;
-    if (result == 0)
-        window->at = move.at;
-    return result;
+        result = extent_map_iterate(inode, move->at, add_part, move);
+    if (result != 0 || move->count == 0)
+        return result;
+    move->buffer = block_buffer_new((move->at - move->parts[0].file_block) * BLOCK_BYTES);
+    result = copy_data(inode->volume, move, spare->volume_block);
+    free(move->buffer);
+    return result != 0 ? result : exchange(inode, move, spare);
 }
 
 int file_defragment_move(struct inode *inode, struct open_inode *open,
                          struct defragment_window *window)
 {
-    open_inode_begin_move(open);
-    int result = open_inode_flush(open, inode);
+    struct extent spare;
+    struct move move = {.at = window->at, .takes_shared = window->moves_shared};
+    int result = extent_map_find(inode, SPARE_BLOCKS_FOR_MOVES, &spare);
+    if (result == -ENOENT || (result == 0 && spare.file_block >= FORMAT_FILE_RESERVE_BLOCK)) {
+        window->end = window->at; // a freeze, a close or a lack of space has returned them
+        return 0;
+    }
+    if (result != 0)
+        return result;
+    move.end = MIN(window->end, move.at + MIN(spare.block_count, MOVE_BLOCKS_MAX));
+    if (!SABOTAGE(move_beside_lanes))
+        open_inode_close_range(open, move.at, move.end);
+    result = move_closed(inode, open, &move, &spare);
+    open_inode_open_range(open);
     if (result == 0)
-        result = move_some(inode, open, window);
-    open_inode_end_move(open);
+        note_moved(open, &move, spare.volume_block, window);
     return result;
 }

@@ -410,21 +410,6 @@ void open_inode_open_range(struct open_inode *open)
         pass_open_range(&open->pass);
 }
 
-void open_inode_begin_move(struct open_inode *open)
-{
-    if (open == NULL)
-        return;
-    if (!SABOTAGE(move_beside_lanes))
-        open_inode_begin_part_write(open);
-    open_inode_end_writes(open);
-}
-
-void open_inode_end_move(struct open_inode *open)
-{
-    if (open != NULL && !SABOTAGE(move_beside_lanes))
-        open_inode_end_part_write(open);
-}
-
 // --- what is only in memory --------------------------------------------------------------------
 
 void open_inode_add_written(struct open_inode *open, const struct extent *run, const void *data)

@@ -160,9 +160,6 @@ void open_inode_begin_part_write(struct open_inode *open);
 void open_inode_end_part_write(struct open_inode *open);
 // No write of the core is under way when it returns. LOCK_INODE is held EXCLUSIVE. Waits.
 void open_inode_end_writes(struct open_inode *open);
-// The same for a move of blocks, and no write of the core is under way either. `open` may be NULL.
-void open_inode_begin_move(struct open_inode *open);
-void open_inode_end_move(struct open_inode *open);
 
 // --- what is only in memory --------------------------------------------------------------------
 

@@ -196,11 +196,11 @@ static int run_slice(struct volume *volume, struct job *job)
     return 0;
 }
 
-int past_blocks_return_unlocked(struct volume *volume, uint64_t number)
+int past_blocks_return_unlocked(struct volume *volume, uint64_t number, uint64_t slices_max)
 {
     struct job job = {.number = number};
     int result = transaction_check_writable(volume);
-    while (result == 0)
+    for (uint64_t i = 0; result == 0 && i < slices_max; i++)
         result = run_slice(volume, &job);
     job_end(&job);
     return result == -ENOENT ? 0 : result;

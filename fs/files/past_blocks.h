@@ -26,8 +26,8 @@ void past_blocks_note(struct volume *volume, uint64_t number);
 // For a caller that holds LOCK_INODE EXCLUSIVE: does a bounded amount now, and leaves the rest to
 // the background. `open` may be NULL. 0 or an error. Waits.
 int past_blocks_return(struct open_inode *open, struct inode *inode);
-// For a caller that holds no lock: does all of it, in slices. 0 or an error. Waits.
-int past_blocks_return_unlocked(struct volume *volume, uint64_t number);
+// For a caller that holds no lock: does all of it, or so many slices. 0 or an error. Waits.
+int past_blocks_return_unlocked(struct volume *volume, uint64_t number, uint64_t slices_max);
 // Whether the inode has spare or past blocks, or debts: 1, 0 or an error. LOCK_INODE is held.
 // Waits.
 int past_blocks_or_spare_exist(struct inode *inode);

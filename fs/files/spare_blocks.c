@@ -52,7 +52,7 @@ int spare_blocks_find(struct inode *inode, struct extent *spare)
 {
     uint64_t first = first_unreserved(inode);
     int result = find_from(inode, first, spare);
-    if (result == 0 && spare->file_block >= FORMAT_FILE_RESERVE_BLOCK)
+    if (result == 0 && spare->file_block >= SPARE_BLOCKS_FOR_MOVES)
         return -ENOENT;
     if (result == 0 && spare->file_block < first)
         skip_blocks(spare, first - spare->file_block);
@@ -151,7 +151,7 @@ uint64_t spare_blocks_provide_early(struct inode *inode, struct open_inode *open
     journal_status_get(inode->volume->journal, &status);
     if (batch->block_count <= BATCH_BLOCKS_MIN || batch->early_ticket > status.ticket_durable ||
         spare_blocks_find(inode, &spare) != 0 ||
-        extent_map_end(inode, spare.file_block, FORMAT_FILE_RESERVE_BLOCK, &end) != 0 ||
+        extent_map_end(inode, spare.file_block, SPARE_BLOCKS_FOR_MOVES, &end) != 0 ||
         end - spare.file_block > batch->block_count / 2 ||
         allocate_batch(inode, open, end, false) != 0)
         return 0;

@@ -11,6 +11,9 @@
 
 struct open_inode;
 
+// Those from here to the map's reserve are a defragmentation's. Writes leave them in one piece.
+#define SPARE_BLOCKS_FOR_MOVES ((FORMAT_FILE_SPARE_BLOCK + FORMAT_FILE_RESERVE_BLOCK) / 2)
+
 // The first run of them that no pending copy has reserved. 0; -ENOENT: there is none; or an error
 // of the map.
 int spare_blocks_find(struct inode *inode, struct extent *spare);

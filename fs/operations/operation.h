@@ -286,11 +286,6 @@ int operation_list_extents(struct volume *volume, uint64_t inode,
                            void *context);
 // Where there is nothing left to do.
 #define OPERATION_FILE_END FORMAT_FILE_BYTES_MAX
-// Joins pieces of a regular file, in use or not, from `*offset` on: some MiB of it, then `*offset`
-// is where to go on, OPERATION_FILE_END when there is nothing left to join. What others may
-// own, too, stays as it is. 0; -EBUSY if it is the disk of a machine on another node; -ENOSPC if
-// the volume is nearly full; or another error, with all of the file's content as it was. Waits.
-int operation_defragment(struct volume *volume, uint64_t inode, uint64_t *offset);
 // Zeroes come to stand on the LUN where a regular file that is open has blocks and nothing was
 // written yet, from `*offset` on: some MiB, then `*offset` is where to go on. Its content stays;
 // first writes there are as fast as later ones from then on. 0; -EBADF if it is not open on this

@@ -41,7 +41,7 @@ static int allocate(struct tool_file *file, bool is_new, uint64_t bytes, bool is
         return TOOL_EXIT_OK;
     if (fstat(file->descriptor, &file->found) != 0)
         return give_up(file, false, errno);
-    return tool_file_work(file, "zero") ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+    return tool_file_work(file, "zero", NULL, NULL) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 
 // A relative size counts from the file's size, so the size is parsed again once the file is open.

@@ -3,7 +3,8 @@
 #include "hypervisor/web/api/route_table.h"
 
 // The two checks that look at every file.
-#define WALKING_CHECKS(option) " --" option "=space.overcommitted --" option "=exports.owners"
+#define WALKING_CHECKS(option)                                                                     \
+    " --" option "=space.overcommitted --" option "=space.fragmented --" option "=exports.owners"
 
 const struct route routes_inventory[] = {
     {ROUTE("GET", "/inventory", "getInventory", VIEWER, INVENTORY),

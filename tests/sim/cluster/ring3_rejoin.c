@@ -25,6 +25,7 @@
 #include "fs/files/receipts.h"
 #include "fs/locks/dlm_service.h"
 #include "fs/locks/range_locks.h"
+#include "fs/operations/defragment.h"
 #include "fs/operations/operation.h"
 #include "fs/operations/resume.h"
 #include "fs/volume/volume.h"
@@ -215,7 +216,7 @@ static void maintain(struct process *process, struct volume *volume)
     struct open_file *file;
     uint64_t offset = 0;
     if (draw(process, 3) == 0) {
-        operation_defragment(volume, image->inode, &offset);
+        operation_defragment(volume, image->inode, &(struct defragment){0}, &offset);
         return;
     }
     if (operation_open(volume, image->snapshot, O_RDWR, &file) != 0)

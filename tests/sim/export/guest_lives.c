@@ -17,6 +17,7 @@
 #include "fs/files/receipts.h"
 #include "fs/lanes/first_writes.h"
 #include "fs/lanes/pass.h"
+#include "fs/operations/defragment.h"
 #include "fs/operations/operation.h"
 #include "journal/journal.h"
 #include "tests/sim/export/kernel_routes.h"
@@ -252,6 +253,13 @@ static void snapshot(struct guest *guest)
     operation_release(volume, file);
 }
 
+static void defragment(struct guest *guest)
+{
+    struct defragment job = {.moves_shared = draw(guest, 2) == 0};
+    uint64_t offset = zone_offset(guest, draw(guest, ZONES));
+    operation_defragment(guest->node.volume, guest->inode, &job, &offset);
+}
+
 static void end_work(struct guest *guest)
 {
     guest->working--;
@@ -272,6 +280,8 @@ static void run_queue(void *argument)
             snapshot(guest);
         else if (luck < 3)
             operation_sync_file(guest->node.volume, guest->disk, true);
+        else if (luck == 3 && !guest->is_filling)
+            defragment(guest);
         else if (luck < 15)
             read_back(guest, draw(guest, ZONES / QUEUES) * QUEUES + queue);
         else

@@ -3,6 +3,7 @@
 // nothing was.
 #include "base/block/block_device.h"
 #include "base/runtime/coroutine.h"
+#include "fs/operations/defragment.h"
 #include "fs/operations/operation.h"
 #include "tests/sim/node/ring2_history.h"
 
@@ -47,10 +48,16 @@ static bool work(struct ring2_client *client, struct ring2_handle *handle, const
     return ring2_answered(client, handle->file, name, result, 0, false);
 }
 
+static int join(struct volume *volume, uint64_t inode, uint64_t *offset)
+{
+    struct defragment job = {.moves_shared = inode % 2 == 0};
+    return operation_defragment(volume, inode, &job, offset);
+}
+
 static void defragment(struct ring2_client *client, struct ring2_handle *handle)
 {
     unsigned before = ring2_extents_of(client, handle->inode, false);
-    if (work(client, handle, "defragment", operation_defragment) &&
+    if (work(client, handle, "defragment", join) &&
         ring2_extents_of(client, handle->inode, false) < before)
         ring2_did(client->history, RING2_ROW_defragment);
 }

@@ -149,7 +149,7 @@ void ring2_return_past(struct ring2_client *client, struct ring2_handle *handle)
     if (!has_past_blocks(volume, handle->inode))
         return;
     handle->is_busy = true;
-    past_blocks_return_unlocked(inode->volume, inode->number);
+    past_blocks_return_unlocked(inode->volume, inode->number, UINT64_MAX);
     handle->is_busy = false;
     if (!ring2_goes_on(history) || has_past_blocks(volume, handle->inode))
         return;

@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "base/plural.h"
+#include "fs/check/passes/group_details.h"
 #include "fs/check/passes/passes.h"
 #include "fsck/repair/commit.h"
 #include "fsck/repair/repair.h"
@@ -62,6 +63,11 @@ static int put_right(struct check *check)
         int result = check->round < ROUNDS_MAX
                          ? repair_stage(check, problem_stage_first(&check->problems))
                          : -ERROR_BLOCK_CONTENT;
+        // What a stage has done until then is as sound as a repair that was cut off.
+        if (result == -ENOSPC && group_details_add_roomy(check))
+            result = 0;
+        if (result == 0)
+            group_details_add_faulty(check);
         if (result < 0 && error_is_check(result))
             check->is_beyond_repair = true;
         if (result < 0)

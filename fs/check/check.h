@@ -153,6 +153,8 @@ struct check {
     bool has_overlay;
     struct block_reader *reader;
 
+    struct block_numbers detailed_groups; // fs/check/passes/group_details.h
+
     // passes 2 to 6, anew in each round
     unsigned round;
     struct check_group *groups;                // ag_count of them

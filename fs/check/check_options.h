@@ -18,4 +18,5 @@ struct fsck_options {
     const char *volume_id; // --volume: the format_id of the volume to check; NULL: decide
     const char *undo_path; // --undo; NULL: none
     const char *restore_path; // --restore: nothing else is done; or NULL
+    unsigned group_runs_max;  // for tests: as in struct space; 0: the usual
 };

@@ -8,6 +8,8 @@
 #include "base/memory.h"
 #include "fs/format/spread_copies.h"
 
+enum { RUNS_MAX = 1 << 22, GROUP_RUNS_MIN = 256 };
+
 _Static_assert(sizeof(struct space_run) == 16, "memory goes with this");
 
 const char *space_use_name(enum space_use use)
@@ -34,7 +36,8 @@ const char *space_use_name(enum space_use use)
 
 void space_init(struct space *space, const struct geometry *geometry)
 {
-    *space = (struct space){.geometry = geometry};
+    *space = (struct space){.geometry = geometry,
+                            .group_runs_max = GROUP_RUNS_MIN + RUNS_MAX / geometry->ag_count};
     space->groups = calloc(geometry->ag_count, sizeof(*space->groups));
     CHECK(space->groups != NULL);
 }
@@ -53,6 +56,7 @@ void space_deinit(struct space *space)
     for (uint32_t ag = 0; ag < space->geometry->ag_count; ag++) {
         free(space->groups[ag].runs);
         reference_runs_deinit(&space->groups[ag].references);
+        space_tally_deinit(&space->groups[ag].tally);
     }
     free(space->groups);
     space->groups = NULL;
@@ -65,6 +69,60 @@ static void make_room(struct space_group *group)
     CHECK(group->capacity < UINT32_MAX / 2);
     group->capacity = group->capacity == 0 ? 16 : group->capacity * 2;
     group->runs = memory_resize(group->runs, group->capacity, sizeof(*group->runs));
+}
+
+static void begin_tally_if_large(const struct space *space, struct space_group *group,
+                                 uint32_t count)
+{
+    if (count <= space->group_runs_max || group->needs_details || group->is_tallied)
+        return;
+    group->is_tallied = true;
+    group->tally.key = space->geometry->hash_key;
+    for (uint32_t i = 0; i < group->references.count; i++) {
+        const struct reference_run *run = &group->references.runs[i];
+        space_tally_add_reference(&group->tally, run->start, run->count, run->owners);
+    }
+    reference_runs_deinit(&group->references);
+}
+
+static void move_to_tally(struct space_group *group, uint32_t run_count)
+{
+    for (; run_count > 0 && group->run_count > 0; run_count--) {
+        const struct space_run *run = &group->runs[--group->run_count];
+        enum space_use use = space_run_use(run);
+        if (use == SPACE_SHARED || use == SPACE_SHARED_TREE || use == SPACE_DEBT)
+            space_tally_add_shared(&group->tally, run->start, run->count,
+                                   use == SPACE_DEBT ? -1 : 1);
+        else
+            space_tally_add_exclusive(&group->tally, run->start, run->count);
+    }
+    if (group->run_count == 0 && group->capacity > GROUP_RUNS_MIN) {
+        free(group->runs);
+        group->runs = NULL;
+        group->capacity = 0;
+    }
+}
+
+void space_add_reference(struct space *space, uint32_t ag, uint64_t block, uint64_t count,
+                         uint64_t owners)
+{
+    struct space_group *group = &space->groups[ag];
+    uint64_t start = block - geometry_ag_first_block(space->geometry, ag);
+    if (space->is_off)
+        return;
+    if (group->is_tallied)
+        space_tally_add_reference(&group->tally, (uint32_t)start, (uint32_t)count, owners);
+    else
+        reference_runs_add(&group->references, start, count, owners);
+    begin_tally_if_large(space, group, group->references.count);
+}
+
+bool space_group_adds_up(struct space *space, uint32_t ag)
+{
+    struct space_group *group = &space->groups[ag];
+    move_to_tally(group, group->run_count);
+    return space_tally_adds_up(&group->tally,
+                               (uint32_t)geometry_ag_block_count(space->geometry, ag));
 }
 
 void space_add(struct space *space, uint64_t block, uint64_t count, enum space_use use,
@@ -91,6 +149,11 @@ void space_add(struct space *space, uint64_t block, uint64_t count, enum space_u
     make_room(group);
     group->runs[group->run_count++] = (struct space_run){
         .start = (uint32_t)start, .count = (uint32_t)count, .owner_and_use = owner_and_use};
+    if (!group->has_all_references)
+        return;
+    begin_tally_if_large(space, group, group->run_count);
+    if (group->is_tallied) // a few at a time: a scrub must not stop the daemon
+        move_to_tally(group, 16);
 }
 
 static int compare_runs(const void *a, const void *b)
@@ -123,7 +186,7 @@ bool space_is_unclaimed(const struct space *space, uint64_t block)
             space_run_use(run) != SPACE_DEBT)
             return false;
     }
-    return group->is_initialised;
+    return group->is_initialised && !group->is_tallied;
 }
 
 bool space_run_is_referenced(const struct space_run *run)
@@ -227,7 +290,10 @@ static bool open_next_group(struct space_pool *pool)
         bool is_listed = pool->group_next < ag_count;
         uint32_t ag = (uint32_t)(pool->group_next % ag_count);
         const struct space_group *group = &space->groups[ag];
-        if (!group->is_initialised || (is_listed && group->is_unreadable))
+        pool->has_met_tallied |= group->is_tallied;
+        if (!is_listed && pool->has_met_tallied)
+            return false;
+        if (!group->is_initialised || group->is_tallied || (is_listed && group->is_unreadable))
             continue;
         space_gaps_deinit(&pool->gaps);
         space_gaps_find(space, ag,

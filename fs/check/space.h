@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Who owns which blocks: runs with their owners, gathered per allocation group in any order, sorted
-// when they are looked at. 16 bytes a run, so memory goes with the number of files and extents, not
-// with the size of the volume.
+// when they are looked at. A run takes 16 bytes, so a group with too many is only tallied
+// (fs/check/compact/space_tally.h). It must be gathered again if the details are needed.
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "fs/check/compact/space_tally.h"
 #include "fs/check/references.h"
 #include "fs/format/format.h"
 
@@ -47,12 +48,17 @@ struct space_group {
     bool needs_rebuild; // its free tree is not what it should be
     bool has_borrowed;  // its reference tree has nodes in other groups
     bool has_shared_data, has_shared_nodes;
+    bool needs_details; // it is never tallied
+    bool has_all_references;
+    bool is_tallied; // `runs` has only those that are not in the tally yet
+    struct space_tally tally;
 };
 
 struct space {
     const struct geometry *geometry;
     struct space_group *groups; // ag_count of them
     uint64_t used_block_count;  // added so far, but for SPACE_FREE
+    uint32_t group_runs_max;    // a group with more runs, or references, is tallied
     bool is_off;                // nothing is added: what is looked at was counted before
 };
 
@@ -78,6 +84,11 @@ static inline void space_run_set_use(struct space_run *run, enum space_use use)
 // `count` blocks from `block` on, inside one group (CHECKed), belong to `owner`.
 void space_add(struct space *space, uint64_t block, uint64_t count, enum space_use use,
                uint64_t owner);
+// An item of the group's reference tree, behind those added before.
+void space_add_reference(struct space *space, uint32_t ag, uint64_t block, uint64_t count,
+                         uint64_t owners);
+// Of a tallied group: whether each block has the owners that it should have.
+bool space_group_adds_up(struct space *space, uint32_t ag);
 // Sorts the group's runs by start.
 void space_group_sort(struct space_group *group);
 
@@ -103,13 +114,15 @@ bool space_run_is_referenced(const struct space_run *run);
 bool space_run_stays(const struct space_run *run);
 
 // Hands out blocks that nothing refers to: first those that sound groups say are free, then all
-// others. (What a damaged group or directory has lost may stand in the latter.)
+// others. (What a damaged group or directory has lost may stand in the latter.) Tallied groups
+// give none, and while there is one, the latter are spared.
 struct space_pool {
     const struct space *space; // its groups are sorted
     struct space_gaps gaps;    // of the group being used up
     uint32_t gap;
     uint64_t gap_first_block;
     uint64_t group_next; // counts the groups twice: sound ones, all
+    bool has_met_tallied;
 };
 void space_pool_init(struct space_pool *pool, const struct space *space);
 void space_pool_deinit(struct space_pool *pool);

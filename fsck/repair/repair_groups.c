@@ -245,7 +245,8 @@ struct group_plan {
     struct node_blocks borrowed;
 };
 
-// The old tree's nodes in other groups become free there, like those in its own.
+// The old tree's nodes in other groups become free there, like those in its own. A tallied
+// lender has them as a leak in the next round.
 static void return_borrowed(struct check *check, uint32_t borrower)
 {
     for (uint32_t ag = 0; ag < check->geometry.ag_count; ag++) {
@@ -287,7 +288,8 @@ static int borrow(struct check *check, struct group_plan *plans, uint32_t ag)
     for (size_t i = 0; i < sizeof(keeps) / sizeof(keeps[0]); i++) {
         for (uint32_t lender = 0; lender < check->geometry.ag_count; lender++) {
             if (borrowed->count < wanted && lender != ag &&
-                check->space.groups[lender].is_initialised)
+                check->space.groups[lender].is_initialised &&
+                !check->space.groups[lender].is_tallied)
                 borrow_from(check, plans, lender, keeps[i], ag, wanted, borrowed);
         }
     }
@@ -311,7 +313,8 @@ static int plan_group(struct check *check, struct group_plan *plans, uint32_t ag
 
 static bool is_to_rebuild(const struct check *check, uint32_t ag)
 {
-    return check->space.groups[ag].needs_rebuild && check->space.groups[ag].is_initialised;
+    const struct space_group *group = &check->space.groups[ag];
+    return group->needs_rebuild && group->is_initialised && !group->is_tallied;
 }
 
 // A lender is rebuilt too, and may itself have borrowed.

@@ -91,6 +91,7 @@ struct run {
     const struct wreck *wreck;
     const struct places *places;
     bool is_yes;
+    unsigned group_runs_max;
     FILE *out;
 };
 
@@ -114,7 +115,8 @@ static int check_image(const struct run *run, uint64_t writes_until, uint64_t *w
     struct quick_clock quick = {.waited_ns = 0};
     struct claim_clock clock = {
         .boot_ns = quick_boot_ns, .wait_ns = quick_wait_ns, .context = &quick};
-    struct fsck_options options = {.path = "volume", .is_yes = run->is_yes};
+    struct fsck_options options = {
+        .path = "volume", .is_yes = run->is_yes, .group_runs_max = run->group_runs_max};
     struct check *check = calloc(1, sizeof(*check));
     if (check == NULL)
         image_die("out of memory");
@@ -171,6 +173,25 @@ static bool cut_everywhere(const struct run *run, const char *name, char **text)
     return wrong == NULL;
 }
 
+// As on a volume so large that each group is tallied.
+static bool repair_tallied(const struct run *run, const char *name, char **text)
+{
+    struct run tallied = *run;
+    uint64_t ignored;
+    tallied.group_runs_max = 1;
+    rewind(run->out);
+    bool is_right = check_image(&tallied, UINT64_MAX, &ignored) == FSCK_EXIT_CORRECTED &&
+                    check_image(run, UINT64_MAX, &ignored) == FSCK_EXIT_CLEAN &&
+                    wrecks_maps_judge(run->wreck, run->original->image, run->places) == NULL;
+    fputc(0, run->out);
+    fflush(run->out);
+    restore(run->original);
+    printf("%s %s: repair with tallied groups\n", is_right ? "ok" : "not ok", name);
+    if (!is_right)
+        printf("# %s\n", *text);
+    return is_right;
+}
+
 static bool is_safe(const char *name)
 {
     static const char *const safe[] = {
@@ -212,6 +233,7 @@ int main(int argc, char **argv)
                           .is_yes = !is_safe(wreck->problem),
                           .out = out};
         all_passed = cut_everywhere(&run, wreck->problem, &text) && all_passed;
+        all_passed = repair_tallied(&run, wreck->problem, &text) && all_passed;
         drop(&broken);
     }
     fclose(out);

@@ -57,6 +57,7 @@ static void read_map_block(struct check *check, uint32_t index)
 struct free_walk {
     uint32_t ag;
     uint64_t end_of_last; // of the free extent before
+    uint64_t references_end;
     uint64_t found;
     bool may_borrow; // the tree that is being walked
 };
@@ -127,12 +128,10 @@ static bool take_free_item(struct tree_walk *walk, uint64_t block, const struct 
 
 // --- shared blocks -------------------------------------------------------------------------------
 
-static const char *reference_broken(const struct check *check, uint32_t ag,
+static const char *reference_broken(const struct check *check, const struct free_walk *walk,
                                     const struct format_item *item, uint64_t *count,
                                     uint64_t *owners)
 {
-    const struct reference_runs *before = &check->space.groups[ag].references;
-    uint64_t first = geometry_ag_first_block(&check->geometry, ag), start = item->key.major - first;
     const char *reason = NULL;
     uint32_t group;
     if (item->key.kind != ITEM_REFERENCE)
@@ -140,10 +139,9 @@ static const char *reference_broken(const struct check *check, uint32_t ag,
     if (format_reference_decode(item, count, owners, &reason) < 0)
         return reason;
     if (!geometry_is_data_range(&check->geometry, item->key.major, *count) ||
-        !geometry_ag_of_block(&check->geometry, item->key.major, &group) || group != ag)
+        !geometry_ag_of_block(&check->geometry, item->key.major, &group) || group != walk->ag)
         return "the extent is outside the group";
-    const struct reference_run *last = before->count > 0 ? &before->runs[before->count - 1] : NULL;
-    if (last != NULL && start < (uint64_t)last->start + last->count)
+    if (item->key.major < walk->references_end)
         return "the extent overlaps the previous one";
     return NULL;
 }
@@ -153,15 +151,14 @@ static bool take_reference(struct tree_walk *walk, uint64_t block, const struct 
     struct free_walk *context = walk->context;
     struct check *check = walk->check;
     uint64_t count = 0, owners = 0;
-    const char *reason = reference_broken(check, context->ag, item, &count, &owners);
+    const char *reason = reference_broken(check, context, item, &count, &owners);
     if (reason != NULL) {
         walk->is_damaged = true;
         problem_report(&check->problems, PROBLEM_REFERENCE, block, "group %u, at %llu: %s",
                        context->ag, (ull)item->key.major, reason);
     } else {
-        uint64_t first = geometry_ag_first_block(&check->geometry, context->ag);
-        reference_runs_add(&check->space.groups[context->ag].references, item->key.major - first,
-                           count, owners);
+        space_add_reference(&check->space, context->ag, item->key.major, count, owners);
+        context->references_end = item->key.major + count;
     }
     return true;
 }
@@ -198,11 +195,13 @@ static void walk_trees(struct check *check, const struct ag_header_disk *disk, u
     references.node = take_node;
     references.item = take_reference;
     references.context = context;
-    tree_walk_run(&free_tree);
     // A scrub may have read the superblock before the feature was set.
     context->may_borrow = check->online != NULL ||
                           (check->geometry.feature_incompat & FEATURE_INCOMPAT_BORROWING) != 0;
     tree_walk_run(&references);
+    check->space.groups[ag].has_all_references = true;
+    context->may_borrow = false;
+    tree_walk_run(&free_tree);
     check->space.groups[ag].is_unreadable = free_tree.is_damaged;
     check->space.groups[ag].needs_rebuild = free_tree.is_damaged || references.is_damaged;
 }
@@ -332,6 +331,10 @@ int pass2_groups(struct check *check)
 {
     uint32_t ag_count = check->geometry.ag_count;
     space_init(&check->space, &check->geometry);
+    if (check->options->group_runs_max != 0)
+        check->space.group_runs_max = check->options->group_runs_max;
+    for (size_t i = 0; i < check->detailed_groups.count; i++)
+        check->space.groups[check->detailed_groups.numbers[i]].needs_details = true;
     check->groups = calloc(ag_count, sizeof(*check->groups));
     CHECK(check->groups != NULL);
     progress_begin(&check->progress, "allocation groups", "groups");

@@ -130,7 +130,8 @@ void pass3_inode(struct check *check, struct inode_record *record)
         return;
     compare_with_entry(check, record, &inode);
     take_fields(check, record, &inode);
-    pass6_quota_inode(check, &inode);
+    if (!check->space.is_off)
+        pass6_quota_inode(check, &inode);
     walk_tree(check, disk, &inode);
 }
 
@@ -363,7 +364,8 @@ static int search_lost_inodes(struct check *check)
         check->has_lost_names = true;
     for (uint32_t ag = 0; ag < check->geometry.ag_count && result == 0; ag++) {
         const struct space_group *group = &check->space.groups[ag];
-        if (group->is_initialised && (!group->is_unreadable || check->has_lost_names))
+        if (group->is_initialised && !group->is_tallied &&
+            (!group->is_unreadable || check->has_lost_names))
             result = search_group(check, ag, &left);
     }
     return result;
@@ -382,8 +384,12 @@ int pass3_inodes(struct check *check)
     check_root(check);
     for (uint32_t slot = 0; slot < check->geometry.slot_count; slot++)
         pass3_orphan_list(check, slot);
-    result = check_found_inodes(check, &next, total);
-    if (result == 0)
-        result = search_lost_inodes(check);
-    return result == 0 ? check_found_inodes(check, &next, total) : result;
+    return check_found_inodes(check, &next, total);
+}
+
+int pass3_lost_inodes(struct check *check)
+{
+    size_t next = check->inodes.count;
+    int result = search_lost_inodes(check);
+    return result == 0 ? check_found_inodes(check, &next, check_used_block_count(check)) : result;
 }

@@ -164,6 +164,11 @@ static void note_parentless(const struct sweep *sweep, const struct reference_di
     }
 }
 
+static void report_owners(struct check *check, uint64_t block, const char *detail)
+{
+    problem_report(&check->problems, PROBLEM_REFERENCE_COUNT, block, "%s", detail);
+}
+
 // The owners that the group counts, against the files that have the blocks.
 static void compare_references(struct sweep *sweep, struct space_group *group)
 {
@@ -176,10 +181,11 @@ static void compare_references(struct sweep *sweep, struct space_group *group)
          from = found.end) {
         group->needs_rebuild = true;
         note_parentless(sweep, &found);
-        problem_report(
-            &sweep->check->problems, PROBLEM_REFERENCE_COUNT, sweep->first_block + found.start,
-            "%llu block%s: recorded %llu, counted %llu", (ull)(found.end - found.start),
-            plural_s(found.end - found.start), (ull)found.owners[0], (ull)found.owners[1]);
+        TEXT(detail, 128);
+        text_add(&detail, "%llu block%s: recorded %llu, counted %llu",
+                 (ull)(found.end - found.start), plural_s(found.end - found.start),
+                 (ull)found.owners[0], (ull)found.owners[1]);
+        report_owners(sweep->check, sweep->first_block + found.start, detail.bytes);
     }
     reference_runs_deinit(&files);
 }
@@ -217,6 +223,12 @@ void pass5_group(struct check *check, uint32_t ag)
 {
     struct sweep sweep = {check, ag, geometry_ag_first_block(&check->geometry, ag)};
     struct space_group *group = &check->space.groups[ag];
+    if (group->is_tallied) {
+        if (!space_group_adds_up(&check->space, ag)) // in a scrub, which does not gather again
+            report_owners(check, sweep.first_block,
+                          "somewhere in this group; fsck.lunfs -n names the blocks");
+        return;
+    }
     space_group_sort(group);
     if (group->is_initialised || group->is_unreadable)
         sweep_group(&sweep, group);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "fs/check/block_reader.h"
+#include "fs/check/passes/group_details.h"
 
 static void clear_progress(void *context)
 {
@@ -11,7 +12,7 @@ static void clear_progress(void *context)
     progress_clear(&check->progress);
 }
 
-void check_forget_round(struct check *check)
+static void forget_gathered(struct check *check)
 {
     space_pool_deinit(&check->pool);
     space_deinit(&check->space);
@@ -26,22 +27,55 @@ void check_forget_round(struct check *check)
     check->parentless = (struct block_numbers){.count = 0};
     check->has_map_trees = false;
     free(check->groups);
-    free(check->flipped.numbers);
     free(check->strays.leaves);
     check->strays = (struct stray_leaves){.count = 0};
     check->groups = NULL;
-    check->flipped = (struct block_numbers){.count = 0};
     check->file_count = check->directory_count = check->orphan_count = 0;
+}
+
+void check_forget_round(struct check *check)
+{
+    forget_gathered(check);
+    free(check->flipped.numbers);
+    check->flipped = (struct block_numbers){.count = 0};
+}
+
+static int gather_reachable(struct check *check)
+{
+    int result = pass2_groups(check);
+    if (result < 0)
+        return result;
+    pass2_spread_copies(check);
+    pass6_quota_blocks(check);
+    return pass3_inodes(check);
+}
+
+// Begins anew whenever a tallied group turns out to have a fault. A step prints only the first
+// time.
+static int gather(struct check *check)
+{
+    static int (*const steps[])(struct check * check) = {gather_reachable, pass3_lost_inodes};
+    const struct problems before = check->problems;
+    size_t flipped_count = check->flipped.count, printed = 0;
+    int result = 0;
+    for (size_t step = 0; step < sizeof(steps) / sizeof(steps[0]) && result == 0;) {
+        check->problems.is_silent = before.is_silent || step < printed;
+        printed += step == printed;
+        result = steps[step++](check);
+        if (result != 0 || !group_details_add_faulty(check))
+            continue;
+        forget_gathered(check);
+        check->problems = before;
+        check->flipped.count = flipped_count;
+        step = 0;
+    }
+    check->problems.is_silent = before.is_silent;
+    return result;
 }
 
 int check_run_passes(struct check *check)
 {
-    int result = pass2_groups(check);
-    if (result == 0) {
-        pass2_spread_copies(check);
-        pass6_quota_blocks(check);
-        result = pass3_inodes(check);
-    }
+    int result = gather(check);
     if (result < 0)
         return result;
     pass4_directories(check);
@@ -60,6 +94,7 @@ void check_deinit(struct check *check)
         journal_scan_deinit(&check->overlay);
     block_reader_free(check->reader);
     check_forget_round(check);
+    free(check->detailed_groups.numbers);
     lun_tables_deinit(&check->lun_tables);
     change_log_deinit(&check->changes);
 }

@@ -25,6 +25,7 @@ int pass1_slots_again(struct check *check); // each round
 int pass2_groups(struct check *check);
 void pass2_spread_copies(struct check *check);
 int pass3_inodes(struct check *check);
+int pass3_lost_inodes(struct check *check); // those that nothing points to
 void pass4_directories(struct check *check);
 void pass5_space(struct check *check);
 void pass6_quota_blocks(struct check *check); // after groups

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 PURE += fs/cache/packed_block.c
 PURE += $(addprefix fs/check/dump/,image_content.c image_names.c)
-PURE += $(addprefix fs/check/,flipped_bit.c inode_table.c overlaps.c quota_sums.c read_set.c \
+PURE += $(addprefix fs/check/,flipped_bit.c inode_table.c overlaps.c quota_sums.c \
     references.c seen_blocks.c space.c)
 PURE += $(addprefix fs/check/compact/,block_set.c range_list.c space_tally.c subtree_cache.c)
-PURE += fs/check/passes/access_list.c
+PURE += fs/check/passes/access_list.c fs/check/scrub/read_set.c
 PURE += $(addprefix fs/cluster/fencing/,heartbeat_block.c heartbeat_machine.c lease.c)
 PURE += $(addprefix fs/cluster/membership/,membership.c membership_echo.c membership_events.c \
     membership_facts.c membership_grace.c membership_install.c membership_merge.c \

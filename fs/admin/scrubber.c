@@ -22,6 +22,7 @@
 struct scrubber {
     struct volume *volume;
     struct scrub *scrub; // of the last run; NULL before the first
+    struct scrub_limits limits;
     struct lock_set held;
     bool is_running, is_stopped;
     int result;
@@ -205,6 +206,11 @@ static void forget(struct scrubber *scrubber)
     scrubber->scrub = NULL;
 }
 
+void scrubber_set_limits(struct scrubber *scrubber, struct scrub_limits limits)
+{
+    scrubber->limits = limits;
+}
+
 int scrubber_start(struct scrubber *scrubber, uint64_t blocks_per_second)
 {
     struct volume *volume = scrubber->volume;
@@ -221,6 +227,7 @@ int scrubber_start(struct scrubber *scrubber, uint64_t blocks_per_second)
         .hooks = &hooks,
         .context = scrubber,
         .blocks_per_second = blocks_per_second,
+        .limits = scrubber->limits,
     });
     scrubber->begun_ns = now_ns(scrubber);
     scrubber->is_running = true;

@@ -27,6 +27,7 @@ struct scrubber *scrubber_new(struct volume *volume);
 // After scrubber_stop.
 void scrubber_free(struct scrubber *scrubber);
 
+void scrubber_set_limits(struct scrubber *scrubber, struct scrub_limits limits); // of later runs
 // A new run; what the last one found is forgotten. -EALREADY if one is under way.
 int scrubber_start(struct scrubber *scrubber, uint64_t blocks_per_second);
 // The run ends soon. Does not wait.

@@ -82,8 +82,13 @@ static int read_alone(struct block_reader *reader, uint64_t block, void *buffer)
 static int read_block(struct block_reader *reader, uint64_t block, void *buffer)
 {
     check_breathe(reader->check);
-    if (reader->check->online != NULL)
-        reader->check->online->blocks_read++;
+    struct check_online *online = reader->check->online;
+    if (online != NULL) {
+        int result = online->before_read(online->context);
+        if (result != 0)
+            return result;
+        online->blocks_read++;
+    }
     if (block >= reader->check->device->size_bytes / BLOCK_BYTES)
         return -ERROR_BLOCK_RANGE;
     const uint8_t *kept = change_log_find(&reader->check->changes, block);
@@ -189,12 +194,12 @@ int block_reader_read_verified(struct block_reader *reader, enum block_type type
         report_flipped(check, block);
         result = 0;
     }
+    if (check->online != NULL)
+        check->online->after_read(check->online->context, block, result == 0 ? buffer : NULL,
+                                  owner == BLOCK_READER_ANY_OWNER);
     if (result != 0)
         return result;
     uint64_t version = format_block_version(buffer);
     lamport_observe(&check->clock, version); // what a repair writes must be newer (rule 30)
-    if (check->online != NULL && check->online->noted != NULL)
-        read_set_add(&check->online->read_set,
-                     (struct read_set_entry){*check->online->noted, block, version});
     return 0;
 }

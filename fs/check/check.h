@@ -41,7 +41,6 @@
 #include "fs/check/overlaps.h"
 #include "fs/check/problem.h"
 #include "fs/check/quota_sums.h"
-#include "fs/check/read_set.h"
 #include "fs/check/space.h"
 #include "fs/cluster/fencing/claim.h"
 #include "fs/format/format.h"
@@ -53,12 +52,17 @@
 struct block_reader;
 struct seen_blocks;
 
-// The volume is in use meanwhile (fs/check/scrub/scrub.h): what is looked at is held by its lock,
-// and only for that long, so no bytes are kept from one object to the next.
+// The volume is in use meanwhile (fs/check/scrub/scrub.h), so no block is kept in a cache.
 struct check_online {
     uint64_t blocks_read;
-    const struct scrub_object *noted; // whose blocks go into `read_set` now; NULL: nobody's
-    struct read_set read_set;
+    // May let go of what is held, and wait. 0, or the error with which the read fails.
+    int (*before_read)(void *context);
+    // After a read that is verified; `bytes` is NULL if it has failed.
+    void (*after_read)(void *context, uint64_t block, const void *bytes, bool is_shared);
+    void *context;
+    struct format_key position;     // leads to the tree node that is being looked at
+    const struct format_key *probe; // trees are walked only along the path to it; NULL: wholly
+    unsigned probed_debts;
     struct problems suspicions; // objects that contradict each other: one may have changed
 };
 
@@ -192,6 +196,10 @@ static inline struct problems *check_contradictions(struct check *check)
 // an older copy, or a scrub may have read it before the feature was set.
 int check_decode_inode(const struct check *check, const struct inode_disk *disk,
                        struct format_inode *inode, const char **reason);
+static inline const struct format_key *check_probe(const struct check *check)
+{
+    return check->online != NULL ? check->online->probe : NULL;
+}
 // Whether what was found so far may be put right.
 bool check_may_repair(const struct check *check);
 // In all groups, by the free blocks that were found in them.

@@ -59,6 +59,8 @@ static const char *misplaced(const struct subtree *subtree, const struct map_pla
 const struct subtree *map_place_find_known(const struct check *check, const struct map_place *place,
                                            uint64_t extents_end)
 {
+    if (check->online != NULL && check->space.is_off) // a fault is being confirmed (rule 46)
+        return NULL;
     const struct subtree *known =
         place->marks != 0 ? subtree_cache_find(&check->subtrees, place->block) : NULL;
     if (known == NULL || misplaced(known, place) != NULL || known->written_first < extents_end)

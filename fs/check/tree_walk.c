@@ -66,6 +66,10 @@ static bool visit(struct tree_walk *walk, const void *area, size_t area_bytes,
 static bool visit_child(struct tree_walk *walk, const struct place *place)
 {
     struct check *check = walk->check;
+    if (check_probe(check) != NULL && !is_in_range(&place->range, check_probe(check)))
+        return true;
+    if (check->online != NULL)
+        check->online->position = place->range.low;
     if (!geometry_is_data_range(&check->geometry, place->block, 1)) {
         damage(walk, place->block, "a tree pointer is outside the allocation groups");
         return true;
@@ -130,6 +134,6 @@ static bool visit(struct tree_walk *walk, const void *area, size_t area_bytes,
 void tree_walk_run(struct tree_walk *walk)
 {
     struct place root = {.block = walk->root_block, .level = -1};
-    walk->is_damaged = false;
+    walk->is_damaged = check_probe(walk->check) != NULL;
     visit(walk, walk->area, walk->area_bytes, &root);
 }

@@ -27,7 +27,7 @@ struct tree_walk {
     bool (*node)(struct tree_walk *walk, uint64_t block);
     bool (*item)(struct tree_walk *walk, uint64_t block, const struct format_item *item);
     void *context;
-    bool is_damaged; // afterwards: something was reported, parts were not seen
+    bool is_damaged; // afterwards: parts were not seen, because of damage or in a probe
 };
 
 // The root's node must be readable to the caller's eyes; this reports what is wrong and goes on.

@@ -21,6 +21,18 @@ void subtree_cache_deinit(struct subtree_cache *cache)
     cache->shards = NULL;
 }
 
+bool subtree_cache_shrink(struct subtree_cache *cache)
+{
+    for (size_t i = 0; cache->shards != NULL && i < SHARD_COUNT; i++) {
+        if (cache->shards[i].slots == NULL)
+            continue;
+        free(cache->shards[i].slots);
+        cache->shards[i] = (struct subtree_shard){.count = 0};
+        return true;
+    }
+    return false;
+}
+
 static uint32_t hash_of(uint64_t block)
 {
     return (uint32_t)(block * 0x9e3779b97f4a7c15u >> 41);

@@ -22,6 +22,8 @@ struct subtree_cache {
 };
 
 void subtree_cache_deinit(struct subtree_cache *cache);
+// Forgets a part, of less than a MiB. False if it was empty.
+bool subtree_cache_shrink(struct subtree_cache *cache);
 void subtree_cache_put(struct subtree_cache *cache, const struct subtree *subtree);
 // NULL if unknown. Valid until the next put.
 const struct subtree *subtree_cache_find(const struct subtree_cache *cache, uint64_t block);

@@ -296,6 +296,9 @@ bool inode_items_judge(struct inode_items *items, uint64_t block, const struct f
 bool inode_items_item(struct tree_walk *walk, uint64_t block, const struct format_item *item)
 {
     struct inode_items *items = walk->context;
+    bool is_chunk = item->key.kind == ITEM_INLINE || item->key.kind == ITEM_XATTR;
+    if (is_chunk && check_probe(items->check) != NULL) // those before it may not have been seen
+        return true;
     if (!inode_items_judge(items, block, item))
         return true;
     if (item->key.kind == ITEM_EXTENT)

@@ -10,6 +10,8 @@
 
 typedef unsigned long long ull;
 
+enum { PROBED_DEBTS_MAX = 2 }; // each is read under the inode's lock
+
 struct map_walk {
     struct check *check;
     struct inode_items *items;
@@ -147,10 +149,22 @@ static struct subtree take_subtree(struct map_walk *walk, const struct map_place
     return *known;
 }
 
+// False: a probe does not lead there.
+static bool go_to(struct check_online *online, const struct map_place *place)
+{
+    online->position = (struct format_key){.kind = ITEM_EXTENT, .major = place->low};
+    if (online->probe == NULL)
+        return true;
+    uint64_t wanted = map_key_position(*online->probe);
+    return wanted >= place->low && wanted < place->end;
+}
+
 static void take_child(struct map_walk *walk, struct visit *visit, unsigned index)
 {
     uint64_t pointer = format_node_child(&visit->node, index);
     struct map_place place = map_place_of_child(&visit->place, &visit->node, index);
+    if (walk->check->online != NULL && !go_to(walk->check->online, &place))
+        return;
     if (map_pointer_lacks_shared(pointer)) {
         walk->fault_count++;
         inode_map_report_mark(walk->check, walk->items->number, place.block);
@@ -236,6 +250,9 @@ void inode_map_take_debt(struct inode_items *items, uint64_t block, const struct
     struct map_walk walk = {.check = items->check, .items = items};
     struct format_debt debt;
     const char *reason = NULL;
+    if (check_probe(items->check) != NULL &&
+        items->check->online->probed_debts++ >= PROBED_DEBTS_MAX)
+        return;
     if (format_debt_decode(item, &items->check->geometry, &debt, &reason) == 0) {
         struct map_place place = map_place_top(debt.node, MAP_CHILD_MARKS);
         reason = subtract_unpaid(items, &place, debt.paid_blocks);

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
@@ -14,6 +15,8 @@
 #include "fs/check/block_reader.h"
 #include "fs/check/passes/passes.h"
 #include "fs/check/quota_blocks.h"
+
+enum { GROUP_RUNS_MAX = 16384 }; // are sorted without a pause
 
 // So that a cancel is not slept over.
 static const uint64_t nap_ns = 200000000;
@@ -29,6 +32,18 @@ static void keep_line(void *context, const char *line)
     kept->count++;
 }
 
+// Two probes find the same on the part of the path that they have in common.
+static void keep_finding(void *context, const char *line)
+{
+    struct scrub *scrub = context;
+    for (size_t i = 0; scrub->online.probe != NULL && i < scrub->findings.count; i++) {
+        if (strcmp(scrub->findings.lines[i], line) == 0)
+            return;
+    }
+    scrub_look_suspect(scrub);
+    keep_line(&scrub->findings, line);
+}
+
 // Each object anew: what a block was called before says nothing of it now.
 static void forget(struct scrub *scrub, struct problems *problems, struct scrub_lines *kept)
 {
@@ -40,9 +55,14 @@ static void forget(struct scrub *scrub, struct problems *problems, struct scrub_
     scrub->check.flipped.count = 0;
 }
 
+void scrub_forget_findings(struct scrub *scrub)
+{
+    forget(scrub, &scrub->check.problems, &scrub->findings);
+}
+
 void scrub_report(struct scrub *scrub, struct problems *problems, struct scrub_lines *lines)
 {
-    scrub->status.problem_count += problem_count(problems);
+    scrub->status.problem_count += lines->count;
     for (size_t i = 0; i < lines->count; i++)
         scrub->config.hooks->found(scrub->config.context, lines->lines[i]);
     forget(scrub, problems, lines);
@@ -92,6 +112,7 @@ static void follow_growth(struct scrub *scrub)
 static int take_all(struct scrub *scrub, const struct scrub_object *objects, size_t count)
 {
     int result = scrub->config.hooks->take(scrub->config.context, objects, count);
+    scrub->reading = (struct scrub_reading){.is_held = result == 0};
     if (result == 0)
         follow_growth(scrub);
     return result;
@@ -105,16 +126,29 @@ int scrub_take(struct scrub *scrub, enum scrub_kind kind, uint64_t id)
 
 void scrub_drop(struct scrub *scrub)
 {
-    scrub->online.noted = NULL;
-    scrub->config.hooks->drop(scrub->config.context);
+    if (scrub->reading.is_held)
+        scrub->config.hooks->drop(scrub->config.context);
+    scrub->reading.is_held = scrub->reading.may_let_go = false;
+    scrub->reading.blocks = NULL;
+}
+
+// Valid until the next one.
+static struct scrub_noted *note(struct scrub *scrub, enum scrub_kind kind, uint64_t id)
+{
+    if (scrub->noted_count == scrub->noted_capacity) {
+        scrub->noted_capacity = scrub->noted_capacity * 2 + 64;
+        scrub->noted = memory_resize(scrub->noted, scrub->noted_capacity, sizeof(*scrub->noted));
+    }
+    scrub->noted[scrub->noted_count] = (struct scrub_noted){.object = {kind, id}};
+    return &scrub->noted[scrub->noted_count++];
 }
 
 // For an object that relations rest on: its blocks go into the read set until it is dropped.
 static int take_noted(struct scrub *scrub, enum scrub_kind kind, uint64_t id)
 {
     int result = scrub_take(scrub, kind, id);
-    scrub->held = (struct scrub_object){kind, id};
-    scrub->online.noted = result == 0 ? &scrub->held : NULL;
+    if (result == 0)
+        scrub->reading.blocks = &note(scrub, kind, id)->blocks;
     return result;
 }
 
@@ -232,6 +266,16 @@ static int look_at_map(struct scrub *scrub)
     return done(scrub);
 }
 
+static void walk_group(struct scrub *scrub, const struct scrub_look *look)
+{
+    pass2_group(&scrub->check, (uint32_t)look->object.id);
+}
+
+static void walk_borrowed(struct scrub *scrub, const struct scrub_look *look)
+{
+    pass2_borrowed(&scrub->check, (uint32_t)look->object.id);
+}
+
 static int look_at_groups(struct scrub *scrub)
 {
     struct check *check = &scrub->check;
@@ -242,12 +286,12 @@ static int look_at_groups(struct scrub *scrub)
         scrub->status.done = ag;
         if (!check->space.groups[ag].is_initialised)
             continue;
-        result = take_noted(scrub, SCRUB_GROUP, ag);
-        if (result != 0)
-            break;
-        pass2_group(check, ag);
+        struct scrub_noted *noted = note(scrub, SCRUB_GROUP, ag);
+        struct scrub_look look = {
+            .object = noted->object, .walk = walk_group, .blocks = &noted->blocks};
+        result = scrub_look_at(scrub, &look);
+        noted->has_changed = look.is_doubtful;
         scrub->status.groups_in_use++;
-        result = done(scrub);
     }
     return result;
 }
@@ -275,11 +319,9 @@ static int look_at_borrowed(struct scrub *scrub)
         scrub->status.done = ag;
         if (!are_in_use[ag])
             continue;
-        result = scrub_take(scrub, SCRUB_GROUP, ag);
-        if (result != 0)
-            break;
-        pass2_borrowed(check, ag);
-        result = done(scrub);
+        struct scrub_look look = {.object = {SCRUB_GROUP, ag}, .walk = walk_borrowed};
+        result = scrub_look_at(scrub, &look);
+        scrub->may_have_miscounted |= look.is_doubtful;
     }
     return result;
 }
@@ -310,25 +352,26 @@ static struct scrub_object namer_of(const struct inode_record *record)
     return (struct scrub_object){SCRUB_ORPHANS, record->listed_by};
 }
 
-static int look_again(struct scrub *scrub, size_t index, struct inode_record record)
+// The look's context is the inode's record as it was before the first walk.
+static int take_with_namer(struct scrub *scrub, const struct scrub_look *look)
 {
-    struct scrub_object objects[] = {{SCRUB_INODE, record.number}, namer_of(&record)};
+    struct inode_record record = *(const struct inode_record *)look->context;
+    struct scrub_object objects[] = {look->object, namer_of(&record)};
     bool is_root = (record.seen & INODE_SEEN_ROOT) != 0;
-    forget(scrub, &scrub->check.problems, &scrub->findings);
-    scrub->has_met_change = true; // or damage; either way the inode is counted twice
-    subtree_cache_deinit(&scrub->check.subtrees); // a node may have been reused
     int result = take_all(scrub, objects, is_root ? 1 : 2);
     if (result != 0)
         return result;
     result = is_root ? 1 : find_namer(scrub, &record);
-    if (result == 1) {
-        scrub->check.inodes.records[index] = record;
-        pass3_inode(&scrub->check, &scrub->check.inodes.records[index]);
-    }
-    if (result >= 0)
-        return done(scrub);
-    scrub_drop(scrub);
+    if (result == 1)
+        *inode_table_find(&scrub->check.inodes, record.number) = record;
+    else
+        scrub_drop(scrub);
     return result;
+}
+
+static void walk_inode(struct scrub *scrub, const struct scrub_look *look)
+{
+    pass3_inode(&scrub->check, inode_table_find(&scrub->check.inodes, look->object.id));
 }
 
 // The type of one that stands on an orphan list alone is not known yet, but it has no entries.
@@ -340,15 +383,18 @@ static bool is_directory(const struct inode_record *record)
 static int look_at_inode(struct scrub *scrub, size_t index)
 {
     struct inode_record before = scrub->check.inodes.records[index];
-    int result = is_directory(&before) ? take_noted(scrub, SCRUB_INODE, before.number)
-                                       : scrub_take(scrub, SCRUB_INODE, before.number);
-    if (result != 0)
-        return result;
-    pass3_inode(&scrub->check, &scrub->check.inodes.records[index]);
-    if (problem_count(&scrub->check.problems) == 0)
-        return done(scrub);
-    scrub_drop(scrub);
-    return look_again(scrub, index, before);
+    struct scrub_look look = {
+        .object = {SCRUB_INODE, before.number},
+        .walk = walk_inode,
+        .take_again = take_with_namer,
+        .context = &before,
+        .blocks = is_directory(&before) ? &note(scrub, SCRUB_INODE, before.number)->blocks : NULL,
+        .stays_held = is_directory(&before),
+    };
+    int result = scrub_look_at(scrub, &look);
+    scrub->may_have_miscounted |= look.is_doubtful;
+    scrub->has_met_change |= look.is_doubtful && look.was_held; // or damage
+    return result;
 }
 
 enum inode_choice { DIRECTORIES, ALL_OTHERS };
@@ -403,26 +449,50 @@ struct scrub *scrub_new(const struct scrub_config *config)
     check->log = config->log;
     check->geometry = *config->geometry;
     check->online = &scrub->online;
-    check->problems =
-        (struct problems){.is_verbose = true, .line = keep_line, .context = &scrub->findings};
+    check->problems = (struct problems){.is_verbose = true, .line = keep_finding, .context = scrub};
     scrub->online.suspicions = check->problems;
+    scrub->online.suspicions.line = keep_line;
     scrub->online.suspicions.context = &scrub->suspicions;
     change_log_init(&check->changes);
     check->reader = block_reader_new(check);
     space_init(&check->space, &check->geometry);
+    check->space.group_runs_max = config->limits.group_runs != 0
+                                      ? config->limits.group_runs
+                                      : MIN(check->space.group_runs_max, GROUP_RUNS_MAX);
+    scrub_look_init(scrub);
     inode_table_init(&check->inodes);
     check->groups = calloc(check->geometry.ag_count, sizeof(*check->groups));
     CHECK(check->groups != NULL);
     return scrub;
 }
 
-void scrub_free(struct scrub *scrub)
+static void free_gathered(struct scrub *scrub)
+{
+    for (; scrub->noted_count > 0; scrub->noted_count--)
+        read_set_deinit(&scrub->noted[scrub->noted_count - 1].blocks);
+    check_forget_round(&scrub->check);
+}
+
+// The scrub is kept for its status. Giving a GiB back at once would stop the daemon.
+static void free_in_steps(struct scrub *scrub)
 {
     struct check *check = &scrub->check;
-    forget(scrub, &check->problems, &scrub->findings);
+    for (uint32_t ag = 0; ag < check->geometry.ag_count; ag++) {
+        space_tally_deinit(&check->space.groups[ag].tally);
+        coroutine_pause(check->environment->scheduler);
+    }
+    while (subtree_cache_shrink(&check->subtrees))
+        coroutine_pause(check->environment->scheduler);
+    free_gathered(scrub);
+}
+
+void scrub_free(struct scrub *scrub)
+{
+    scrub_forget_findings(scrub);
     forget(scrub, &scrub->online.suspicions, &scrub->suspicions);
-    read_set_deinit(&scrub->online.read_set);
-    check_deinit(check);
+    free_gathered(scrub);
+    free(scrub->noted);
+    check_deinit(&scrub->check);
     free(scrub);
 }
 
@@ -437,7 +507,10 @@ int scrub_run(struct scrub *scrub)
     scrub->begun_ns = environment_boot_ns(scrub->config.environment);
     for (size_t i = 0; i < sizeof(looks) / sizeof(looks[0]) && result == 0; i++)
         result = looks[i](scrub);
-    return result == 0 && scrub->status.problem_count == 0 ? scrub_relations(scrub) : result;
+    if (result == 0 && scrub->status.problem_count == 0)
+        result = scrub_relations(scrub);
+    free_in_steps(scrub);
+    return result;
 }
 
 void scrub_cancel(struct scrub *scrub)

@@ -8,6 +8,8 @@
 //
 //   superblocks ─► slots ─► groups ─► quotas ─► directories ─► orphan lists ─► files ─► relations
 //
+// Most of a large file or group is read without its lock (fs/check/scrub/scrub_look.h).
+//
 // What a directory named may be gone when its turn comes, and something else stand there. So an
 // inode that is not right is looked at again, with the directory held that named it, and only if it
 // still does is it reported:
@@ -22,13 +24,33 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/check/read_set.h"
 #include "fs/format/format.h"
 
 struct block_device;
 struct environment;
 struct log;
 struct scrub;
+
+enum scrub_kind {
+    SCRUB_SUPERBLOCK,
+    SCRUB_ORPHANS,
+    SCRUB_QUOTA,  // a slot's bucket of records
+    SCRUB_LEDGER, // a slot's
+    SCRUB_MAP,
+    SCRUB_GROUP,
+    SCRUB_INODE,
+};
+
+struct scrub_object {
+    enum scrub_kind kind;
+    uint64_t id; // slot, group or inode; else 0
+};
+
+// Tests lower them, so that small objects are treated as large ones. 0: the usual.
+struct scrub_limits {
+    unsigned held_blocks; // of a file or a group, that are read under its lock
+    unsigned group_runs;  // beyond which a group is tallied
+};
 
 // What an entry says of its inode.
 struct scrub_promise {
@@ -59,6 +81,7 @@ struct scrub_config { // what it points to outlives the scrub
     const struct scrub_hooks *hooks;
     void *context;
     uint64_t blocks_per_second; // read at most; 0: as fast as the device is
+    struct scrub_limits limits;
 };
 
 struct scrub_status {
@@ -77,6 +100,6 @@ struct scrub *scrub_new(const struct scrub_config *config);
 void scrub_free(struct scrub *scrub);
 // 0, whatever was found; -ECANCELED; the error of a hook. Waits.
 int scrub_run(struct scrub *scrub);
-// The run ends before the next object.
+// The run ends soon.
 void scrub_cancel(struct scrub *scrub);
 void scrub_status_get(const struct scrub *scrub, struct scrub_status *status);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What follows only from many objects together, on a volume that nobody holds still. They were
-// looked at one after the other, and are compared only where a second look (fs/check/read_set.h)
-// shows that this is as good as all at one moment:
+// looked at one after the other, and are compared only where a second look
+// (fs/check/scrub/read_set.h) shows that this is as good as all at one moment:
 //
 //   first look    groups ─ quotas ─ directories ─ orphan lists ─┬─ files ─┐
 //   second look                                                 │         └─ all but the files
@@ -12,7 +12,10 @@
 //   ... and a group                    none of its blocks changed hands     that group's space
 //   ... and buckets and ledgers        no owner has got or lost anything    quotas
 //
-// Files themselves may change: running machines do not stand in the way. Directories come first,
+// Files themselves may change. But if one has while it was read without its lock, a group that does
+// not add up proves nothing, and counts as not compared.
+//
+// Directories come first,
 // or this would look like a wrong count although no directory changed after it was read:
 //
 //   scrub    reads A: "f" ─ reads f: 1 link ───────────── reads B: "g" ─► f has 2 names
@@ -23,7 +26,6 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/sabotage.h"
-#include "fs/check/block_reader.h"
 #include "fs/check/passes/passes.h"
 #include "fs/check/quota_blocks.h"
 #include "fs/check/scrub/scrub_private.h"
@@ -37,14 +39,6 @@ struct changes {
 
 // --- the second look -----------------------------------------------------------------------------
 
-// A block that is none of the object's any more may hold anything. Then one above it has changed.
-static bool is_unchanged(struct scrub *scrub, const struct read_set_entry *entry)
-{
-    _Alignas(8) uint8_t bytes[BLOCK_BYTES];
-    return block_reader_read(scrub->check.reader, entry->block, bytes) == 0 &&
-           format_block_version(bytes) == entry->version;
-}
-
 static void note_change(struct changes *changes, struct scrub_object object)
 {
     if (object.kind == SCRUB_GROUP)
@@ -57,19 +51,14 @@ static void note_change(struct changes *changes, struct scrub_object object)
         changes->of_names = !SABOTAGE(scrub_compares_changed_names);
 }
 
-static int validate_object(struct scrub *scrub, size_t first, size_t end, struct changes *changes)
+static int validate_object(struct scrub *scrub, const struct scrub_noted *noted,
+                           struct changes *changes)
 {
-    const struct read_set_entry *entries = scrub->online.read_set.entries;
-    int result = scrub_take(scrub, entries[first].object.kind, entries[first].object.id);
-    if (result != 0)
-        return result;
-    size_t next = first;
-    while (next < end && is_unchanged(scrub, &entries[next]))
-        next++;
-    scrub_drop(scrub);
-    if (next < end)
-        note_change(changes, entries[first].object);
-    return scrub_breathe(scrub);
+    int result =
+        noted->has_changed ? 0 : scrub_look_is_unchanged(scrub, noted->object, &noted->blocks);
+    if (result == 0)
+        note_change(changes, noted->object);
+    return result < 0 ? result : scrub_breathe(scrub);
 }
 
 static int validate_superblock(struct scrub *scrub)
@@ -91,13 +80,11 @@ static int validate_superblock(struct scrub *scrub)
 
 static int validate(struct scrub *scrub, struct changes *changes)
 {
-    const struct read_set *set = &scrub->online.read_set;
     int result = 0;
-    scrub_begin(scrub, "changed objects", set->count);
-    for (size_t first = 0; first < set->count && result == 0 && !changes->of_names;) {
-        size_t end = read_set_object_end(set, first);
-        result = validate_object(scrub, first, end, changes);
-        scrub->status.done = first = end;
+    scrub_begin(scrub, "changed objects", scrub->noted_count);
+    for (size_t i = 0; i < scrub->noted_count && result == 0 && !changes->of_names; i++) {
+        result = validate_object(scrub, &scrub->noted[i], changes);
+        scrub->status.done = i + 1;
     }
     scrub->has_met_change = scrub->has_met_change || changes->of_names;
     return result == 0 ? validate_superblock(scrub) : result;
@@ -127,25 +114,40 @@ static int compare_links(struct scrub *scrub)
     return result;
 }
 
+static bool has_changed(const struct check *check, const struct changes *changes, uint32_t ag)
+{
+    return check->space.groups[ag].is_initialised ? changes->of_groups[ag] : changes->of_map;
+}
+
+// A shared node that changes hands between the looks at two files is counted for both, and so are
+// its blocks, whose own groups stay as they were.
+static bool may_have_miscounted(const struct scrub *scrub, const struct changes *changes,
+                                uint32_t group_count)
+{
+    for (uint32_t ag = 0; ag < group_count; ag++) {
+        if (scrub->check.space.groups[ag].has_shared_nodes &&
+            has_changed(&scrub->check, changes, ag))
+            return true;
+    }
+    return scrub->may_have_miscounted;
+}
+
 static int compare_space(struct scrub *scrub, const struct changes *changes, uint32_t group_count)
 {
     struct check *check = &scrub->check;
-    int result = 0;
+    bool is_doubtful = may_have_miscounted(scrub, changes, group_count);
     scrub_begin(scrub, "space", group_count);
     pass5_feature(check);
-    for (uint32_t ag = 0; ag < group_count; ag++) {
-        const struct space_group *group = &check->space.groups[ag];
-        if (group->has_shared_nodes &&
-            (group->is_initialised ? changes->of_groups[ag] : changes->of_map))
-            return 0; // what such a node owns, in any group, may have been counted twice
-    }
+    int result = report_and_breathe(scrub);
     for (uint32_t ag = 0; ag < group_count && result == 0; ag++) {
-        bool is_in_use = check->space.groups[ag].is_initialised;
         scrub->status.done = ag;
-        if (is_in_use ? changes->of_groups[ag] : changes->of_map)
+        if (has_changed(check, changes, ag))
             continue;
         pass5_group(check, ag);
-        scrub->status.groups_compared += is_in_use;
+        if (is_doubtful && scrub->findings.count > 0)
+            scrub_forget_findings(scrub);
+        else
+            scrub->status.groups_compared += check->space.groups[ag].is_initialised;
         result = report_and_breathe(scrub);
     }
     return result;

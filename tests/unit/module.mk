@@ -525,6 +525,11 @@ tests/unit/test_found_volume_SOURCES   := tests/unit/fsck/test_found_volume.c
 tests/unit/test_found_volume_LIBRARIES := fsck fs base
 tests/unit/test_found_volume_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_compact
+tests/unit/test_compact_SOURCES   := tests/unit/fs/check/test_compact.c
+tests/unit/test_compact_LIBRARIES := fs/check/compact base
+tests/unit/test_compact_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_flipped_bit
 tests/unit/test_flipped_bit_SOURCES   := tests/unit/fs/check/test_flipped_bit.c
 tests/unit/test_flipped_bit_LIBRARIES := fsck fs base

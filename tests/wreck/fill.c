@@ -6,6 +6,8 @@
 //                                            in so many extents, 1000 a directory, directories in
 //                                            the root; groups one after another
 //   lunfs-fill FILE FILES BLOCKS EXTENTS scattered   the extents of a file lie in random order
+//   lunfs-fill --aged FILE DISKS EXTENTS     in each of DISKS groups a disk of EXTENTS extents of
+//                                            64 KiB, and snapshots that share every second one
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,11 +16,16 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "fs/format/format_decode.h"
+#include "fs/format/format_map.h"
 #include "fsck/repair/tree_build.h"
 #include "tests/wreck/image.h"
 
-enum { FILES_A_DIRECTORY = 1000, PIECE_BLOCKS = 16384 };
+enum {
+    FILES_A_DIRECTORY = 1000,
+    PIECE_BLOCKS = 16384,
+    AGED_EXTENT_BLOCKS = 16,
+    AGED_SNAPSHOTS = 4
+};
 
 struct filler {
     struct image *image;
@@ -91,21 +98,22 @@ static struct inode_disk *make_inode(struct filler *filler, uint64_t number, uin
     return disk;
 }
 
+static void build_tree(struct filler *filler, uint64_t owner, void *root, size_t root_bytes,
+                       struct tree_build_items *items)
+{
+    struct tree_build build = {root, root_bytes, write_node, filler};
+    filler->owner = owner;
+    filler->node_count = 0;
+    tree_build_run(&build, items);
+    tree_build_items_deinit(items);
+}
+
 static void put_items(struct filler *filler, uint64_t number, struct inode_disk *disk,
                       struct tree_build_items *items, uint64_t data_blocks)
 {
-    struct tree_build build = {
-        .root = disk->root,
-        .root_bytes = sizeof(disk->root),
-        .write_node = write_node,
-        .context = filler,
-    };
-    filler->owner = number;
-    filler->node_count = 0;
-    tree_build_run(&build, items);
+    build_tree(filler, number, disk->root, sizeof(disk->root), items);
     disk->block_count = le64_make(data_blocks + filler->node_count);
     image_seal(filler->image, number);
-    tree_build_items_deinit(items);
 }
 
 // The first block of each extent. Each lies in front of the one before it, so that no two can be
@@ -218,14 +226,105 @@ static uint64_t fill_directory(struct filler *filler, struct entries *entries, u
     return number;
 }
 
+// --- an aged volume --------------------------------------------------------------------------
+
+// `file_count` files with one map of each `step`-th extent from `data` on. Returns its top node.
+static uint64_t make_sharers(struct filler *filler, struct entries *entries, uint64_t data,
+                             unsigned step, unsigned file_count)
+{
+    struct tree_build_items items = {.count = 0};
+    _Alignas(8) uint8_t root[sizeof(((struct inode_disk *)0)->map_root)];
+    uint64_t first = take(filler, file_count), count = filler->extent_count;
+    for (uint64_t i = 0; i < count; i += step) {
+        struct format_key key = {.kind = ITEM_EXTENT, .major = i * AGED_EXTENT_BLOCKS};
+        struct extent_disk extent = {.start_block =
+                                         le64_make(data + (count - 1 - i) * AGED_EXTENT_BLOCKS),
+                                     .block_count = le32_make(AGED_EXTENT_BLOCKS)};
+        tree_build_items_add(&items, &key, &extent, sizeof(extent));
+    }
+    build_tree(filler, first, root, sizeof(root), &items);
+    uint64_t top = filler->next - 1;
+    le64_t pointer = le64_make(top | MAP_CHILD_MARKS);
+    memcpy(root + sizeof(root) - sizeof(pointer), &pointer, sizeof(pointer));
+    for (uint64_t number = first; number < first + file_count; number++) {
+        struct inode_disk *disk = make_inode(filler, number, S_IFREG | 0644);
+        disk->flags = le32_make(INODE_FLAG_MAP_TREE);
+        disk->size = le64_make(count * AGED_EXTENT_BLOCKS * BLOCK_BYTES);
+        disk->block_count = le64_make(count / step * AGED_EXTENT_BLOCKS + filler->node_count);
+        memcpy(disk->map_root, root, sizeof(root));
+        format_node_init(disk->root, sizeof(disk->root), 0);
+        image_seal(filler->image, number);
+        add_entry(filler, entries, "disk", number);
+    }
+    return top;
+}
+
+static void add_reference(struct tree_build_items *items, uint64_t block, uint64_t count,
+                          uint64_t owners)
+{
+    struct format_key key = {.kind = ITEM_REFERENCE, .major = block};
+    struct reference_disk value = {le64_make(count), le64_make(owners)};
+    tree_build_items_add(items, &key, &value, sizeof(value));
+}
+
+// What costs a check the most memory: shared and unshared extents alternate, and all nodes are
+// marked.
+static void age_group(struct filler *filler, struct entries *entries)
+{
+    uint32_t ag = filler->ag;
+    uint64_t first = geometry_ag_first_block(&filler->image->g, ag);
+    struct ag_header_disk *header = image_block(filler->image, first);
+    _Alignas(8) uint8_t root[sizeof(header->reference_root)];
+    struct tree_build_items items = {.count = 0};
+    uint64_t data = take(filler, (uint64_t)filler->extent_count * AGED_EXTENT_BLOCKS);
+    for (uint64_t i = 1; i < filler->extent_count; i += 2)
+        add_reference(&items, data + i * AGED_EXTENT_BLOCKS, AGED_EXTENT_BLOCKS, 2);
+    make_sharers(filler, entries, data, 1, 1);
+    add_reference(&items, make_sharers(filler, entries, data, 2, AGED_SNAPSHOTS), 1,
+                  AGED_SNAPSHOTS);
+    build_tree(filler, ag, root, sizeof(root), &items);
+    if (filler->ag != ag)
+        image_die("a disk must fit in one group");
+    close_group(filler);
+    memcpy(header->reference_root, root, sizeof(root));
+    image_seal(filler->image, first);
+    open_group(filler, ag + 1);
+}
+
+static int fill_aged(const char *path, unsigned long disk_count, unsigned long extent_count)
+{
+    static struct entries entries;
+    struct image image;
+    struct filler filler = {.image = &image, .extent_count = (uint32_t)extent_count};
+    uint64_t superblocks[FORMAT_SUPERBLOCK_COUNT];
+    if (disk_count > FILES_A_DIRECTORY || extent_count < 4 || extent_count % 2 != 0)
+        image_die("at most 1000 disks, each with an even number of extents from 4 on");
+    image_open(&image, path);
+    open_group(&filler, 0);
+    while (disk_count-- > 0)
+        age_group(&filler, &entries);
+    make_directory(&filler, image.g.root_inode, image.g.root_inode, &entries, DT_REG);
+    close_group(&filler);
+    geometry_superblock_blocks(&image.g, superblocks);
+    for (unsigned i = 0; i < FORMAT_SUPERBLOCK_COUNT; i++)
+        image_set(&image, superblocks[i], "feature_incompat",
+                  image.g.feature_incompat | FEATURE_INCOMPAT_CLONES |
+                      FEATURE_INCOMPAT_SHARED_MAPS);
+    image_close(&image);
+    return 0;
+}
+
 int main(int argc, char **argv)
 {
+    if (argc == 5 && strcmp(argv[1], "--aged") == 0)
+        return fill_aged(argv[2], strtoul(argv[3], NULL, 10), strtoul(argv[4], NULL, 10));
     struct image image;
     struct filler filler = {.image = &image, .extent_count = 1};
     struct entries *entries = calloc(2, sizeof(*entries));
     filler.is_scattered = argc == 6 && strcmp(argv[5], "scattered") == 0;
     if (argc < 4 || (argc > 5 && !filler.is_scattered) || entries == NULL)
-        image_die("usage: lunfs-fill FILE FILES BLOCKS [EXTENTS [scattered]]");
+        image_die("usage: lunfs-fill FILE FILES BLOCKS [EXTENTS [scattered]] | --aged FILE DISKS "
+                  "EXTENTS");
     uint64_t left = strtoull(argv[2], NULL, 10);
     uint32_t block_count = (uint32_t)strtoul(argv[3], NULL, 10);
     if (argc > 4)

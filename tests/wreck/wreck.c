@@ -2,6 +2,7 @@
 // lunfs-wreck: breaks volumes on purpose.
 //
 //   lunfs-wreck populate FILE       fills a new volume with one of everything
+//   lunfs-wreck overcount FILE      sets the first reference count of any volume to 3
 //   lunfs-wreck list                one line for each way to break it: NUMBER PROBLEM
 //   lunfs-wreck break NUMBER FILE   breaks it; prints "block N: PROBLEM:", which fsck.lunfs must
 //   say lunfs-wreck mutate SEED FILE    changes some random bytes of metadata and seals the blocks
@@ -11,6 +12,7 @@
 #include <string.h>
 
 #include "base/random.h"
+#include "tests/wreck/wreck_parts.h"
 #include "tests/wreck/wrecks.h"
 
 static int list(void)
@@ -41,6 +43,18 @@ static int populate_volume(const char *path)
     struct image image;
     image_open(&image, path);
     populate(&image);
+    image_close(&image);
+    return 0;
+}
+
+static int overcount(const char *path)
+{
+    struct image image;
+    image_open(&image, path);
+    struct image_node node = image_node_of(&image, wreck_group_header(&image), "reference_root");
+    while (node.area[offsetof(struct tree_node_disk, level)] > 0)
+        node = wreck_child_of(&image, &node, 0);
+    image_value_set(&image, &node, 0, "reference", "count", 3);
     image_close(&image);
     return 0;
 }
@@ -90,11 +104,14 @@ int main(int argc, char **argv)
         return list();
     if (strcmp(verb, "populate") == 0 && argc == 3)
         return populate_volume(argv[2]);
+    if (strcmp(verb, "overcount") == 0 && argc == 3)
+        return overcount(argv[2]);
     if (strcmp(verb, "break") == 0 && argc == 4)
         return break_volume(argv[2], argv[3]);
     if (strcmp(verb, "mutate") == 0 && argc == 4)
         return mutate_volume(argv[2], argv[3]);
-    fputs("usage: lunfs-wreck list | populate FILE | break NUMBER FILE | mutate SEED FILE\n",
+    fputs("usage: lunfs-wreck list | populate FILE | overcount FILE | break NUMBER FILE | mutate "
+          "SEED FILE\n",
           stderr);
     return 2;
 }

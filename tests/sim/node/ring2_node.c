@@ -236,6 +236,9 @@ static void end_scrub(struct ring2_node *node)
 void ring2_scrub(struct ring2_node *node, uint64_t blocks_per_second)
 {
     node->scrubber = scrubber_new(node->volume);
+    if (random_one_in(&node->world->random, 2)) // as if files and groups were large
+        scrubber_set_limits(node->scrubber,
+                            (struct scrub_limits){.held_blocks = 1, .group_runs = 4});
     int result = scrubber_start(node->scrubber, blocks_per_second);
     CHECK(result == 0);
 }

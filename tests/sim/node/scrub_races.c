@@ -20,6 +20,7 @@ enum {
     FILES = 8,
     NAMES = 3, // that a directory may have for them
     CHANGES_MAX = 3,
+    DISK_EXTENTS = 250,
     VOLUME_BYTES = 64 << 20,
     SCRUB_BLOCKS_PER_SECOND = 100,
 };
@@ -34,6 +35,8 @@ struct race {
     uint64_t directories[DIRECTORIES], files[FILES];
     struct open_file *unnamed; // of `unnamed_of`; NULL: none is open
     struct volume *unnamed_of;
+    struct open_file *disk, *snapshot; // of node 1; NULL in most histories
+    uint64_t disk_inode;
     unsigned change_count; // while the scrub ran
     struct scrubber_status status;
 };
@@ -125,6 +128,26 @@ static void clone_file(struct race *race, struct volume *volume)
     operation_clone(volume, some_file(race), race->unnamed);
 }
 
+// A write to an unwritten block changes the map, and perhaps no group. The other node's look puts
+// each change in place.
+static void use_disk(struct race *race)
+{
+    static const uint8_t data[BLOCK_BYTES] = {1};
+    struct volume *volume = race->nodes[1].volume;
+    struct attributes seen;
+    bool punches = below(race, 2) == 0;
+    for (uint64_t left = 1 + below(race, 60); left > 0; left--) {
+        struct open_file *file = punches && below(race, 4) == 0 ? race->snapshot : race->disk;
+        uint64_t offset = (below(race, DISK_EXTENTS) * 4 + below(race, 3)) * BLOCK_BYTES;
+        if (punches)
+            operation_allocate(volume, file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset,
+                               BLOCK_BYTES);
+        else
+            operation_write(volume, file, offset, data, sizeof(data));
+        operation_get_attributes(race->nodes[0].volume, race->disk_inode, &seen);
+    }
+}
+
 static void change_something(struct race *race)
 {
     static void (*const changes[])(struct race *, struct volume *) = {
@@ -173,6 +196,23 @@ static void populate(struct race *race)
     clone_file(race, race->nodes[0].volume);
 }
 
+static void make_disk(struct race *race)
+{
+    struct volume *volume = race->nodes[1].volume;
+    struct attributes made;
+    volume->options.shares_small_maps = true;
+    CHECK(operation_create(volume, race->directories[0], "snapshot", S_IFREG | 0644, 0, &user,
+                           O_RDWR, &made, &race->snapshot) == 0);
+    CHECK(operation_create(volume, race->directories[0], "disk", S_IFREG | 0644, 0, &user, O_RDWR,
+                           &made, &race->disk) == 0);
+    race->disk_inode = made.inode;
+    for (uint64_t i = 0; i < DISK_EXTENTS; i++)
+        CHECK(operation_allocate(volume, race->disk, 0, i * 4 * BLOCK_BYTES, 3 * BLOCK_BYTES) == 0);
+    use_disk(race);
+    if (below(race, 2) == 0)
+        CHECK(operation_clone(volume, made.inode, race->snapshot) == 0);
+}
+
 static bool is_scrubbing(struct race *race)
 {
     scrubber_status_get(race->nodes[0].scrubber, &race->status);
@@ -183,17 +223,26 @@ static void play(void *argument)
 {
     struct race *race = argument;
     populate(race);
+    if (below(race, 4) == 0)
+        make_disk(race);
     turn_quotas_on(race);
     sleep_ns(race, 120 * second_ns); // totals and ledgers are settled
     ring2_scrub(&race->nodes[0], SCRUB_BLOCKS_PER_SECOND);
     for (uint64_t left = below(race, CHANGES_MAX + 1); left > 0; left--) {
         sleep_ns(race, below(race, second_ns / 2));
         race->change_count += is_scrubbing(race);
-        change_something(race);
+        if (race->disk != NULL)
+            use_disk(race);
+        else
+            change_something(race);
     }
     while (is_scrubbing(race))
         sleep_ns(race, second_ns / 10);
     close_unnamed(race);
+    if (race->disk != NULL) {
+        operation_release(race->nodes[1].volume, race->disk);
+        operation_release(race->nodes[1].volume, race->snapshot);
+    }
 }
 
 static bool judge(const struct race *race, struct scrub_races_tally *tally, char *failure)

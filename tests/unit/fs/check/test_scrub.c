@@ -2,6 +2,7 @@
 // The scrub of a mounted volume finds a flipped bit in a block of each kind, names the block, and
 // says nothing about a sound volume, also while it is worked on.
 #include <errno.h>
+#include <linux/falloc.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -13,7 +14,7 @@
 #include "tests/sim/node/scrub_races.h"
 #include "tests/unit/fs/operation_world.h"
 
-enum { NAMES = 400, TARGETS_MAX = 32, FLIPS = 6 };
+enum { NAMES = 400, TARGETS_MAX = 32, FLIPS = 6, LARGE_EXTENTS = 4000 };
 
 struct target {
     const char *name;
@@ -21,7 +22,7 @@ struct target {
 };
 
 // A world has no room of its own for a test.
-static uint64_t directory_inode, file_inode, orphan_inode;
+static uint64_t directory_inode, file_inode, orphan_inode, leaf;
 static struct open_file *orphan;
 
 static void fill(void *argument)
@@ -284,6 +285,69 @@ static void test_busy_volume(void **state)
     end(world);
 }
 
+static void make_large_file(void *argument)
+{
+    struct operation_world *w = argument;
+    struct attributes made;
+    assert_int_equal(make_file(w, "large", &made), 0);
+    file_inode = made.inode;
+    struct open_file *file = open_by_number(w, file_inode);
+    for (uint64_t i = 0; i < LARGE_EXTENTS; i++)
+        assert_int_equal(operation_allocate(w->volume, file, 0, 2 * i * BLOCK_BYTES, BLOCK_BYTES),
+                         0);
+    operation_release(w->volume, file);
+}
+
+// Each request needs the inode's lock, and changes the map.
+static void punch_and_scrub(void *argument)
+{
+    struct operation_world *w = argument;
+    struct open_file *file = open_by_number(w, file_inode);
+    sim_disk_poke(w->disk, leaf * BLOCK_BYTES + 100, "damage", 6);
+    assert_int_equal(scrubber_start(scrubber, 2000), 0);
+    scrubber_status_get(scrubber, &status);
+    for (uint64_t i = 0; status.is_running; i++) {
+        uint64_t before = status.scrub.blocks_read;
+        assert_int_equal(operation_allocate(w->volume, file,
+                                            FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                                            2 * i * BLOCK_BYTES, BLOCK_BYTES),
+                         0);
+        environment_sleep(w->volume->environment, 200000);
+        scrubber_status_get(scrubber, &status);
+        assert_in_range(status.scrub.blocks_read - before, 0, 24);
+    }
+    operation_release(w->volume, file);
+}
+
+static void test_large_file(void **state)
+{
+    struct operation_world *world = *state;
+    struct inode_disk sound, wrong;
+    struct format_node root;
+    operation_world_run(world, make_large_file);
+    operation_world_remount(world);
+    begin(world);
+    sim_disk_peek(world->disk, file_inode * BLOCK_BYTES, &sound, BLOCK_BYTES);
+    wrong = sound;
+    wrong.block_count = le64_make(1);
+    format_block_seal(&wrong, format_block_version(&sound));
+    sim_disk_poke(world->disk, file_inode * BLOCK_BYTES, &wrong, BLOCK_BYTES);
+    assert_int_equal(scrub(world), 1);
+    assert_true(has_named(file_inode));
+    sim_disk_poke(world->disk, file_inode * BLOCK_BYTES, &sound, BLOCK_BYTES);
+
+    assert_int_equal(format_node_open(&root, sound.root, sizeof(sound.root), NULL), 0);
+    assert_true(root.item_count >= 40);
+    leaf = format_node_child(&root, root.item_count - 3u);
+    sim_disk_peek(world->disk, leaf * BLOCK_BYTES, &sound, BLOCK_BYTES);
+    operation_world_run(world, punch_and_scrub);
+    assert_int_equal(status.scrub.problem_count, 1);
+    assert_true(has_named(leaf));
+    sim_disk_poke(world->disk, leaf * BLOCK_BYTES, &sound, BLOCK_BYTES);
+    end(world);
+    operation_world_remount(world); // what was logged is forgotten
+}
+
 static void cancel_body(void *argument)
 {
     struct operation_world *w = argument;
@@ -327,6 +391,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         OPERATION_TEST(test_every_kind_of_block),
         OPERATION_TEST(test_busy_volume),
+        OPERATION_TEST(test_large_file),
         OPERATION_TEST(test_rate_and_cancel),
         cmocka_unit_test(test_changes_in_the_middle),
     };

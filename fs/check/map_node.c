@@ -28,22 +28,22 @@ struct map_place map_place_of_child(const struct map_place *parent, const struct
         .block = pointer & ~MAP_CHILD_MARKS,
         .marks = marks != 0 ? marks | MAP_CHILD_SHARED : 0,
         .level = node->level - 1,
-        .low = index > 0 ? position_at(node, index) : parent->low,
+        .key = format_node_item(node, index).key,
+        .low = position_at(node, index),
         .end = index + 1 < node->item_count ? position_at(node, index + 1) : parent->end,
     };
 }
 
-// The first key of an inner node is never compared.
 struct subtree map_node_subtree(uint64_t block, const struct format_node *node)
 {
-    unsigned first = node->level > 0 ? 1 : 0;
-    bool has_keys = first < node->item_count;
+    bool has_keys = node->item_count > 0;
     return (struct subtree){
         .block = block & (FORMAT_BLOCK_COUNT_MAX - 1),
-        .key_first = has_keys ? position_at(node, first) : UINT64_MAX,
+        .key_first = has_keys ? position_at(node, 0) : UINT64_MAX,
         .key_end = has_keys ? position_at(node, node->item_count - 1u) + 1 : 0,
         .written_first = UINT64_MAX,
-        .level = node->level,
+        .level = node->level & 0xfu,
+        .first_kind = (has_keys ? format_node_item(node, 0).key.kind : 0u) & 0xfu,
     };
 }
 
@@ -51,7 +51,10 @@ static const char *misplaced(const struct subtree *subtree, const struct map_pla
 {
     if (place->level != MAP_LEVEL_ANY && subtree->level != place->level)
         return "a tree node has the wrong level";
-    if (subtree->key_first < place->low || subtree->key_end > place->end)
+    if (subtree->key_end == 0)
+        return "a tree node is empty";
+    if (subtree->first_kind < place->key.kind || subtree->key_first < place->low ||
+        subtree->key_end > place->end)
         return "a tree node has keys outside its range";
     return NULL;
 }

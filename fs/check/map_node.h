@@ -15,12 +15,15 @@ struct map_place {
     uint64_t block;
     uint64_t marks; // of all pointers on the way
     int level;
+    struct format_key
+        key; // of the pointer. As in fs/tree, no key below it is lower, not even a first one
     uint64_t low, end; // file blocks between which its keys lie
 };
 
 static inline struct map_place map_place_top(uint64_t block, uint64_t marks)
 {
-    return (struct map_place){block, marks, MAP_LEVEL_ANY, 0, UINT64_MAX};
+    return (struct map_place){
+        .block = block, .marks = marks, .level = MAP_LEVEL_ANY, .end = UINT64_MAX};
 }
 
 struct map_place map_place_of_child(const struct map_place *parent, const struct format_node *node,

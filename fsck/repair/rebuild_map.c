@@ -15,15 +15,13 @@ struct mending {
     struct tree_build *build;
     struct rebuild_extents extents;
     int result;
+    uint64_t key_end; // behind the last key of the leaves that were read
 };
 
-// A subtree without room for a key has no extent.
 static void keep_pointer(const struct map_place *place, struct tree_build_items *items)
 {
-    struct format_key key = {.kind = ITEM_EXTENT, .major = place->low};
     le64_t pointer = le64_make(place->block | place->marks);
-    if (place->low < place->end)
-        tree_build_items_add(items, &key, &pointer, sizeof(pointer));
+    tree_build_items_add(items, &place->key, &pointer, sizeof(pointer));
 }
 
 static bool skip_if_sound(struct mending *mending, const struct map_place *place)
@@ -61,7 +59,9 @@ static bool mend_node(struct mending *mending, const struct map_place *place,
 static bool mend_child(struct mending *mending, struct map_place place,
                        struct tree_build_items *items)
 {
-    if (skip_if_sound(mending, &place)) {
+    // An extent may reach beyond the next key, and so may the key of a piece that stays of it.
+    bool needs_higher_key = place.low < mending->key_end;
+    if (!needs_higher_key && skip_if_sound(mending, &place)) {
         keep_pointer(&place, items);
         return false;
     }
@@ -71,7 +71,9 @@ static bool mend_child(struct mending *mending, struct map_place place,
     uint64_t marks = place.marks, contested = mending->extents.contested_count;
     if (!read_node(mending, &place, disk, &node))
         return true;
-    bool is_changed = mend_node(mending, &place, &node, &own);
+    bool is_changed = mend_node(mending, &place, &node, &own) || needs_higher_key;
+    if (node.level == 0 && own.count > 0)
+        mending->key_end = own.items[own.count - 1].key.major + 1;
     if (!is_changed)
         keep_pointer(&place, items);
     else if (mending->result == 0)
@@ -108,16 +110,15 @@ static bool mend_node(struct mending *mending, const struct map_place *place,
         is_changed |= mend_child(mending, map_place_of_child(place, node, i), items);
         is_changed |= map_pointer_lacks_shared(format_node_child(node, i));
     }
-    if (items->count > 0) // the first child that stays takes the range of those before it
-        items->items[0].key.major = place->low;
     return is_changed;
 }
 
 int rebuild_map(const struct rebuild_request *request, uint64_t released_end,
                 struct tree_build *build)
 {
-    struct mending mending = {
-        request, build, {.request = request, .released_end = released_end}, 0};
+    struct mending mending = {.request = request,
+                              .build = build,
+                              .extents = {.request = request, .released_end = released_end}};
     struct map_place place = map_place_top(request->number, 0);
     struct tree_build_items items = {.count = 0};
     struct format_node root;

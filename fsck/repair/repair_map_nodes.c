@@ -41,57 +41,63 @@ static bool has_lost(const struct check *check, uint64_t inode, uint64_t block)
     return false;
 }
 
-static int compare_subtrees(const void *a, const void *b)
+struct child {
+    struct format_key key;
+    struct subtree subtree;
+};
+
+static int compare_children(const void *a, const void *b)
 {
-    const struct subtree *x = a, *y = b;
-    return x->key_first < y->key_first ? -1 : x->key_first > y->key_first;
+    const struct child *x = a, *y = b;
+    return format_key_compare(&x->key, &y->key);
 }
 
 // In doubt, only nodes count that one of the lost node's own files has written. Ascending.
 static size_t find_children(struct check *check, const struct lost_node *lost,
-                            struct subtree *children)
+                            struct child *children)
 {
     CLEANUP_FREE struct tree_block_disk *disk = memory_new(sizeof(*disk));
     bool is_in_doubt = has_rivals(check, &lost->place);
     size_t count = 0;
     for (size_t i = 0; i < check->parentless.count; i++) {
-        struct map_place place = {check->parentless.numbers[i], MAP_CHILD_MARKS,
-                                  lost->place.level - 1, lost->place.low, lost->place.end};
+        struct map_place place = lost->place;
+        place.block = check->parentless.numbers[i];
+        place.marks = MAP_CHILD_MARKS;
+        place.level--;
         struct format_node node;
         if (map_node_read(check, lost->inode, &place, disk, &node) != NULL ||
             (is_in_doubt && !has_lost(check, le64_get(disk->header.owner), lost->place.block)))
             continue;
-        children[count] = inode_map_summarise(check, &place, &node);
-        count += children[count].written_end > 0;
+        children[count] = (struct child){format_node_item(&node, 0).key,
+                                         inode_map_summarise(check, &place, &node)};
+        count += children[count].subtree.written_end > 0;
     }
-    qsort(children, count, sizeof(*children), compare_subtrees);
+    qsort(children, count, sizeof(*children), compare_children);
     return count;
 }
 
 // Of two that overlap, either may be a snapshot's older version.
-static void list_certain(const struct subtree *children, size_t count, uint64_t low,
-                         struct tree_build_items *items)
+static void list_certain(const struct child *children, size_t count, struct tree_build_items *items)
 {
     uint64_t reached = 0;
     for (size_t i = 0; i < count; i++) {
-        const struct subtree *child = &children[i];
-        struct format_key key = {.kind = ITEM_EXTENT,
-                                 .major = items->count > 0 ? child->key_first : low};
+        const struct subtree *child = &children[i].subtree;
         le64_t pointer = le64_make(child->block | MAP_CHILD_MARKS);
-        if (child->key_first >= reached && (i + 1 == count || child->key_end <= child[1].key_first))
-            tree_build_items_add(items, &key, &pointer, sizeof(pointer));
+        if (child->key_first >= reached &&
+            (i + 1 == count || child->key_end <= children[i + 1].subtree.key_first))
+            tree_build_items_add(items, &children[i].key, &pointer, sizeof(pointer));
         reached = MAX(reached, child->key_end);
     }
 }
 
 static bool restore(struct check *check, const struct lost_node *lost)
 {
-    CLEANUP_FREE struct subtree *children =
+    CLEANUP_FREE struct child *children =
         memory_new((check->parentless.count + 1) * sizeof(*children));
     CLEANUP_FREE struct tree_block_disk *disk = memory_new(sizeof(*disk));
     struct tree_build build = {.root = disk->area, .root_bytes = sizeof(disk->area)};
     struct tree_build_items items = {.count = 0};
-    list_certain(children, find_children(check, lost, children), lost->place.low, &items);
+    list_certain(children, find_children(check, lost, children), &items);
     bool is_one_node = items.count > 0 && tree_build_node_count(&items, build.root_bytes) == 0;
     if (is_one_node) {
         tree_build_from_level(&build, &items, (uint8_t)lost->place.level);

@@ -9,8 +9,9 @@
 // Positions are file blocks. Of nothing, the first is UINT64_MAX and the end is 0.
 struct subtree {
     uint64_t block : 48; // of its top node
-    uint8_t level;
-    bool has_unwritten; // that no mark inside it hides
+    uint8_t level : 4;
+    uint8_t first_kind : 4; // of its first key
+    bool has_unwritten;     // that no mark inside it hides
     uint64_t key_first, key_end;
     uint64_t written_first, written_end;
     uint64_t block_count; // nodes and written blocks

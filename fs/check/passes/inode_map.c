@@ -124,7 +124,7 @@ static struct subtree read_subtree(struct map_walk *walk, const struct map_place
     if (reason != NULL) {
         damage(walk, place->block, reason);
         note_lost(check, walk->items->number, place);
-        return (struct subtree){.key_first = UINT64_MAX, .written_first = UINT64_MAX};
+        return (struct subtree){.written_first = UINT64_MAX};
     }
     visit.is_first = place->marks == 0 ||
                      (!check->space.is_off && block_set_add(&check->shared_nodes, place->block));
@@ -170,7 +170,6 @@ static void take_child(struct map_walk *walk, struct visit *visit, unsigned inde
         inode_map_report_mark(walk->check, walk->items->number, place.block);
     }
     struct subtree child = take_subtree(walk, &place, visit->is_first), *sum = &visit->found;
-    sum->key_first = MIN(sum->key_first, child.key_first);
     sum->key_end = MAX(sum->key_end, child.key_end);
     sum->written_first = MIN(sum->written_first, child.written_first);
     sum->written_end = MAX(sum->written_end, child.written_end);

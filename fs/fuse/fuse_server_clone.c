@@ -139,16 +139,9 @@ static int run_prepare(struct fuse_request *request)
 
 static int run_usage(struct fuse_request *request)
 {
-    int result = 0;
     request->may_take_long = true;
-    request->out.usage = (struct file_usage){.is_complete = false};
-    while (result == 0 && !request->out.usage.is_complete) {
-        if (request->is_killed || request->server->is_stopping)
-            return -EINTR;
-        result = operation_count_usage(request->server->volume, request->handle->inode,
-                                       &request->out.usage);
-    }
-    return result;
+    return operation_get_usage(request->server->volume, request->handle->inode,
+                               fuse_request_must_give_up, request, &request->out.usage);
 }
 
 static int run_map(struct fuse_request *request)

@@ -357,6 +357,12 @@ static inline struct fuse_handle *fuse_handle_of(fuse_req_t fuse, const struct f
                ? NULL
                : fuse_server_of(fuse)->handle_table[info->fh % FUSE_STATE_FILES];
 }
+// For a long operation, whose context is its request.
+static inline bool fuse_request_must_give_up(void *context)
+{
+    const struct fuse_request *request = context;
+    return request->is_killed || request->server->is_stopping;
+}
 static inline uint64_t fuse_request_inode(const struct fuse_request *request)
 {
     return fuse_node_inode(request->server, request->node);

@@ -9,16 +9,10 @@
 
 #include "fs/fuse/fuse_caller.h"
 
-static bool must_give_up(void *context)
-{
-    const struct fuse_request *request = context;
-    return request->is_killed || request->server->is_stopping;
-}
-
 static int run_trim(struct fuse_request *request)
 {
-    struct trim_request trim = {request->in.range.offset, request->in.range.length, must_give_up,
-                                request};
+    struct trim_request trim = {request->in.range.offset, request->in.range.length,
+                                fuse_request_must_give_up, request};
     uint64_t bytes = 0;
     struct volume *volume = request->server->volume;
     // Only blocks that are free on disk can be discarded: also those of files removed just now.

@@ -4,6 +4,7 @@
 // except for the unwritten extents, of which the inode knows the sum.
 #include "fs/data/file_usage.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -14,21 +15,32 @@
 #include "fs/structures/transaction.h"
 #include "fs/volume/volume.h"
 #include "fs/walks/extent_walk.h"
+#include "fs/walks/owed_counts.h"
 
 // Counted under one hold of a group's lock. Each block may have a reference count of its own.
 enum { RUN_BLOCKS_MAX = 8192 };
 
+// Beside a guest on another node each hold of the inode's lock costs a hand-over, so one hold looks
+// at all the leaves of one parent.
+enum { LEAVES_MAX = FORMAT_MAP_RUNS_MAX };
+
 struct run {
     uint64_t start_block, block_count;
+    uint64_t owed_leaf; // see owed_counts_find_leaf
 };
 
 struct slice {
     struct extent_walk walk;
     struct file_usage *usage;
-    uint64_t end_block;
-    struct map_node nodes[TREE_LEVELS_MAX]; // that begin with the slice, from the top
-    struct run runs[EXTENT_WALK_SLICE];     // that may be shared
-    unsigned node_count, run_count, extent_count;
+    struct owed_counts owed;
+    bool has_skipped;    // a shared subtree, in any slice so far
+    uint64_t next_block; // the nodes that begin before it have been looked at
+    uint64_t parent_end; // of the last node of level 1
+    struct map_node nodes[TREE_LEVELS_MAX + LEAVES_MAX]; // each before its children
+    struct map_node
+        leaves[LEAVES_MAX]; // without other owners; their ranges shrink as they are read
+    struct run runs[EXTENT_WALK_SLICE]; // that may be shared
+    unsigned node_count, leaf_count, next_leaf, run_count, extent_count;
 };
 
 // --- nodes ---------------------------------------------------------------------------------------
@@ -36,31 +48,54 @@ struct slice {
 static bool note_node(void *context, const struct map_node *node)
 {
     struct slice *slice = context;
-    if (node->first_block >= slice->usage->file_block)
-        slice->nodes[slice->node_count++] = *node;
-    slice->end_block = node->end_block;
+    if (node->level == 1)
+        slice->parent_end = node->end_block;
+    if (node->level > 0 && node->first_block < slice->next_block)
+        return true;
+    slice->nodes[slice->node_count] = *node;
+    slice->nodes[slice->node_count++].first_block = slice->next_block;
+    if (node->level == 0)
+        slice->next_block = node->end_block;
     return true;
 }
 
-// Leaves the inode locked, unless the slice is a subtree with other owners.
+// A map without nodes of its own is taken for one leaf.
+static int find_nodes(struct slice *slice)
+{
+    int result = 0;
+    slice->node_count = slice->leaf_count = slice->next_leaf = 0;
+    slice->parent_end = 0;
+    do
+        result = map_tree_visit(&slice->walk.inode, slice->next_block, note_node, slice);
+    while (result == 0 && slice->next_block < slice->parent_end && slice->node_count < LEAVES_MAX);
+    if (slice->node_count == 0) {
+        slice->leaves[slice->leaf_count++] =
+            (struct map_node){.first_block = slice->next_block, .end_block = EXTENT_FILE_BLOCKS};
+        slice->next_block = EXTENT_FILE_BLOCKS;
+    }
+    return result;
+}
+
 static int count_nodes(struct slice *slice)
 {
-    struct extent_walk *walk = &slice->walk;
-    int result = map_tree_visit(&walk->inode, slice->usage->file_block, note_node, slice);
+    uint64_t skipped_end = 0;
+    int result = find_nodes(slice);
+    extent_walk_release(&slice->walk);
     for (unsigned i = 0; result == 0 && i < slice->node_count; i++) {
-        uint64_t shared = 0;
-        if (slice->nodes[i].marks != 0) {
-            extent_walk_release(walk);
-            result = allocator_count_shared(walk->volume, slice->nodes[i].address, 1, &shared);
-        }
-        if (shared != 0) {
-            slice->end_block = slice->nodes[i].end_block;
-            slice->usage->has_skipped = true;
-            return result;
-        }
-        slice->usage->exclusive_blocks++;
+        const struct map_node *node = &slice->nodes[i];
+        bool is_shared = node->first_block < skipped_end;
+        if (!is_shared && node->marks != 0)
+            result =
+                owed_counts_is_shared(&slice->owed, slice->walk.volume, node->address, &is_shared);
+        if (is_shared)
+            skipped_end = MAX(skipped_end, node->end_block);
+        else if (node->level == 0)
+            slice->leaves[slice->leaf_count++] = *node;
+        slice->usage->exclusive_blocks += !is_shared;
     }
-    return result != 0 || walk->is_held ? result : extent_walk_resume(walk);
+    slice->has_skipped |= skipped_end > 0;
+    slice->next_block = MAX(slice->next_block, skipped_end);
+    return result;
 }
 
 // --- extents -------------------------------------------------------------------------------------
@@ -68,15 +103,29 @@ static int count_nodes(struct slice *slice)
 static bool note_extent(void *context, const struct extent *extent)
 {
     struct slice *slice = context;
-    if (slice->extent_count++ == EXTENT_WALK_SLICE)
-        slice->end_block = MIN(slice->end_block, extent->file_block);
-    if (extent->file_block >= slice->end_block)
+    struct map_node *leaf = &slice->leaves[slice->next_leaf];
+    if (extent->file_block >= leaf->end_block)
         return false;
+    leaf->first_block = extent_end(extent);
     if (extent->is_shared)
-        slice->runs[slice->run_count++] = (struct run){extent->volume_block, extent->block_count};
+        slice->runs[slice->run_count++] =
+            (struct run){extent->volume_block, extent->block_count,
+                         owed_counts_find_leaf(&slice->owed, extent->file_block)};
     else if (extent->state == EXTENT_WRITTEN_RUN)
         slice->usage->exclusive_blocks += extent->block_count;
-    return true;
+    return ++slice->extent_count < EXTENT_WALK_SLICE;
+}
+
+static int find_extents(struct slice *slice)
+{
+    slice->run_count = slice->extent_count = 0;
+    for (; slice->next_leaf < slice->leaf_count; slice->next_leaf++) {
+        int result = extent_map_iterate_from(
+            &slice->walk.inode, slice->leaves[slice->next_leaf].first_block, note_extent, slice);
+        if (result != 0 || slice->extent_count == EXTENT_WALK_SLICE)
+            return result;
+    }
+    return 0;
 }
 
 static int by_start(const void *one, const void *other)
@@ -100,13 +149,34 @@ static int count_run(struct volume *volume, struct run run, struct file_usage *u
     return result;
 }
 
+// Takes out the runs that have come from a leaf with other owners. Neighbours have the same leaf.
+static int count_owed_runs(struct slice *slice)
+{
+    uint64_t leaf = 0;
+    bool is_shared = false;
+    int result = 0;
+    for (struct run *run = slice->runs; result == 0 && run < slice->runs + slice->run_count;
+         run++) {
+        if (run->owed_leaf != leaf)
+            result =
+                owed_counts_is_shared(&slice->owed, slice->walk.volume, run->owed_leaf, &is_shared);
+        leaf = run->owed_leaf;
+        if (is_shared) {
+            slice->usage->shared_blocks += run->block_count;
+            run->block_count = 0;
+        }
+    }
+    return result;
+}
+
 // In the order of the groups, so that each one's lock is fetched once.
 static int count_extents(struct slice *slice)
 {
     struct extent_walk *walk = &slice->walk;
-    int result =
-        extent_map_iterate_from(&walk->inode, slice->usage->file_block, note_extent, slice);
+    int result = find_extents(slice);
     extent_walk_release(walk);
+    if (result == 0)
+        result = count_owed_runs(slice);
     qsort(slice->runs, slice->run_count, sizeof(slice->runs[0]), by_start);
     for (unsigned i = 0; result == 0 && i < slice->run_count; i++) {
         result = count_run(walk->volume, slice->runs[i], slice->usage);
@@ -118,41 +188,43 @@ static int count_extents(struct slice *slice)
 // --- the whole file ------------------------------------------------------------------------------
 
 // One figure is counted, and the other is the rest. The file may have shrunk meanwhile.
-static int complete(struct inode *inode, struct file_usage *usage)
+static int complete(struct inode *inode, bool has_skipped, struct file_usage *usage)
 {
     uint64_t all = inode_block_count(inode), own_nodes = 0;
-    int result = usage->has_skipped ? tree_count_nodes(&inode->tree, &own_nodes) : 0;
+    int result = has_skipped ? tree_count_nodes(&inode->tree, &own_nodes) : 0;
     uint64_t unseen = own_nodes + le64_get(inode_disk(inode)->unwritten_blocks);
-    usage->exclusive_blocks = usage->has_skipped ? MIN(all, usage->exclusive_blocks + unseen)
-                                                 : all - MIN(all, usage->shared_blocks);
+    usage->exclusive_blocks = has_skipped ? MIN(all, usage->exclusive_blocks + unseen)
+                                          : all - MIN(all, usage->shared_blocks);
     usage->shared_blocks = all - usage->exclusive_blocks;
-    usage->is_complete = true;
     return result;
 }
 
-static int count_slice(struct slice *slice)
+static int count_slice(struct slice *slice, bool *is_complete)
 {
-    struct file_usage *usage = slice->usage;
-    if (!inode_is_regular(&slice->walk.inode) || usage->file_block >= EXTENT_FILE_BLOCKS)
-        return complete(&slice->walk.inode, usage);
-    int result = count_nodes(slice);
-    if (result == 0 && slice->walk.is_held)
-        result = count_extents(slice);
-    usage->file_block = slice->end_block;
-    return result;
+    struct inode *inode = &slice->walk.inode;
+    if (slice->next_leaf < slice->leaf_count)
+        return count_extents(slice);
+    *is_complete = !inode_is_regular(inode) || slice->next_block >= EXTENT_FILE_BLOCKS;
+    if (*is_complete)
+        return complete(inode, slice->has_skipped, slice->usage);
+    int result = owed_counts_update(&slice->owed, inode);
+    return result == 0 ? count_nodes(slice) : result == -EAGAIN ? 0 : result;
 }
 
-int operation_count_usage(struct volume *volume, uint64_t inode, struct file_usage *usage)
+int operation_get_usage(struct volume *volume, uint64_t inode, bool (*must_give_up)(void *context),
+                        void *context, struct file_usage *usage)
 {
     CLEANUP_FREE struct slice *slice = memory_new(sizeof(*slice));
-    slice->walk = (struct extent_walk){.volume = volume, .number = inode};
+    struct extent_walk *walk = &slice->walk;
+    *walk = (struct extent_walk){.volume = volume, .number = inode};
+    *usage = (struct file_usage){0, 0};
     slice->usage = usage;
-    slice->end_block = EXTENT_FILE_BLOCKS;
     int result = transaction_check_writable(volume);
-    if (result == 0)
-        result = extent_walk_resume(&slice->walk);
-    if (result == 0)
-        result = count_slice(slice);
-    extent_walk_release(&slice->walk);
+    for (bool is_complete = false; result == 0 && !is_complete; extent_walk_release(walk)) {
+        result = must_give_up != NULL && must_give_up(context) ? -EINTR : extent_walk_resume(walk);
+        if (result == 0)
+            result = count_slice(slice, &is_complete);
+    }
+    owed_counts_deinit(&slice->owed);
     return result;
 }

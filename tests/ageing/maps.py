@@ -6,6 +6,7 @@ import fcntl
 import json
 import os
 import signal
+import struct
 from collections.abc import Callable
 
 from model import BLOCK, MIB, Failure
@@ -147,6 +148,18 @@ def count_space(volume: Volume) -> None:
         own = len(blocks[image].difference(*(blocks[other] for other in blocks if other != image)))
         volume.wait(node, lambda: own <= _ask(node, "du", image)[0]["exclusive_bytes"] // BLOCK <= own + 100,
                     f"lunfs du does not find the {own} blocks that only {image} has")
+
+
+def count_beside_guest(volume: Volume) -> None:
+    """Right after writes to a disk with a new snapshot, the copied nodes' children still have a count of one."""
+    node = volume.nodes[0]
+    before = _ask(node, "du", DISK)[0]["exclusive_bytes"]
+    with volume.guest(node, DISK) as guest, open(node.path(DISK), "rb") as file:
+        for block in volume.chance.sample(sorted(guest.content.tags), 20):
+            guest.write(block)
+        guest.flush()
+        gained = (struct.unpack("QQ", fcntl.ioctl(file, IOC_USAGE, bytes(16)))[0] - before) // BLOCK
+    _expect(f"20 writes explain {gained} more exclusive blocks", 20 <= gained <= 20 * (COPY_BLOCKS + 2), True)
 
 
 def free_listed_space(volume: Volume) -> None:

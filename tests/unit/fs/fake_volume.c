@@ -445,10 +445,11 @@ int operation_clone(struct volume *volume, uint64_t from, struct open_file *to)
     return -EOPNOTSUPP;
 }
 
-int operation_count_usage(struct volume *volume, uint64_t inode, struct file_usage *usage)
+int operation_get_usage(struct volume *volume, uint64_t inode, bool (*must_give_up)(void *context),
+                        void *context, struct file_usage *usage)
 {
-    (void)volume, (void)inode;
-    *usage = (struct file_usage){.is_complete = true};
+    (void)volume, (void)inode, (void)must_give_up, (void)context;
+    *usage = (struct file_usage){0, 0};
     return 0;
 }
 

@@ -52,7 +52,7 @@ static void walking(void *argument)
 {
     struct operation_world *w = argument;
     struct attributes made;
-    struct file_usage usage = {.is_complete = false};
+    struct file_usage usage;
     uint64_t listed = 0;
     assert_int_equal(make_file(w, "disk", &made), 0);
     struct open_file *file = open_by_number(w, made.inode);
@@ -67,8 +67,7 @@ static void walking(void *argument)
     assert_int_equal(operation_list_extents(w->volume, made.inode, expect_next, &listed), 0);
     assert_int_equal(listed, EXTENTS);
     expect_turns(&writer);
-    while (!usage.is_complete)
-        assert_int_equal(operation_count_usage(w->volume, made.inode, &usage), 0);
+    assert_int_equal(operation_get_usage(w->volume, made.inode, NULL, NULL, &usage), 0);
     assert_in_range(usage.exclusive_blocks, EXTENTS, EXTENTS * 11 / 10);
     expect_turns(&writer);
 

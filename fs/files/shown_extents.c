@@ -13,7 +13,8 @@
 
 enum {
     SMALL_LEAVES = 80,    // hold SHOWN_EXTENTS_MAX even if they are half full
-    AHEAD_EXTENTS = 1000, // of a sequential request
+    MEDIUM_LEAVES = 400,  // random requests soon need all of so few
+    AHEAD_EXTENTS = 1000, // of a sequential request, or in such a map
 };
 
 struct collection {
@@ -108,7 +109,7 @@ static int show_around(struct open_inode *open, struct inode *inode, bool is_seq
     int result = extent_leaf_find(inode, *block, &leaf);
     if (result != 0)
         return result;
-    if (!is_sequential && leaf.extent_count <= count_max(open)) {
+    if (!is_sequential && leaf.leaf_count > MEDIUM_LEAVES) {
         collection.first = MIN(leaf.first_block, *block);
         collection.end = MAX(leaf.last_block, *block) + 1;
         collection.seen_max = SHOWN_EXTENTS_MAX;

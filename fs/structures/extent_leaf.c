@@ -23,10 +23,10 @@ int extent_leaf_find(struct inode *inode, uint64_t file_block, struct extent_lea
     for (unsigned depth = 0; depth + 1 < path.depth; depth++)
         leaf->leaf_count *= tree_node_count(tree_path_node(&path, depth));
     struct tree_node node = tree_path_node(&path, path.depth - 1);
-    leaf->extent_count = tree_node_count(node);
-    if (leaf->extent_count > 0) {
+    unsigned count = tree_node_count(node);
+    if (count > 0) {
         leaf->first_block = block_of(tree_node_key(node, 0));
-        leaf->last_block = block_of(tree_node_key(node, leaf->extent_count - 1));
+        leaf->last_block = block_of(tree_node_key(node, count - 1));
     }
     return 0;
 }

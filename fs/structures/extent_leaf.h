@@ -8,7 +8,6 @@ struct inode;
 
 struct extent_leaf {
     uint64_t first_block, last_block; // where its first and last extents begin
-    unsigned extent_count;            // at most
     uint64_t leaf_count;              // of the map, if all nodes were as full as those above this
 };
 

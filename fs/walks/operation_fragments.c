@@ -8,7 +8,9 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "fs/files/file_survey.h"
-#include "fs/operations/operation_private.h"
+#include "fs/files/live_inode.h"
+#include "fs/locks/lock_set.h"
+#include "fs/structures/transaction.h"
 
 enum {
     PARTS = 32,

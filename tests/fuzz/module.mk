@@ -6,7 +6,7 @@ FUZZ_TARGETS := block journal lock_message membership control ring vhd device
 
 FUZZ_BASE    := base/crc32c.c base/text.c base/error.c base/check.c base/memory.c
 FUZZ_FORMAT  := base/siphash.c fs/format/format.c fs/format/format_decode.c fs/format/format_node.c fs/format/format_fields.c fs/format/format_quota.c
-FUZZ_block   := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/format_text.c fs/tree/tree_node.c \
+FUZZ_block   := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/format_map.c fs/format/format_text.c fs/tree/tree_node.c \
                 fs/cluster/fencing/heartbeat_block.c journal/header.c mkfs/geometry.c
 FUZZ_journal := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/journal_format.c journal/ring.c journal/header.c \
                 journal/record.c journal/plan.c journal/io.c journal/header_store.c journal/scan.c \

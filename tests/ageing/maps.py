@@ -96,7 +96,7 @@ def compare(volume: Volume, before: str, after: str) -> None:
     changed = {block for block, _ in volume.images[old].tags.items() ^ volume.images[new].tags.items()}
     dirty = _dirty_blocks(node, before, after)
     _expect("changed blocks that are not dirty", changed - dirty, set())
-    _expect(f"{len(dirty)} dirty blocks fit {len(changed)} changed ones", len(dirty) <= COPY_BLOCKS * len(changed), True)
+    _expect(f"{len(dirty)} dirty blocks fit {len(changed)} changes", len(dirty) <= COPY_BLOCKS * len(changed), True)
     copy = volume.clone(node, old, "copy")
     node.run("sh", "-c", f"lunfs delta send {new} --base {old} | lunfs delta apply {copy}")
     volume.images[copy] = volume.images[new].copy()

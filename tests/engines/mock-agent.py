@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Takes the place of the guest agent of a running VM: mock-agent.py NAME BEHAVIOR
+"""Takes the place of the guest agent of a running VM: mock-agent.py NAME BEHAVIOR [COMMAND_AT_A_FREEZE...]
 
 obeys      powers the VM off at guest-shutdown
 lapses     fails a thaw and is thawed, as Windows is after 10 s
@@ -12,10 +12,11 @@ import glob
 import json
 import os
 import socket
+import subprocess
 import sys
 import time
 
-name, behavior = sys.argv[1:]
+name, behavior, *at_freeze = sys.argv[1:]
 folder, = glob.glob(f"/run/lunvm/{name}-*")
 state = "thawed"
 
@@ -38,6 +39,8 @@ def answer(request):
     if command == "guest-fsfreeze-status":
         return {"return": state}
     if command == "guest-fsfreeze-freeze":
+        if at_freeze:
+            subprocess.run(at_freeze, check=True)
         state = "frozen"
         return {"return": 2}
     state = "frozen" if behavior == "sticks" else "thawed"

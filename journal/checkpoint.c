@@ -46,6 +46,12 @@ int journal_checkpoint(struct journal *journal)
     return result;
 }
 
+void journal_checkpoint_begin(struct journal *journal)
+{
+    if (!journal_is_ending(journal))
+        journal_checkpoint_request(journal, journal->ring.head);
+}
+
 void journal_checkpoint_timer_arm(struct journal *journal)
 {
     if (journal->is_checkpoint_timer_armed || journal_is_ending(journal) ||
@@ -62,8 +68,7 @@ void journal_checkpoint_timer_fire(struct environment_timer *timer)
     struct journal *journal =
         (struct journal *)((char *)timer - offsetof(struct journal, checkpoint_timer));
     journal->is_checkpoint_timer_armed = false;
-    if (!journal_is_ending(journal))
-        journal_checkpoint_request(journal, journal->ring.head);
+    journal_checkpoint_begin(journal);
 }
 
 // --- the tail ------------------------------------------------------------------------------------

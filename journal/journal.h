@@ -214,6 +214,8 @@ int journal_commit_ticket(struct journal *journal, uint64_t ticket);
 // Commits and writes everything in place that had ended before the call, and moves the tail past
 // it: under memory pressure, for a quick replay. Waits.
 int journal_checkpoint(struct journal *journal);
+// Starts that for what is committed. Does not wait.
+void journal_checkpoint_begin(struct journal *journal);
 
 // Everything is in place and the journal marked clean, as journal_close leaves it, and stays open:
 // the next handle wakes it, which costs two writes of the header. The caller keeps handles away

@@ -18,7 +18,6 @@
 #include "base/hash_limit.h"
 #include "base/lamport.h"
 #include "base/memory.h"
-#include "base/sabotage.h"
 #include "fs/cache/block_pool.h"
 #include "fs/cache/packed_block.h"
 
@@ -455,7 +454,7 @@ static struct cache_block *find_view(struct cache *cache, uint64_t address, uint
 static void forget_view(struct cache *cache, uint64_t address, uint64_t owner)
 {
     struct cache_block *view = find_view(cache, address, owner);
-    if (view != NULL && !SABOTAGE(map_view_outlives_node))
+    if (view != NULL)
         block_detach(view);
 }
 

@@ -70,6 +70,7 @@ struct open_inode {
     uint64_t written_changes;      // how often something was added
     uint64_t size;                 // if has_size: newer, and larger, than the inode's
     bool has_size;
+    uint64_t flushed_ns;      // boot clock: when the last flush of write-intent records ended
     int write_error;          // what was acknowledged got lost with this error: for the next fsync
     uint64_t ticket;          // newest transaction that changed the inode since it is open
     uint64_t mark_ticket;     // of the last holder's mark (fs/operations/holder_mark.h)
@@ -189,6 +190,8 @@ bool open_inode_has_unmapped(const struct open_inode *open);
 bool open_inode_is_dirty(const struct open_inode *open);
 // Whether it should be flushed soon, for its length.
 bool open_inode_is_long(const struct open_inode *open);
+// The same for a file with write-intent records, before its writes reach many leaves (rule P9).
+bool open_inode_is_scattered(const struct open_inode *open, const struct inode *inode);
 // Everything into the inode. LOCK_INODE is held EXCLUSIVE or on its way out, the inode loaded. 0 or
 // the error; what could not be brought there is still in memory. `open` may be NULL. Waits;
 // where there are receipts, for the commit that ends them.

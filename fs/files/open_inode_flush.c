@@ -35,6 +35,35 @@
 
 enum { RANGES_AT_ONCE = 8 };
 
+// In a large map each range has a leaf of its own. A fast writer's flushes stay larger than a slow
+// one's, because each of them empties its queue.
+enum { SCATTERED_RANGES_MIN = 32, SCATTERED_RANGES_MAX = 512, DIRTY_BLOCKS_MAX = 128 };
+static const uint64_t scattered_age_ns = 100000000;
+
+// Of more than about 10,000 extents.
+static bool has_large_map(const struct inode *inode)
+{
+    return tree_level(&inode->map) > 2;
+}
+
+bool open_inode_is_scattered(const struct open_inode *open, const struct inode *inode)
+{
+    size_t count = open->written.count;
+    return has_large_map(inode) && count >= SCATTERED_RANGES_MIN &&
+           (count >= SCATTERED_RANGES_MAX ||
+            environment_boot_ns(open->volume->environment) - open->flushed_ns >= scattered_age_ns);
+}
+
+// A snapshot, or another node that asks for the lock, would have to wait for them.
+static void write_leaves_behind(struct open_inode *open, const struct inode *inode)
+{
+    struct journal_status status;
+    open->flushed_ns = environment_boot_ns(open->volume->environment);
+    journal_status_get(open->volume->journal, &status);
+    if (has_large_map(inode) && status.dirty_block_count >= DIRTY_BLOCKS_MAX)
+        journal_checkpoint_begin(open->volume->journal);
+}
+
 // One transaction of a flush.
 struct flush_step {
     struct open_inode *open;
@@ -358,6 +387,7 @@ static int flush_receipts(struct open_inode *open, struct inode *inode)
     for (size_t i = 0; i < hidden.count && result == 0; i++)
         result = show_lanes(open, inode, hidden.ranges[i]);
     written_ranges_deinit(&hidden);
+    write_leaves_behind(open, inode);
     return flushed != 0 ? flushed : result;
 }
 

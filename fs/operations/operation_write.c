@@ -536,7 +536,8 @@ static int end_receipts(struct writing *w)
         return 0;
     bool has_receipt = written_ranges_find(&w->open->written, first, &range) &&
                        range.file_block < w->end_block && !SABOTAGE(receipt_overwritten);
-    bool is_due = first_writes_are_due(write_offers_of(w->open), w->open->receipts);
+    bool is_due = first_writes_are_due(write_offers_of(w->open), w->open->receipts) ||
+                  open_inode_is_scattered(w->open, &w->inode);
     w->extends_tail = has_receipt && !is_due && w->offset == w->size &&
                       w->size == w->open->tail_size && w->size % BLOCK_BYTES != 0;
     return (has_receipt && !w->extends_tail) || is_due ? open_inode_flush_so_far(w->open, &w->inode)

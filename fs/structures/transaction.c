@@ -14,7 +14,7 @@
 enum {
     TAKES_AT_ONCE = 2, // of shares, for one transaction; then pauses, each longer than the last
     PAUSE_DOUBLINGS_MAX = 8,
-    BACKGROUND_BLOCKS_MAX = 512, // of the running transaction
+    BACKGROUND_BLOCKS_MAX = 384, // changed, and not in place yet
 };
 
 static const uint64_t pause_ns = 500 * 1000;
@@ -199,7 +199,7 @@ void transaction_pause(struct volume *volume)
 {
     struct journal_status status;
     journal_status_get(volume->journal, &status);
-    if (status.running_block_count >= BACKGROUND_BLOCKS_MAX)
-        journal_commit_ticket(volume->journal, UINT64_MAX);
+    if (status.running_block_count + status.dirty_block_count >= BACKGROUND_BLOCKS_MAX)
+        journal_checkpoint(volume->journal);
     coroutine_pause(volume->scheduler);
 }

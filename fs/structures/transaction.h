@@ -71,8 +71,8 @@ void transaction_change_inode(struct transaction *transaction, struct inode *ino
 // The same for one that was made in this transaction (inode_create).
 void transaction_adopt_inode(struct transaction *transaction, struct inode *inode);
 
-// Between the transactions of long work that no guest waits for. It commits often, because a
-// guest's fsync has to commit all that is running (rule P4). Waits.
+// Between the transactions of long work that no guest waits for. It puts them in place often, or
+// else a guest's fsync, a clone or the release of a lock would have to (rule P9). Waits.
 void transaction_pause(struct volume *volume);
 
 // Wall clock, for time stamps.

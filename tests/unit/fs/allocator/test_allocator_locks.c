@@ -50,7 +50,7 @@ static void run_take_lock(void *argument)
 
 static struct cache_block *read_node(struct model *model, uint64_t block)
 {
-    struct cache_identity identity = {block, 99, BLOCK_TYPE_TREE_NODE, lock_name_inode(99)};
+    struct cache_identity identity = {block, 99, BLOCK_TYPE_TREE_NODE, lock_name_inode(99), false};
     struct cache_block *read;
     assert_int_equal(cache_read(model->world->volume.cache, &identity, &read), 0);
     return read;
@@ -63,7 +63,7 @@ static uint64_t make_node(struct model *model)
     assert_int_equal(model_perform(model, &operation), 0);
     model_account(model, &operation, 0);
     uint64_t block = operation.runs[0].start_block;
-    struct cache_identity identity = {block, 99, BLOCK_TYPE_TREE_NODE, lock_name_inode(99)};
+    struct cache_identity identity = {block, 99, BLOCK_TYPE_TREE_NODE, lock_name_inode(99), false};
     struct journal_handle *handle = structure_world_begin(model->world, 1);
     struct cache_block *made;
     assert_int_equal(cache_create(model->world->volume.cache, handle, &identity, &made), 0);

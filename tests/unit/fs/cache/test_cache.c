@@ -25,7 +25,8 @@ static struct structure_world world;
 static struct cache_identity identity_of(uint64_t address)
 {
     uint64_t owner = BASE + address % 7;
-    return (struct cache_identity){address, owner, BLOCK_TYPE_TREE_NODE, lock_name_inode(owner)};
+    return (struct cache_identity){address, owner, BLOCK_TYPE_TREE_NODE, lock_name_inode(owner),
+                                   false};
 }
 
 static uint32_t *counter_of(struct cache_block *block)
@@ -346,7 +347,7 @@ static void run_stale(void *argument)
     assert_int_equal(cache_revoke(world.volume.cache, handle, old.address), 0);
     journal_transaction_end(handle);
     assert_int_equal(journal_sync(world.volume.journal), 0);
-    struct cache_identity now = {old.address, 777, BLOCK_TYPE_INODE, lock_name_inode(777)};
+    struct cache_identity now = {old.address, 777, BLOCK_TYPE_INODE, lock_name_inode(777), false};
     struct block_expectation is = {world.volume.geometry.format_id, now.address, now.owner,
                                    now.type};
     uint8_t *bytes = structure_world_block(&world, old.address);
@@ -477,6 +478,50 @@ static void what_was_read_past_it_can_stay(void **state)
     structure_world_close(&world);
 }
 
+// --- shared nodes ----------------------------------------------------------------------------
+
+static uint32_t counter_in_view(uint64_t owner)
+{
+    struct cache_identity identity = {BASE, owner, BLOCK_TYPE_TREE_NODE, lock_name_inode(owner),
+                                      .is_shared = true};
+    struct cache_block *block;
+    assert_int_equal(cache_read(world.volume.cache, &identity, &block), 0);
+    uint32_t counter = *counter_of(block);
+    cache_put(block);
+    return counter;
+}
+
+static void run_views(void *argument)
+{
+    (void)argument;
+    struct cache *cache = world.volume.cache;
+    uint64_t writer = identity_of(BASE).owner, other = writer + 1;
+    assert_int_equal(counter_in_view(writer), BASE);
+    assert_int_equal(counter_in_view(other), BASE);
+
+    struct journal_handle *handle = structure_world_begin(&world, 1);
+    struct cache_block *block = create_block(handle, BASE);
+    *counter_of(block) = 1;
+    journal_transaction_end(handle);
+    cache_put(block);
+    assert_int_equal(counter_in_view(writer), 1); // which is not in place yet
+
+    assert_int_equal(journal_checkpoint(world.volume.journal), 0);
+    cache_forget_shared(cache, BASE, other + 1); // as if the writer's block was evicted
+    assert_int_equal(counter_in_view(writer), 1);
+    assert_int_equal(counter_in_view(other), BASE);
+    cache_forget_nodes(cache, lock_name_inode(other));
+    assert_int_equal(counter_in_view(other), 1);
+}
+
+static void each_owner_has_its_own_view(void **state)
+{
+    (void)state;
+    open_world(0);
+    structure_world_run(&world, run_views, NULL);
+    structure_world_close(&world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -487,6 +532,7 @@ int main(void)
         cmocka_unit_test(packing_loses_no_byte),
         cmocka_unit_test(eviction_spares_what_is_needed),
         cmocka_unit_test(handles),
+        cmocka_unit_test(each_owner_has_its_own_view),
         cmocka_unit_test(stale_blocks_are_read_anew),
         cmocka_unit_test(a_lock_takes_its_blocks_along),
         cmocka_unit_test(unlocked_reads_try_twice),

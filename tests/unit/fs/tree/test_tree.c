@@ -109,7 +109,7 @@ static void subject_init(struct subject *subject, struct structure_world *world,
     subject->next_block = OBJECT_BLOCK + 1;
     subject->nodes = (struct tree_nodes){.allocate = node_allocate, .release = node_release};
     struct cache_identity identity = {OBJECT_BLOCK, OBJECT_BLOCK, BLOCK_TYPE_INODE,
-                                      lock_name_inode(OBJECT_BLOCK)};
+                                      lock_name_inode(OBJECT_BLOCK), false};
     struct journal_handle *handle = structure_world_begin(world, 1);
     int result = cache_create(world->volume.cache, handle, &identity, &subject->block);
     assert_int_equal(result, 0);
@@ -139,7 +139,7 @@ static unsigned check_node(struct subject *subject, const uint8_t *area, size_t 
     unsigned nodes = 0;
     for (unsigned i = 0; node.level > 0 && i < node.item_count; i++) {
         struct cache_identity identity = {format_node_child(&node, i), OBJECT_BLOCK,
-                                          BLOCK_TYPE_TREE_NODE, subject->tree.lock};
+                                          BLOCK_TYPE_TREE_NODE, subject->tree.lock, false};
         struct cache_block *block;
         assert_int_equal(cache_read(subject->tree.cache, &identity, &block), 0);
         nodes += 1 + check_node(subject, block->bytes + 64, BLOCK_BYTES - 64);
@@ -528,7 +528,7 @@ static void run_hostile(void *argument)
             corrupt_area(block + offset, BLOCK_BYTES - offset, &random);
         format_block_seal(block, 1);
         struct cache_identity identity = {OBJECT_BLOCK, OBJECT_BLOCK, BLOCK_TYPE_INODE,
-                                          subject.tree.lock};
+                                          subject.tree.lock, false};
         assert_int_equal(cache_read(world->volume.cache, &identity, &subject.block), 0);
         subject.tree.root = subject.block;
         subject.next_block = good_next + 1000u * (unsigned)round;
@@ -575,7 +575,7 @@ static void run_own_child(void *argument)
     memcpy(block + BLOCK_BYTES - 8, &itself, sizeof(itself));
     format_block_seal(block, 1);
     struct cache_identity identity = {OBJECT_BLOCK, OBJECT_BLOCK, BLOCK_TYPE_INODE,
-                                      subject.tree.lock};
+                                      subject.tree.lock, false};
     assert_int_equal(cache_read(world->volume.cache, &identity, &subject.block), 0);
     subject.tree.root = subject.block;
     uint8_t value[64];
@@ -641,6 +641,36 @@ static void speed(void **state)
     structure_world_close(&world);
 }
 
+// Full nodes take no items from a neighbour, so the first subtree empties and is dropped.
+static void run_dropped_subtree(void *world)
+{
+    enum { ITEMS = 900, DELETED = 375 }; // three fill a leaf, and 125 leaves an inner node
+    static struct subject subject;
+    uint8_t value[VALUE_MAX] = {0};
+    subject_init(&subject, world, 3712);
+    for (unsigned i = 0; i <= ITEMS + DELETED; i++) {
+        struct journal_handle *handle = structure_world_begin(world, 32);
+        struct tree_key key = key_of(i < ITEMS + DELETED ? i % ITEMS : 0);
+        bool deletes = i >= ITEMS && i < ITEMS + DELETED;
+        assert_int_equal(deletes ? tree_delete(&subject.tree, handle, key)
+                                 : tree_insert(&subject.tree, handle, key, value, sizeof(value)),
+                         0);
+        journal_transaction_end(handle);
+    }
+    assert_int_equal(tree_level(&subject.tree), 2);
+    assert_int_equal(tree_get(&subject.tree, key_of(0), value, sizeof(value)), sizeof(value));
+    cache_put(subject.block);
+}
+
+static void keys_return_to_a_dropped_subtree(void **state)
+{
+    (void)state;
+    static struct structure_world world;
+    structure_world_open(&world, &(struct structure_options){.journal_block_count = 16384});
+    structure_world_run(&world, run_dropped_subtree, &world);
+    structure_world_close(&world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -650,6 +680,7 @@ int main(void)
         cmocka_unit_test(deletes_merge_nodes),
         cmocka_unit_test(hostile_nodes_give_errors),
         cmocka_unit_test(a_node_is_not_its_own_child),
+        cmocka_unit_test(keys_return_to_a_dropped_subtree),
         cmocka_unit_test(speed),
     };
     return cmocka_run_group_tests_name("tree", tests, NULL, NULL);

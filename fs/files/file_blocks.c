@@ -5,9 +5,10 @@
 #include "base/runtime/coroutine.h"
 #include "fs/allocator/allocator_usage.h"
 #include "fs/files/file_map.h"
-#include "fs/files/map_debts.h"
 #include "fs/files/past_blocks.h"
 #include "fs/files/spare_blocks.h"
+#include "fs/maps/map_debts.h"
+#include "fs/maps/run_removal.h"
 #include "fs/structures/map_tree.h"
 #include "fs/volume/volume.h"
 
@@ -120,16 +121,6 @@ int file_blocks_allocate_spare(struct inode *inode, uint64_t block_count, uint64
 
 // --- taking away ---------------------------------------------------------------------------------
 
-static void add_cost(struct transaction *t, const struct extent_removal *removal)
-{
-    uint32_t shared_count = 0;
-    for (unsigned i = 0; i < removal->count; i++)
-        shared_count += removal->runs[i].is_shared;
-    allocator_want_sharing(&t->space, shared_count);
-    transaction_add_space_changes(t, removal->count - shared_count +
-                                         shared_count * ALLOCATOR_GIVE_UP_CHANGES);
-}
-
 // A plan is from one leaf, and from the end, so its first shared run speaks for all.
 static int check_counted(struct inode *inode, const struct extent_removal *removal,
                          bool *is_counted)
@@ -159,7 +150,7 @@ static int plan_removal(struct transaction *t, struct inode *inode, uint64_t fil
         return result;
     allocator_allow_margin(&t->space);
     transaction_add_cost(t, extent_map_remove_cost(inode, removal->count));
-    add_cost(t, removal);
+    run_removal_add_cost(t, removal);
     return 0;
 }
 
@@ -172,55 +163,13 @@ int file_blocks_plan_removal(struct transaction *t, struct inode *inode, uint64_
     return result == 0 && !is_counted ? -ERROR_JOURNAL_FULL : result;
 }
 
-// Gives a run back to its group; of a shared one `*done` blocks from its end.
-static int give_back(struct transaction *t, const struct extent *run, uint64_t *done)
-{
-    if (run->is_shared)
-        return allocator_give_up(&t->space, t->handle, run->volume_block, run->block_count, done);
-    *done = run->block_count;
-    return allocator_free(&t->space, t->handle, run->volume_block, run->block_count);
-}
-
-// As much of the plan as one transaction can do; `removal` becomes that.
-static int apply_some(struct transaction *t, struct inode *inode, struct extent_removal *removal)
-{
-    for (unsigned i = 0; i < removal->count; i++) {
-        struct extent *run = &removal->runs[i];
-        uint64_t done;
-        int result = give_back(t, run, &done);
-        if (result != 0)
-            return result;
-        if (done == run->block_count)
-            continue;
-        run->file_block += run->block_count - done;
-        run->volume_block += run->block_count - done;
-        run->block_count = done;
-        removal->count = i + 1;
-        removal->has_more = true;
-    }
-    return removal->count == 0 ? 0 : extent_map_remove(inode, t->handle, removal);
-}
-
 int file_blocks_apply_removal(struct transaction *t, struct inode *inode,
                               const struct extent_removal *removal)
 {
     struct extent_removal applied = *removal;
     applied.has_more = false;
-    int result = apply_some(t, inode, &applied);
+    int result = run_removal_apply(t, inode, &applied);
     return result == 0 && applied.has_more ? -ERROR_JOURNAL_FULL : result;
-}
-
-struct removal_step {
-    struct inode *inode;
-    struct extent_removal plan, applied;
-};
-
-static int change_removal(struct transaction *t, void *context)
-{
-    struct removal_step *step = context;
-    step->applied = step->plan;
-    transaction_change_inode(t, step->inode);
-    return apply_some(t, step->inode, &step->applied);
 }
 
 // The place is chosen after the removal, which may add the debt that the run must wait for.
@@ -245,7 +194,7 @@ static int change_removal_in_debt(struct transaction *t, void *context)
     for (unsigned i = 0; i < step->plan.count && result == 0; i++) {
         struct extent_removal one = {.runs = {step->plan.runs[i]}, .count = 1};
         result = one.runs[0].is_shared ? move_to_past(t, step->inode, one.runs)
-                                       : apply_some(t, step->inode, &one);
+                                       : run_removal_apply(t, step->inode, &one);
     }
     return result;
 }
@@ -301,8 +250,8 @@ static int remove_some(struct remover *remover, bool spares_margin)
         t.is_owed = true;
     }
     transaction_add_credits(&t, 1);
-    result =
-        transaction_run(&t, remover->is_counted ? change_removal : change_removal_in_debt, &step);
+    result = transaction_run(&t, remover->is_counted ? run_removal_change : change_removal_in_debt,
+                             &step);
     remover->has_more = result == 0 && step.applied.has_more;
     return result;
 }
@@ -364,35 +313,6 @@ static int remove_what_fits(struct remover *remover)
     bool is_in_use =
         inode_link_count(remover->inode) > 0 && remover->last.file_block < EXTENT_FILE_BLOCKS;
     return result == -ENOSPC && is_in_use ? put_aside(remover) : result;
-}
-
-static int remove_runs(struct removal_step *step)
-{
-    struct inode *inode = step->inode;
-    bool is_in_map =
-        inode_has_map_tree(inode) && step->plan.runs[0].file_block < EXTENT_FILE_BLOCKS;
-    struct transaction t;
-    transaction_init(&t, inode->volume, inode->number);
-    allocator_allow_margin(&t.space);
-    allocator_want_free(&t.space, step->plan.runs[0].volume_block);
-    // One of them may lose its front, which is two changes.
-    transaction_add_cost(
-        &t, tree_change_cost(is_in_map ? &inode->map : &inode->tree, step->plan.count + 1));
-    add_cost(&t, &step->plan);
-    return transaction_run(&t, change_removal, step);
-}
-
-int file_blocks_remove_runs(struct inode *inode, struct extent_removal *removal)
-{
-    struct removal_step step = {.inode = inode, .plan = *removal};
-    int result;
-    step.plan.has_more = false;
-    while (((result = remove_runs(&step)) == -ERROR_JOURNAL_FULL || result == -ENOSPC) &&
-           step.plan.count > 1)
-        step.plan.count /= 2;
-    if (result == 0)
-        *removal = step.applied;
-    return result;
 }
 
 // -ENOSPC if it has passed over an extent.

@@ -37,10 +37,6 @@ int file_blocks_discard(struct inode *inode, uint64_t file_block, uint64_t block
 // The same of all that the inode owns besides (FORMAT_FILE_SPARE_BLOCK on), and its debts are paid.
 // Costs little if there is nothing.
 int file_blocks_remove_aside(struct inode *inode);
-// One transaction for the first runs of `removal`, which lie anywhere in one of the inode's trees
-// and in one group, and are counted (rule 93). It becomes what was removed; `has_more` then says
-// that the front of its last run is left. -ENOSPC: not even the first could be.
-int file_blocks_remove_runs(struct inode *inode, struct extent_removal *removal);
 
 // A removal inside a transaction that does something else, too. Plans at most `step_max` runs
 // (fewer if so many groups cannot be locked together; removal->has_more says so) and adds what they

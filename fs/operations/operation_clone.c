@@ -17,7 +17,6 @@
 #include "fs/files/file_size.h"
 #include "fs/files/inode_locks.h"
 #include "fs/files/inode_table.h"
-#include "fs/files/map_clone.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/past_blocks.h"
@@ -27,6 +26,7 @@
 #include "fs/operations/operation_private.h"
 #include "fs/volume/superblock.h"
 #include "fs/volume/volume.h"
+#include "fs/walks/map_clone.h"
 #include "journal/journal.h"
 
 // Two files; LOCK_INODE of both is held EXCLUSIVE.

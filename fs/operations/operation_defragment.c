@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// A file gets longer pieces while it is in use: one window of it (fs/files/file_defragment.h). Its
+// A file gets longer pieces while it is in use: one window of it (fs/walks/file_defragment.h). Its
 // lock goes after each MiB, so that whoever waits for it gets his turn.
 #include <errno.h>
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "fs/files/file_defragment.h"
 #include "fs/files/file_map.h"
 #include "fs/files/file_size.h"
-#include "fs/files/file_survey.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/intent_flag.h"
 #include "fs/files/open_inode.h"
@@ -17,6 +15,8 @@
 #include "fs/operations/operation_private.h"
 #include "fs/structures/extent_map.h"
 #include "fs/volume/volume.h"
+#include "fs/walks/file_defragment.h"
+#include "fs/walks/file_survey.h"
 
 enum {
     LONG_BLOCKS = 4096,                  // 16 MiB: runs of that length stay where they are

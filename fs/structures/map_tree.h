@@ -61,7 +61,7 @@ void map_tree_set_released_end(struct inode *inode, uint64_t end);
 // For extent_map.c: so many unwritten blocks from `file_block` on have come (1) or gone (-1).
 void map_tree_note_unwritten(struct inode *inode, uint64_t file_block, uint64_t count, int sign);
 
-// --- debts (paid by fs/files/map_debts.h) --------------------------------------------------------
+// --- debts (paid by fs/maps/map_debts.h) --------------------------------------------------------
 
 // -ENOENT: there is none.
 int map_tree_oldest_debt(struct inode *inode, struct format_debt *debt);

@@ -7,10 +7,10 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "fs/files/file_survey.h"
 #include "fs/files/live_inode.h"
 #include "fs/locks/lock_set.h"
 #include "fs/structures/transaction.h"
+#include "fs/walks/file_survey.h"
 
 enum {
     PARTS = 32,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/map_clone.h"
+#include "fs/walks/map_clone.h"
 
 #include <sys/param.h>
 

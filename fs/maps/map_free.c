@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/map_free.h"
+#include "fs/maps/map_free.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -7,8 +7,8 @@
 
 #include "base/error.h"
 #include "base/sabotage.h"
-#include "fs/files/extent_sweep.h"
-#include "fs/files/map_debts.h"
+#include "fs/maps/extent_sweep.h"
+#include "fs/maps/map_debts.h"
 #include "fs/structures/map_tree.h"
 #include "fs/structures/transaction.h"
 #include "fs/volume/volume.h"

@@ -10,7 +10,7 @@
 //
 //   it has others   the runs that are left get an owner more ─► the node gets one less
 //   it has none     the runs paid so far get one less ─► the node is freed
-#include "fs/files/debt_batch.h"
+#include "fs/maps/debt_batch.h"
 
 #include <errno.h>
 #include <stdlib.h>

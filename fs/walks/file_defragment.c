@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/file_defragment.h"
+#include "fs/walks/file_defragment.h"
 
 #include <errno.h>
 #include <stdlib.h>

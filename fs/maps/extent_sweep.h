@@ -7,7 +7,7 @@
 // inode as an owner of all extents in the range (rule 93), and no I/O thread reads them.
 #pragma once
 
-#include "fs/files/counted_blocks.h"
+#include "fs/maps/counted_blocks.h"
 #include "fs/structures/extent_map.h"
 
 // One batch. It begins as zeros.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/file_survey.h"
+#include "fs/walks/file_survey.h"
 
 #include <errno.h>
 

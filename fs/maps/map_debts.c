@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/map_debts.h"
+#include "fs/maps/map_debts.h"
 
 #include <errno.h>
 
 #include "base/sabotage.h"
-#include "fs/files/debt_batch.h"
+#include "fs/maps/debt_batch.h"
 #include "fs/structures/map_tree.h"
 #include "fs/structures/transaction.h"
 

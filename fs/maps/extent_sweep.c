@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/extent_sweep.h"
+#include "fs/maps/extent_sweep.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
 #include "base/memory.h"
-#include "fs/files/file_blocks.h"
+#include "fs/maps/run_removal.h"
 #include "fs/volume/volume.h"
 
 enum { GATHERED_AT_ONCE = 1024, BATCH_RUNS = 8 * GATHERED_AT_ONCE };
@@ -111,7 +111,7 @@ static int remove_next(struct extent_sweep *sweep, struct inode *inode, uint64_t
     struct extent_removal removal = {.has_more = false};
     int result = plan(sweep, inode, end, &removal);
     if (result == 0 && removal.count > 0)
-        result = file_blocks_remove_runs(inode, &removal);
+        result = run_removal_of_scattered(inode, &removal);
     if (result != 0 && result != -ENOSPC)
         return result;
     if (result == -ENOSPC || removal.count == 0) {

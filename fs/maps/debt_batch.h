@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "fs/files/counted_blocks.h"
+#include "fs/maps/counted_blocks.h"
 
 struct batch_debt;
 struct batch_run;

@@ -58,6 +58,7 @@ struct coroutine {
     const void *local;
     bool is_waiting;
     bool is_movable;
+    bool is_background;
 };
 
 TAILQ_HEAD(coroutine_list, coroutine);
@@ -361,6 +362,7 @@ struct coroutine *coroutine_start(struct scheduler *scheduler, const char *name,
     coroutine->local = NULL;
     coroutine->is_waiting = false;
     coroutine->is_movable = false;
+    coroutine->is_background = false;
     context_prepare(coroutine, scheduler);
     coroutine->context.sanitizer_stack = sanitizer_stack_new();
     scheduler->alive++;
@@ -450,11 +452,22 @@ void coroutine_pause(struct scheduler *scheduler)
 {
     struct coroutine *self = scheduler->current;
     CHECK(self != NULL);
-    bool is_over =
-        scheduler->is_slice_over != NULL && scheduler->is_slice_over(scheduler->slice_context);
+    bool is_over = scheduler->is_slice_over != NULL &&
+                   (self->is_background || scheduler->is_slice_over(scheduler->slice_context));
     struct coroutine_list *list = is_over ? &scheduler->postponed : &scheduler->ready;
     TAILQ_INSERT_TAIL(list, self, link);
     leave_to_main(scheduler, self, false);
+}
+
+void coroutine_enter_background(struct scheduler *scheduler)
+{
+    CHECK(scheduler->current != NULL);
+    scheduler->current->is_background = true;
+}
+
+bool coroutine_is_background(const struct scheduler *scheduler)
+{
+    return scheduler->current != NULL && scheduler->current->is_background;
 }
 
 void coroutine_pause_in_loop(struct scheduler *scheduler, size_t index)

@@ -57,6 +57,10 @@ void coroutine_wake(struct scheduler *scheduler, struct coroutine *coroutine);
 // Lets the others that are ready run first, then goes on: for long work (rule P4). Event callbacks
 // may run meanwhile, as during any wait.
 void coroutine_pause(struct scheduler *scheduler);
+// The rest of the running coroutine's work is less urgent than any request: each of its pauses lets
+// the event loop have a turn.
+void coroutine_enter_background(struct scheduler *scheduler);
+bool coroutine_is_background(const struct scheduler *scheduler);
 // For a loop over many cheap items: pauses after every 64th. `index` counts from 0. Does nothing
 // outside a coroutine.
 void coroutine_pause_in_loop(struct scheduler *scheduler, size_t index);

@@ -183,6 +183,7 @@ static void run(void *argument)
 {
     struct scrubber *scrubber = argument;
     struct scrub_status status;
+    coroutine_enter_background(scrubber->volume->scheduler);
     scrubber->result = scrub_run(scrubber->scrub);
     scrubber->ended_ns = now_ns(scrubber);
     scrubber->is_running = false;

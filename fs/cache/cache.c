@@ -26,10 +26,11 @@
 #define VERSION_MAX ((uint64_t)1 << 62)
 
 enum {
-    PACKING_TRIES = 16, // of the oldest blocks, to find one that the journal does not need
-    YOUNG_SHARE = 16,   // a sixteenth of the memory is for blocks that are not packed
-    ENTRY_BYTES = 1024, // about what a block and its lock take beside its bytes
-    LINE_BYTES = 512,   // of a line about damage
+    PACKING_TRIES = 16,    // of the oldest blocks, to find one that the journal does not need
+    YOUNG_SHARE = 16,      // a sixteenth of the memory is for blocks that are not packed
+    ENTRY_BYTES = 1024,    // about what a block and its lock take beside its bytes
+    DROPPED_AT_ONCE = 512, // blocks of a lock, whose next holder waits for that
+    LINE_BYTES = 512,      // of a line about damage
 };
 
 TAILQ_HEAD(cache_list, cache_block);
@@ -43,6 +44,7 @@ struct cache_lock_key {
 struct cache_lock {
     struct cache_lock_key key;
     LIST_HEAD(, cache_block) blocks;
+    bool is_dropped; // no longer in the table; its blocks go when they are next met
     UT_hash_handle hash;
 };
 
@@ -192,7 +194,8 @@ static void block_detach(struct cache_block *block)
         HASH_DELETE(by_address, cache->by_address, block);
     LIST_REMOVE(block, lock_link);
     if (LIST_EMPTY(&block->lock->blocks)) {
-        HASH_DELETE(hash, cache->locks, block->lock);
+        if (!block->lock->is_dropped)
+            HASH_DELETE(hash, cache->locks, block->lock);
         free(block->lock);
     }
     block->lock = NULL;
@@ -432,13 +435,23 @@ static int load(struct cache *cache, const struct cache_identity *identity,
     return result;
 }
 
+static struct cache_block *make_usable(struct cache_block *block)
+{
+    if (block != NULL && block->lock->is_dropped) {
+        CHECK(!journal_block_is_busy(&block->journal));
+        block_detach(block);
+        return NULL;
+    }
+    if (block != NULL && block->packed != NULL)
+        block_unpack(block);
+    return block;
+}
+
 static struct cache_block *find(struct cache *cache, uint64_t address)
 {
     struct cache_block *block;
     HASH_FIND(by_address, cache->by_address, &address, sizeof(address), block);
-    if (block != NULL && block->packed != NULL)
-        block_unpack(block);
-    return block;
+    return make_usable(block);
 }
 
 static struct cache_block *find_view(struct cache *cache, uint64_t address, uint64_t owner)
@@ -446,9 +459,7 @@ static struct cache_block *find_view(struct cache *cache, uint64_t address, uint
     const uint64_t key[] = {address, owner};
     struct cache_block *block;
     HASH_FIND(by_address, cache->views, key, sizeof(key), block);
-    if (block != NULL && block->packed != NULL)
-        block_unpack(block);
-    return block;
+    return make_usable(block);
 }
 
 static void forget_view(struct cache *cache, uint64_t address, uint64_t owner)
@@ -571,7 +582,7 @@ void cache_offer_unverified(struct cache *cache, const struct cache_identity *id
 
 void cache_change(struct cache_block *block, struct journal_handle *handle)
 {
-    CHECK(!block->is_detached && !block->is_loading && !block->is_view);
+    CHECK(!block->is_detached && !block->lock->is_dropped && !block->is_loading && !block->is_view);
     journal_transaction_change(handle, &block->journal);
 }
 
@@ -649,7 +660,12 @@ void cache_forget_nodes(struct cache *cache, struct lock_name name)
 void cache_drop_lock(struct cache *cache, struct lock_name name)
 {
     struct cache_lock *lock;
-    while ((lock = lock_find(cache, name)) != NULL) {
+    for (unsigned count = 0; (lock = lock_find(cache, name)) != NULL; count++) {
+        if (count == DROPPED_AT_ONCE) {
+            HASH_DELETE(hash, cache->locks, lock);
+            lock->is_dropped = true;
+            return;
+        }
         struct cache_block *block = LIST_FIRST(&lock->blocks);
         CHECK(!journal_block_is_busy(&block->journal));
         block_detach(block);

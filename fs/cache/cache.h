@@ -143,7 +143,8 @@ void cache_forget_shared(struct cache *cache, uint64_t address, uint64_t owner);
 void cache_forget_nodes(struct cache *cache, struct lock_name lock);
 
 // The lock goes to another node (or down to nothing): its blocks leave. None is busy (CHECKed). One
-// that is still referenced is not found any more and lives until its last cache_put.
+// that is still referenced is not found any more and lives until its last cache_put. Of very many,
+// most keep their memory until they are evicted.
 void cache_drop_lock(struct cache *cache, struct lock_name lock);
 
 struct cache_status {

@@ -5,6 +5,7 @@
 #include "fs/structures/map_reserve.h"
 #include "fs/structures/map_tree.h"
 #include "fs/structures/transaction.h"
+#include "fs/volume/volume.h"
 #include "journal/journal.h"
 
 struct exchange_change {
@@ -39,6 +40,8 @@ static int exchange_all(struct transaction *t, void *context)
     transaction_change_inode(t, exchange->inode);
     for (unsigned i = 0; i < exchange->count && result == 0; i++)
         result = exchange_part(t, change, &exchange->old[i]);
+    if (inode_has_map_tree(exchange->inode))
+        t->volume->upcalls->past_blocks_note(t->volume, exchange->inode->number);
     if (!SABOTAGE(copy_skip_data_flush))
         journal_transaction_needs_data_flush(t->handle);
     return result;

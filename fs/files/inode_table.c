@@ -423,7 +423,7 @@ static void return_past_blocks(struct inode_table *table)
     size_t seen = 0;
     for (open = table->by_number; open != NULL; open = next) {
         open_inode_get(open);
-        if (open->has_aside && !table->is_stopping)
+        if ((open->has_aside || open->has_past) && !table->is_stopping)
             past_blocks_start(table->volume, open->number);
         next = leave_for_next(open, seen++);
     }

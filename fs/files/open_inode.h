@@ -101,9 +101,10 @@ struct open_inode {
     uint64_t rivals_until_ns; // boot clock: other nodes use the file until then, supposedly
     uint64_t unread_past_end; // no I/O thread reads the past blocks below this place
     bool has_aside;           // spare or past blocks (fs/files/copy_on_write.h), as far as known
-    bool has_left_aside;      // it had some when another node took the lock
-    bool writes_in_place;     // the last write of the core was of written, whole sectors
-    bool has_late_time;       // modified_ns is from before the right to the inode went
+    bool has_past;        // this node has made debts or past blocks that it is still to work off
+    bool has_left_aside;  // it had some when another node took the lock
+    bool writes_in_place; // the last write of the core was of written, whole sectors
+    bool has_late_time;   // modified_ns is from before the right to the inode went
 };
 
 // The inode's object, new, with one handle. `open_lock` is held SHARED with a reference, both pass

@@ -139,6 +139,8 @@ static int step(struct job *job, struct open_inode *open, struct inode *inode)
     inode->is_tidying = job->has_begun = true;
     int result = step_in_turn(job, open, inode);
     inode->is_tidying = false;
+    if (open != NULL && (result != 0 || open_inode_is_shut_out(open, inode)))
+        open->has_past = false;
     return result;
 }
 
@@ -208,19 +210,23 @@ int past_blocks_return_unlocked(struct volume *volume, uint64_t number, uint64_t
 
 // --- the workers ---------------------------------------------------------------------------------
 
-// Work that has begun is not given up because another node has looked at the file.
+// Work that has begun is not given up because another node has looked at the file. And the node
+// that has made debts fetches the lock for them, as long as it has the file open.
 static bool may_continue(const struct past_blocks *past, const struct job *job)
 {
     struct cluster_lock *lock = cluster_lock_get(past->volume->locks, lock_name_inode(job->number));
     bool is_here = cluster_lock_is_cached(lock, job->has_begun ? LOCK_SHARED : LOCK_EXCLUSIVE);
     cluster_lock_put(lock);
-    return is_here && !past->is_stopping && transaction_check_writable(past->volume) == 0;
+    const struct open_inode *open = open_inode_find(past->volume, job->number);
+    return (is_here || (open != NULL && open->has_past && open->handles > 0)) &&
+           !past->is_stopping && transaction_check_writable(past->volume) == 0;
 }
 
 static void work(void *argument)
 {
     struct past_blocks *past = argument;
     struct job *job;
+    coroutine_enter_background(past->volume->scheduler);
     for (size_t i = 0; (job = TAILQ_FIRST(&past->queue)) != NULL; i++) {
         TAILQ_REMOVE(&past->queue, job, link);
         if (may_continue(past, job) && run_slice(past->volume, job) == 0) {
@@ -256,10 +262,12 @@ void past_blocks_start(struct volume *volume, uint64_t number)
 void past_blocks_note(struct volume *volume, uint64_t number)
 {
     struct open_inode *open = open_inode_find(volume, number);
-    if (open != NULL)
-        open_inode_note_aside(open);
-    else
+    if (open == NULL) {
         past_blocks_start(volume, number);
+        return;
+    }
+    open->has_past = true;
+    open_inode_note_aside(open);
 }
 
 struct past_blocks *past_blocks_new(struct volume *volume)

@@ -18,7 +18,7 @@ void past_blocks_stop(struct past_blocks *past);
 void past_blocks_free(struct past_blocks *past);
 
 // Begins with the inode now. The work ends when it is done, at an error, or when another node
-// takes the inode to change it. Does not wait.
+// takes an inode that this one has not made debts for. Does not wait.
 void past_blocks_start(struct volume *volume, uint64_t number);
 // The inode is getting a debt or past blocks. An open one gathers them for some seconds.
 void past_blocks_note(struct volume *volume, uint64_t number);

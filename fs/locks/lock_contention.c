@@ -18,6 +18,7 @@ enum {
 static const uint64_t cost_ns_min = 250000;
 static const uint64_t idle_ns_max = 25000000;
 static const uint64_t hold_ns_max = 200000000;
+static const uint64_t background_hold_ns_max = 4000000; // a guest may be waiting (rule P9)
 static const uint64_t remembered_ns = 1000000000;
 static const uint64_t long_wait_ns = 1000000000;
 
@@ -142,6 +143,7 @@ void lock_contention_note_use(struct cluster_lock *lock, bool is_exclusive)
         return;
     entry->used_ns = now_ns(lock);
     entry->was_held_exclusively |= is_exclusive;
+    entry->is_background = coroutine_is_background(scheduler_of(lock));
 }
 
 void lock_contention_note_demotion(struct cluster_lock *lock)
@@ -184,7 +186,8 @@ static uint64_t idle_ns(const struct lock_contention *entry)
 // A long wait means that many nodes queue for the lock, and shorter holds shorten their round.
 static uint64_t hold_end_ns(const struct lock_contention *entry)
 {
-    uint64_t hold_ns = smaller(HOLD_COSTS * cost_ns(entry), hold_ns_max);
+    uint64_t hold_ns = smaller(HOLD_COSTS * cost_ns(entry),
+                               entry->is_background ? background_hold_ns_max : hold_ns_max);
     if (waited_ns(entry) > long_wait_ns)
         hold_ns = hold_ns * long_wait_ns / waited_ns(entry);
     return SABOTAGE(handoff_hold_endless) ? UINT64_MAX : entry->granted_ns + hold_ns;

@@ -29,6 +29,7 @@ struct lock_contention {
     struct lock_name name;
     struct cluster_lock *lock; // NULL while the lock has no object
     uint64_t asked_ns, granted_ns, used_ns, called_back_ns, demoting_ns, demoted_ns;
+    bool is_background;        // its last use
     uint64_t release_cost_ns;  // the shortest release after a change; 0: not measured
     unsigned skip_count;       // callbacks to obey at once before the next hold
     unsigned skip_count_last;  // its value after the last hold

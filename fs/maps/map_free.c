@@ -209,6 +209,8 @@ int map_free(struct inode *inode)
 {
     struct transaction t;
     bool has_freed = false;
+    if (inode_has_map_tree(inode))
+        coroutine_enter_background(inode->volume->scheduler);
     int result = map_debts_pay_all(inode);
     if (result != 0 || tree_is_empty(&inode->map))
         return result;

@@ -81,6 +81,8 @@ static int prepare_some(struct volume *volume, uint64_t number, enum lock_mode m
     if (mode == LOCK_EXCLUSIVE && map_clone_needs_preparing(open, &inode))
         result = map_clone_prepare_some(open, &inode);
     *has_more = map_clone_needs_preparing(open, &inode);
+    if (inode_has_map_tree(&inode)) // its guest gets the locks back at once
+        coroutine_enter_background(volume->scheduler);
     live_inode_release(&inode, &set);
     return result;
 }

@@ -39,6 +39,7 @@ void extent_walk_release(struct extent_walk *walk)
 
 int extent_walk_resume(struct extent_walk *walk)
 {
+    coroutine_enter_background(walk->volume->scheduler);
     coroutine_pause(walk->volume->scheduler);
     return acquire(walk, LOCK_SHARED);
 }

@@ -512,6 +512,19 @@ static void run_views(void *argument)
     assert_int_equal(counter_in_view(other), BASE);
     cache_forget_nodes(cache, lock_name_inode(other));
     assert_int_equal(counter_in_view(other), 1);
+
+    // More than are freed at once: each is read again all the same.
+    for (int round = 0; round < 2; round++) {
+        cache_drop_lock(cache, lock_name_inode(other));
+        uint64_t reads = world.memory.read_count;
+        struct cache_identity identity = {BASE, other, BLOCK_TYPE_TREE_NODE, lock_name_inode(other),
+                                          .is_shared = true};
+        for (; identity.address < BASE + BLOCKS; identity.address++) {
+            assert_int_equal(cache_read(cache, &identity, &block), 0);
+            cache_put(block);
+        }
+        assert_int_equal(world.memory.read_count - reads, BLOCKS);
+    }
 }
 
 static void each_owner_has_its_own_view(void **state)

@@ -74,8 +74,8 @@ static int map_body(struct structure_change *change, struct journal_handle *hand
     int result = allocator_allocate(&change->space, handle, 0, 1, step->count, 1, &step->run);
     if (result != 0)
         return result;
-    struct extent extent = {step->file_block, step->run.block_count, step->run.start_block,
-                            step->state, false};
+    struct extent extent = {
+        step->file_block, step->run.block_count, step->run.start_block, step->state, false, false};
     return finish(step, extent_map_insert(&step->subject->inode, handle, &extent));
 }
 

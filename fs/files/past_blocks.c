@@ -28,6 +28,9 @@ enum {
     LOCKED_STEPS_MAX = 64, // of past_blocks_return
 };
 
+// Guests may be waiting for the next worker.
+static const uint64_t stop_patience_ns = 10000000000;
+
 struct job {
     uint64_t number;
     // A batch of each in turn.
@@ -46,6 +49,7 @@ struct past_blocks {
     TAILQ_HEAD(, job) queue; // those that no worker has; they take turns
     unsigned worker_count;
     bool is_stopping;
+    uint64_t stop_ns; // boot clock: when the work ends then
     struct wait_queue ended;
 };
 
@@ -218,8 +222,10 @@ static bool may_continue(const struct past_blocks *past, const struct job *job)
     bool is_here = cluster_lock_is_cached(lock, job->has_begun ? LOCK_SHARED : LOCK_EXCLUSIVE);
     cluster_lock_put(lock);
     const struct open_inode *open = open_inode_find(past->volume, job->number);
-    return (is_here || (open != NULL && open->has_past && open->handles > 0)) &&
-           !past->is_stopping && transaction_check_writable(past->volume) == 0;
+    bool is_over =
+        past->is_stopping && environment_boot_ns(past->volume->environment) >= past->stop_ns;
+    return (is_here || (open != NULL && open->has_past && open->handles > 0)) && !is_over &&
+           transaction_check_writable(past->volume) == 0;
 }
 
 static void work(void *argument)
@@ -282,6 +288,7 @@ struct past_blocks *past_blocks_new(struct volume *volume)
 void past_blocks_stop(struct past_blocks *past)
 {
     past->is_stopping = true;
+    past->stop_ns = environment_boot_ns(past->volume->environment) + stop_patience_ns;
     while (past->worker_count > 0)
         wait_queue_wait(past->volume->scheduler, &past->ended);
 }

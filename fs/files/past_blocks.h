@@ -13,7 +13,7 @@ struct past_blocks;
 struct volume;
 
 struct past_blocks *past_blocks_new(struct volume *volume);
-// Ends the work; what is left stays with its files, as after a crash. Waits.
+// Finishes the work. What is left after 10 s stays with its files, as after a crash. Waits.
 void past_blocks_stop(struct past_blocks *past);
 void past_blocks_free(struct past_blocks *past);
 

@@ -207,6 +207,7 @@ int operation_defragment(struct volume *volume, uint64_t inode, struct defragmen
             result = pace(volume, job, 0);
     }
     if (result == 0 && plan->run_count < 2) {
+        past_blocks_start(volume, inode); // what a crash has left
         *offset = OPERATION_FILE_END;
         return 0;
     }

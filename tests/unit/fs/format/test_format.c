@@ -355,6 +355,9 @@ static void test_text_prints_every_block(void **state)
         struct block_expectation is = {.format_id = some_id,
                                        .type = (enum block_type)structure->type};
         format_block_init(block, &is);
+        if (is.type == BLOCK_TYPE_INODE) // an unused one is not printed
+            format_node_init(block + offsetof(struct inode_disk, map_root),
+                             sizeof(((struct inode_disk *)0)->map_root), 0);
         TEXT(text, 16384);
         format_block_to_text(block, &text);
         for (size_t k = 0; k < structure->field_count; k++) {

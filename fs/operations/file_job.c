@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
+#include "fs/files/live_inode.h"
 #include "fs/operations/operation.h"
 #include "fs/volume/volume.h"
 
@@ -51,7 +52,12 @@ static void run(void *argument)
 {
     struct file_jobs *jobs = argument;
     struct file_job_status *status = &jobs->status;
-    int result = 0;
+    struct attributes file = {.generation = 0};
+    int result = operation_get_attributes(jobs->volume, status->inode, &file);
+    // The job may outlive its command and its file, whose number another then gets (rule 74).
+    struct live_inodes_meant meant = {
+        .of = {{status->inode, file.generation}}, .count = 1, .generation_mask = UINT64_MAX};
+    coroutine_set_local(jobs->volume->scheduler, &meant);
     while (result == 0 && status->offset < OPERATION_FILE_END)
         result = jobs->is_cancelled ? -ECANCELED : step(jobs);
     status->result = result;

@@ -21,5 +21,5 @@ int operation_clone_group(struct volume *volume, const struct clone_pair *pairs,
 
 // Gives a large file a map that its clones can share, if the volume allows that. It reads the map
 // once in the file's life, in short slices. A clone does this itself; a caller that will freeze a
-// guest does it before. 0 also if there is nothing to do, or no space for it. Waits.
+// guest does it before. 0 also if there is nothing to do; -ENOSPC, -EDQUOT. Waits.
 int operation_prepare_clone(struct volume *volume, uint64_t inode);

@@ -99,7 +99,7 @@ int operation_prepare_clone(struct volume *volume, uint64_t inode)
         result = prepare_some(volume, inode, LOCK_EXCLUSIVE, &has_more);
         coroutine_pause(volume->scheduler);
     }
-    return result == -ENOSPC || result == -EDQUOT ? 0 : result;
+    return result;
 }
 
 // --- both files ----------------------------------------------------------------------------------
@@ -215,6 +215,8 @@ static int prepare_all(const struct group *group)
     int result = 0;
     for (size_t i = 0; i < group->count && result == 0; i++) {
         result = operation_prepare_clone(group->volume, group->pairs[i].from);
+        if (result == -ENOSPC || result == -EDQUOT) // the map is copied
+            result = 0;
         coroutine_pause_in_loop(group->volume->scheduler, i);
     }
     return result;

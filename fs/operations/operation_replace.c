@@ -22,6 +22,7 @@
 #include "fs/operations/operation_private.h"
 #include "fs/structures/orphans.h"
 #include "fs/volume/volume.h"
+#include "journal/journal.h"
 
 // One name.
 struct file {
@@ -163,7 +164,7 @@ static int run(struct replacing *r)
         r->until = SABOTAGE(replace_one_by_one) ? r->done + 1 : r->count;
         result = run_once(r);
         if (r->until < r->count)
-            coroutine_pause(r->volume->scheduler);
+            journal_sync(r->volume->journal);
     }
     return result;
 }

@@ -315,7 +315,7 @@ static void test_inode_rules(void **state)
             fail_msg("%s was accepted", damages[i].field);
     }
     make_inode(&disk, &g);
-    disk.reserved1[100] = 1;
+    disk.reserved1[12] = 1;
     assert_int_equal(format_inode_decode(&disk, &g, &inode, NULL), -ERROR_CORRUPT_INODE);
     make_inode(&disk, &g);
     disk.mode = le32_make(S_IFLNK | 0777);

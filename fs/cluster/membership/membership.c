@@ -151,6 +151,22 @@ void membership_suspend(struct membership *self)
     membership_emit(self, MEMBERSHIP_EFFECT_SUSPEND);
 }
 
+// A joiner may become a member just as quorum goes. It has not run, but the others may go on
+// without it like without any member.
+static void note_early_suspension(struct membership *self)
+{
+    if (self->has_run || self->is_suspended_early || self->is_quorate || !self->has_state ||
+        membership_self_member(self) == NULL)
+        return;
+    self->is_suspended_early = true;
+    self->suspended_generation = self->state->generation;
+}
+
+static bool may_have_missed_views(const struct membership *self)
+{
+    return self->has_run || (self->is_suspended_early && !SABOTAGE(membership_start_early));
+}
+
 // All who were with us are back, and there is no stranger of whom nobody knows what it held:
 // they are with the life they had, or recovered, or have left.
 static bool companions_are_settled(struct membership *self)
@@ -158,7 +174,7 @@ static bool companions_are_settled(struct membership *self)
     if (SABOTAGE(membership_resume_early))
         return true;
     // Joiners count too: one may have become a member in a view that this node has missed.
-    for (uint32_t i = 0; i < self->state->view.dead_count && self->has_run; i++) {
+    for (uint32_t i = 0; i < self->state->view.dead_count && may_have_missed_views(self); i++) {
         const struct membership_dead *dead = &self->state->view.dead[i];
         if (dead->pid == 0 || dead->died_generation > self->suspended_generation)
             return false;
@@ -204,7 +220,7 @@ static void consider_resume(struct membership *self)
 {
     if (self->is_running || self->standing == MEMBERSHIP_LEAVING || !may_run(self))
         return;
-    if (!self->has_run || SABOTAGE(membership_resume_unread)) {
+    if (!may_have_missed_views(self) || SABOTAGE(membership_resume_unread)) {
         resume(self);
     } else if (!self->mailbox_asked) {
         self->mailbox_asked = true;
@@ -245,6 +261,7 @@ void membership_act(struct membership *self)
     if (membership_has_ended(self))
         return;
     leave_alone(self);
+    note_early_suspension(self);
     membership_consider_pause(self);
     membership_round_drive(self);
     bool is_settled = self->has_state && self->round.phase == ROUND_COMPLETE;

@@ -236,7 +236,7 @@ void membership_syncs_complete(struct membership *self)
     }
     if (!catch_up(self, base)) {
         bool is_named = is_member_of(base, self->config.self.node_id, self->incarnation);
-        if (is_named) // cannot be: nobody installs what not everybody has prepared
+        if (is_named) // this node has since installed another view that it had prepared
             membership_end(self, -ERROR_VIEW_MISSED, "this node missed a membership change");
         else
             membership_end(self, -ERROR_NODE_EXPELLED, "the cluster continued without this node");

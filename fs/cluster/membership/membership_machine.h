@@ -137,7 +137,8 @@ struct membership {
 
     // suspension (rule 18)
     bool is_running, has_run;
-    bool is_paused; // PAUSE was emitted since the last RESUME
+    bool is_suspended_early; // a member without quorum before it had run
+    bool is_paused;          // PAUSE was emitted since the last RESUME
     bool mailbox_asked;
     uint64_t suspended_generation; // of the state when we were suspended
     uint32_t companion_count;      // members when we were suspended

@@ -62,6 +62,8 @@ void life_event(struct sim_life *life, const struct membership_event *event)
     stamped.now_ns = life_now(life);
     if (event->type == MEMBERSHIP_EVENT_RING)
         life->ring_heard_ns = life->sim->world.now_ns;
+    if (event->type == MEMBERSHIP_EVENT_QUORUM)
+        life->lacks_quorum = !event->quorum.is_quorate;
     life->sim->steps++;
     if (life->sim->trace != NULL) {
         char bytes[300];
@@ -129,8 +131,18 @@ static void begin_fence(struct sim_life *life, const struct membership_effect *e
     life_arm_in(life, &life->beat, 0);
 }
 
+static void note_companions(struct sim_life *life, const struct membership_view *view)
+{
+    life->companion_count = 0;
+    for (uint32_t i = 0; i < view->member_count; i++)
+        life->companions[life->companion_count++] = (struct membership_node){
+            view->members[i].node_id, view->members[i].slot, view->members[i].incarnation};
+}
+
 static void told_view(struct sim_life *life, const struct membership_view *view)
 {
+    if (life->lacks_quorum && !life->runs && life->companion_count == 0) // it has never run
+        note_companions(life, view);
     check_pause(life, view);
     bool is_first = check_view(life, view);
     for (uint32_t i = 0; i < SIM_SLOTS; i++)
@@ -157,11 +169,7 @@ static void suspend(struct sim_life *life)
     life->runs = false;
     life->has_asked_mailbox = false;
     life->settled_ns = 0;
-    const struct membership_view *view = membership_view_get(life->membership);
-    life->companion_count = 0;
-    for (uint32_t i = 0; i < view->member_count; i++)
-        life->companions[life->companion_count++] = (struct membership_node){
-            view->members[i].node_id, view->members[i].slot, view->members[i].incarnation};
+    note_companions(life, membership_view_get(life->membership));
 }
 
 static void pause_io(struct sim_life *life)

@@ -143,6 +143,7 @@ struct sim_life {
     uint64_t fence_ordered_incarnation;
     uint32_t companion_count; // members when it was suspended
     struct membership_node companions[SIM_NODES_MAX];
+    bool lacks_quorum;      // by the last QUORUM
     uint64_t ring_heard_ns; // global: the last RING
 };
 

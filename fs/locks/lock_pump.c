@@ -195,14 +195,16 @@ static void fail_tries(struct cluster_lock *lock)
 // The kernel cannot drop what it keeps before this is done. Whoever calls in on top of a hold of
 // his own waits for just that, and changes nothing meanwhile. A page that is filled under less than
 // it needs must be called in before any process can change it: while pages are, who opens the file
-// to do so waits.
+// to do so waits. An exclusive right that is going counts as less: a demotion that found no page
+// to call in does not wait for this one.
 static bool may_let_in(const struct cluster_lock *lock, const struct lock_waiter *waiter)
 {
     if (lock->right == RIGHT_NONE || lock->has_exclusive_holder || SABOTAGE(recall_shuts_reads_out))
         return false;
+    bool is_losing = is_going_down(lock) && waiter->right == RIGHT_EXCLUSIVE;
     if (waiter->is_kernel_read && waiter->mode == LOCK_SHARED)
-        return lets_reads_in(lock) &&
-               (lock->right >= waiter->right || cluster_lock_is_recalling_pages(lock));
+        return lets_reads_in(lock) && ((lock->right >= waiter->right && !is_losing) ||
+                                       cluster_lock_is_recalling_pages(lock));
     return waiter->is_kernel_write && lock->right == RIGHT_EXCLUSIVE &&
            lock->shared_holders == lock->recall_holds && !SABOTAGE(recall_shuts_writes_out);
 }

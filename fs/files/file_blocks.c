@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/files/file_blocks.h"
 
+#include <sys/param.h>
+
 #include "base/error.h"
 #include "base/runtime/coroutine.h"
 #include "fs/allocator/allocator_usage.h"
@@ -117,6 +119,18 @@ int file_blocks_allocate_spare(struct inode *inode, uint64_t block_count, uint64
     };
     uint64_t allocated;
     return allocate(&allocation, &allocated);
+}
+
+bool file_blocks_lack_room(struct inode *inode, uint64_t block_count)
+{
+    struct allocator_reservation space;
+    allocator_reservation_init(&space, inode->volume, inode->number);
+    allocator_want_data(&space, MIN(block_count, ALLOCATOR_UNIT_BLOCKS), block_count);
+    allocator_allow_interrupt(&space);
+    if (allocator_reserve(&space) != 0)
+        return true;
+    allocator_release(&space);
+    return false;
 }
 
 // --- taking away ---------------------------------------------------------------------------------

@@ -26,6 +26,10 @@ int file_blocks_allocate_long(struct inode *inode, uint64_t file_block, uint64_t
 int file_blocks_allocate_spare(struct inode *inode, uint64_t block_count, uint64_t goal,
                                uint64_t room);
 
+// Whether an allocation would fail now, or get less than 64 KiB. Unlike allocator_is_short, it asks
+// the groups.
+bool file_blocks_lack_room(struct inode *inode, uint64_t block_count);
+
 // Takes away everything of [file_block, file_block + block_count), from the end towards the front,
 // in as many transactions as it takes: a crash leaves the front. Shared blocks lose an owner. An
 // extent whose removal needs a node that the volume lacks waits for the others, which may free one;

@@ -249,7 +249,7 @@ static int find_own_part(struct allocating *a, struct extent *run)
     struct volume *volume = a->open->volume;
     // With a map tree the answer may take all of the debts.
     bool may_wait = !inode_has_map_tree(a->inode) || allocator_is_short(volume) ||
-                    allocator_is_exhausted(volume);
+                    file_blocks_lack_room(a->inode, run->block_count);
     uint64_t sole;
     int result = copy_on_write_count_sole(a->inode, run, may_wait, &sole);
     if (result == 0 && sole > 0) {

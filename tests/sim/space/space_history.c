@@ -125,6 +125,8 @@ static void age_references(struct space_world *w)
         run_burst(w, (unsigned)w->block_count / 3, 100, 0);
     }
     if (space_draw(w, 2) == 0)
+        space_pay_debts(w);
+    if (space_draw(w, 2) == 0)
         space_delete_snapshot(w);
     if (!w->has_old_node)
         return;

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/memory.h"
 #include "fs/files/open_file.h"
+#include "fs/files/past_blocks.h"
 #include "fs/lanes/first_writes.h"
 #include "fs/lanes/pass.h"
 #include "fs/operations/operation.h"
@@ -238,6 +239,13 @@ void space_discard(struct space_world *w, uint64_t block, unsigned count, bool k
 void space_sync(struct space_world *w)
 {
     judge(w, "fsync", 0, operation_sync_file(owner(w), w->open, true), false);
+}
+
+// Without this, a count that finds no node would only keep its blocks, and no request would fail.
+void space_pay_debts(struct space_world *w)
+{
+    judge(w, "paying debts", 0, past_blocks_return_unlocked(owner(w), w->disk.inode, UINT64_MAX),
+          w->is_full || w->has_old_node);
 }
 
 // --- snapshots -----------------------------------------------------------------------------------

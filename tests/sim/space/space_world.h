@@ -71,6 +71,7 @@ void space_close_disk(struct space_world *w);
 void space_write(struct space_world *w, uint64_t block, unsigned count);
 void space_discard(struct space_world *w, uint64_t block, unsigned count, bool keeps_blocks);
 void space_sync(struct space_world *w);
+void space_pay_debts(struct space_world *w);
 void space_snapshot(struct space_world *w);
 void space_delete_snapshot(struct space_world *w);
 // Waits until every deleted file is freed; it fails the history if that must be possible now.

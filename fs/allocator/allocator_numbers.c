@@ -31,7 +31,10 @@
 enum {
     BATCH = 128,
     BLOCKS_SKIPPED_MAX = 32768, // from the lowest number that was skipped to the cursor
-    BLOCKS_BACK_MAX = 1024,     // that the cursor goes back without a new batch
+    // By one create. Space that was freed between the numbers of a batch was never asked for, and
+    // may be of any length.
+    NUMBERS_SKIPPED_MAX = 2 * BATCH,
+    BLOCKS_BACK_MAX = 1024, // that the cursor goes back without a new batch
 };
 
 // --- asking --------------------------------------------------------------------------------------
@@ -111,14 +114,14 @@ static void took(struct allocator_group *group, uint64_t number)
 struct walk {
     struct allocator_group *group;
     const struct allocator_claim *claim;
-    bool has_skipped;
+    unsigned skipped_count;
     uint64_t number; // claimed
 };
 
 // A batch of which nothing has come yet is on its way, or hangs on whom the next would hang on.
 static int ask_more(struct walk *walk)
 {
-    bool is_awaited = walk->has_skipped && !walk->group->asked.has_given;
+    bool is_awaited = walk->skipped_count > 0 && !walk->group->asked.has_given;
     return is_awaited ? NUMBERS_PENDING : ask_batch(walk->group, walk->number);
 }
 
@@ -132,8 +135,8 @@ static int try_number(struct walk *walk)
     if (is_claimed(walk->claim, walk->number))
         return 0;
     skip(group, walk->number);
-    walk->has_skipped = true;
-    bool is_enough = walk->number - group->lowest_skipped > BLOCKS_SKIPPED_MAX;
+    bool is_enough = ++walk->skipped_count == NUMBERS_SKIPPED_MAX ||
+                     walk->number - group->lowest_skipped > BLOCKS_SKIPPED_MAX;
     return is_enough ? NUMBERS_PENDING : -ENOENT;
 }
 
@@ -152,7 +155,7 @@ static int walk_group(struct walk *walk)
                 return result;
         }
     }
-    return result == -ENOENT && walk->has_skipped ? NUMBERS_PENDING : result;
+    return result == -ENOENT && walk->skipped_count > 0 ? NUMBERS_PENDING : result;
 }
 
 // What was skipped has its locks by now: on from there.

@@ -125,6 +125,46 @@ static void test_who_waits_for_a_number_holds_no_group(void **state)
     operation_world_run(*state, others_go_on);
 }
 
+static void note_run(void *run, const struct extent_report *extent)
+{
+    *(struct extent_report *)run = *extent;
+}
+
+// A batch has numbers on both sides of a disk's spare blocks, which then go back.
+static void freed_inside_a_batch(void *argument)
+{
+    enum { FREED_BLOCKS = 12 * BATCH };
+    struct operation_world *w = argument;
+    struct creator creator = {.w = w};
+    struct extent_report run;
+    struct open_file *file;
+    uint64_t disk = create_number(w, "disk", 0);
+    assert_int_equal(operation_open(w->volume, disk, O_RDWR, &file), 0);
+    assert_int_equal(operation_allocate(w->volume, file, 0, 0, FREED_BLOCKS * BLOCK_BYTES), 0);
+    assert_int_equal(operation_release(w->volume, file), 0);
+    assert_int_equal(operation_list_extents(w->volume, disk, note_run, &run), 0);
+    assert_int_equal(run.length, FREED_BLOCKS * BLOCK_BYTES);
+    uint64_t first = run.volume_offset / BLOCK_BYTES;
+    for (int i = 0; create_number(w, "before", i) + BATCH / 4 < first; i++)
+        continue;
+    assert_int_equal(operation_unlink(w->volume, w->root, "disk-0"), 0);
+    free_blocks(w);
+    silent_masters_set(w, 3);
+    silent_masters.silent_from = first;
+    silent_masters.silent_until = first + FREED_BLOCKS;
+    coroutine_start(w->scheduler, "creates", create_many, &creator);
+    sleep_a_moment(w);
+    assert_in_range(silent_masters.kept_count, 1, 2 * 4 * BATCH); // two locks for each number
+    silent_masters_answer(w);
+    sleep_a_moment(w);
+    assert_int_equal(creator.made_count, CREATES);
+}
+
+static void test_a_create_asks_for_few_of_the_blocks_that_were_freed(void **state)
+{
+    operation_world_run(*state, freed_inside_a_batch);
+}
+
 // The numbers of the group that is in use hang on silent masters: another group has some.
 static void other_groups(void *argument)
 {
@@ -176,6 +216,7 @@ int main(void)
         TEST(test_creates_go_on_without_a_third_of_the_masters),
         TEST(test_a_number_freed_here_is_used_again),
         TEST(test_who_waits_for_a_number_holds_no_group),
+        TEST(test_a_create_asks_for_few_of_the_blocks_that_were_freed),
         TEST(test_another_group_has_numbers),
         TEST(test_unmount_takes_requests_back),
     };

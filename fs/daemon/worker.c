@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/block/block_device_aio.h"
@@ -290,12 +291,23 @@ static void member_ended(void *context, int error)
     worker_moved(context);
 }
 
-// Metadata kept in memory: a sixteenth of the machine's, which leaves the rest to its VMs.
+static uint32_t lane_count(const struct mount_options *options)
+{
+    if (options->lanes > 0)
+        return options->lanes;
+    long cpus = sysconf(_SC_NPROCESSORS_ONLN);
+    long lanes = cpus * 4;
+    return lanes < 4 ? 4 : lanes > LANES_MAX ? LANES_MAX : (uint32_t)lanes;
+}
+
+// Metadata kept in memory: a sixteenth of the machine's, which leaves the rest to its VMs. A limit
+// that was given also covers the buffers of the I/O threads and of the journal.
 static uint64_t cache_bytes(const struct mount_options *options)
 {
     const uint64_t least = CACHE_BYTES_DEFAULT, most = 4ull << 30;
+    uint64_t buffer_bytes = (uint64_t)(2 * lane_count(options) + 16) << 20;
     if (options->cache_bytes != 0)
-        return options->cache_bytes;
+        return options->cache_bytes - MIN(buffer_bytes, options->cache_bytes / 2);
     uint64_t share = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE) / 16;
     return share < least ? least : share > most ? most : share;
 }
@@ -553,15 +565,6 @@ static void finish_orphans(struct worker *worker)
         if (is_first || slot == worker->volume->slot)
             recovery_orphans(worker->volume, slot);
     }
-}
-
-static uint32_t lane_count(const struct mount_options *options)
-{
-    if (options->lanes > 0)
-        return options->lanes;
-    long cpus = sysconf(_SC_NPROCESSORS_ONLN);
-    long lanes = cpus * 4;
-    return lanes < 4 ? 4 : lanes > LANES_MAX ? LANES_MAX : (uint32_t)lanes;
 }
 
 static void fuse_is_live(void *context)

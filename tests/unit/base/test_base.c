@@ -14,6 +14,7 @@
 #include "base/host/paths.h"
 #include "base/random.h"
 #include "base/runtime/coroutine.h"
+#include "base/sort.h"
 #include "base/text.h"
 
 static void test_crc32c_known_values(void **state)
@@ -231,6 +232,26 @@ static void a_path_is_within_a_directory_only_at_a_slash(void **state)
     assert_null(paths_find_holder(&directories, "/vms"));
 }
 
+static int by_value(const void *a, const void *b)
+{
+    return *(const int *)a - *(const int *)b;
+}
+
+static void an_array_stays_sorted_while_it_grows(void **state)
+{
+    int grown[600], whole[600];
+    struct random random;
+    (void)state;
+    random_init(&random, 1);
+    for (size_t added = 0, count = 0; count + added <= 600; count += added++) {
+        for (size_t i = count; i < count + added; i++)
+            grown[i] = whole[i] = (int)random_below(&random, 200);
+        sort_appended(grown, count, count + added, sizeof(int), by_value);
+        qsort(whole, count + added, sizeof(int), by_value);
+        assert_memory_equal(grown, whole, (count + added) * sizeof(int));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -243,6 +264,7 @@ int main(void)
         cmocka_unit_test(test_coroutines_run_in_order),
         cmocka_unit_test(test_coroutines_keep_their_stacks),
         cmocka_unit_test(test_coroutines_outnumber_mappings),
+        cmocka_unit_test(an_array_stays_sorted_while_it_grows),
         cmocka_unit_test(a_path_is_within_a_directory_only_at_a_slash),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

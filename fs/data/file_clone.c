@@ -2,6 +2,7 @@
 #include "fs/data/file_clone.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 #include "base/block/block_device.h"
 #include "base/error.h"
@@ -52,14 +53,17 @@ static bool plan_run(void *context, const struct extent *extent)
 static int share_run(struct transaction *t, const struct file_clone *clone,
                      const struct extent *run, uint64_t *done)
 {
-    int result = 0;
+    struct extent given = *run, hole;
+    given.file_block = clone->to_block + (run->file_block - clone->from_block);
     *done = run->block_count;
-    if (!SABOTAGE(clone_count_apart))
-        result = allocator_share(&t->space, t->handle, run->volume_block, run->block_count, done);
+    int result = 0;
+    if (inode_has_map_tree(clone->to) &&
+        (result = extent_map_lookup(clone->to, given.file_block, &hole)) == 0)
+        *done = MIN(*done, hole.block_count);
+    if (result == 0 && !SABOTAGE(clone_count_apart))
+        result = allocator_share(&t->space, t->handle, run->volume_block, *done, done);
     if (result == 0 && !run->is_shared)
         result = extent_map_set_shared(clone->from, t->handle, run->file_block, *done, true);
-    struct extent given = *run;
-    given.file_block = clone->to_block + (run->file_block - clone->from_block);
     given.block_count = *done;
     given.is_shared = true;
     return result != 0 ? result : extent_map_insert(clone->to, t->handle, &given);

@@ -266,8 +266,12 @@ static int remove_some(struct remover *remover, bool spares_margin)
     transaction_add_credits(&t, 1);
     result = transaction_run(&t, remover->is_counted ? run_removal_change : change_removal_in_debt,
                              &step);
-    remover->has_more = result == 0 && step.applied.has_more;
-    return result;
+    if (result != 0)
+        return result;
+    remover->has_more = step.applied.has_more;
+    // Hidden extents stay, and each step would pass over all of them again.
+    remover->end = step.applied.runs[step.applied.count - 1].file_block;
+    return 0;
 }
 
 // The flag of an extent outlives its other owners.

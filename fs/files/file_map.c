@@ -73,7 +73,7 @@ static bool emit_runs(void *context, const struct extent *extent)
     struct extent rest = *extent;
     if (rest.file_block < iteration->first_block)
         begin_at(&rest, iteration->first_block);
-    while (rest.state != EXTENT_HOLE && rest.block_count > 0) {
+    while ((rest.state != EXTENT_HOLE || rest.is_frozen) && rest.block_count > 0) {
         struct extent run = rest;
         overlay_written(iteration->open, &run);
         if (!iteration->emit(iteration->context, &run))

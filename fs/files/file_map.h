@@ -17,6 +17,6 @@ int file_map_lookup(struct inode *inode, struct open_inode *open, uint64_t file_
 // 0 if there is none.
 int file_map_goal(struct inode *inode, uint64_t file_block, uint64_t *goal);
 // Calls `emit` for the written and unwritten runs from `file_block` on, in order, until it returns
-// false. Pending copies are not applied. 0 or an error.
+// false, and for holes that are `is_frozen`. Pending copies are not applied. 0 or an error.
 int file_map_iterate(struct inode *inode, const struct open_inode *open, uint64_t file_block,
                      bool (*emit)(void *context, const struct extent *run), void *context);

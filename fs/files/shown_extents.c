@@ -68,8 +68,9 @@ static bool collect_run(void *context, const struct extent *run)
         append(collection, &part, run->is_shared);
     }
     collection->reached = extent_end(run);
+    collection->seen += extent_weight(run);
     collection->shown->is_partial =
-        ++collection->seen >= collection->seen_max || collection->reached >= collection->end;
+        collection->seen >= collection->seen_max || collection->reached >= collection->end;
     return !collection->shown->is_partial;
 }
 

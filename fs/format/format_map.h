@@ -34,6 +34,10 @@ static inline bool format_map_hides_unwritten(uint64_t marks, uint64_t file_bloc
     return (marks & MAP_CHILD_CLONED) != 0 || (marks != 0 && file_block < released_end);
 }
 
+// No more of those begin inside any extent that is not hidden. So a search for the extent that
+// holds a block need not look further back.
+enum { FORMAT_MAP_COVERED_MAX = 384 };
+
 enum { FORMAT_MAP_RUNS_MAX = 128 };
 
 struct format_map_run {

@@ -36,8 +36,6 @@ static bool gather_extent(void *context, const struct extent *extent)
 {
     struct gathering *gathering = context;
     struct extent_sweep *sweep = gathering->sweep;
-    if (extent->file_block >= gathering->end)
-        return false;
     sweep->runs[sweep->count] = *extent;
     sweep->runs[sweep->count++].block_count = count_below(extent, gathering->end);
     sweep->gathered_end = extent->file_block + 1;
@@ -56,11 +54,10 @@ static int gather(struct extent_sweep *sweep, struct inode *inode, uint64_t firs
 {
     struct gathering gathering = {sweep, end, sweep->count + GATHERED_AT_ONCE};
     sweep->runs = memory_resize(sweep->runs, gathering.count_max, sizeof(*sweep->runs));
-    int result =
-        extent_map_iterate_from(inode, MAX(first, sweep->gathered_end), gather_extent, &gathering);
-    sweep->is_sorted = sweep->count < gathering.count_max || sweep->count == BATCH_RUNS;
-    if (sweep->is_sorted)
-        qsort(sweep->runs, sweep->count, sizeof(*sweep->runs), by_address);
+    int result = extent_map_iterate_from(inode, MAX(first, sweep->gathered_end), end, gather_extent,
+                                         &gathering);
+    sweep->is_gathered = sweep->count < gathering.count_max || sweep->count == BATCH_RUNS;
+    sort_appended(sweep->runs, sorted_count, sweep->count, sizeof(*sweep->runs), by_address);
     return result;
 }
 

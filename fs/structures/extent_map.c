@@ -5,10 +5,12 @@
 #include "fs/structures/extent_map.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/error.h"
 #include "base/runtime/coroutine.h"
+#include "base/sabotage.h"
 #include "fs/format/format_decode.h"
 #include "fs/structures/map_tree.h"
 #include "fs/volume/volume.h"
@@ -34,12 +36,22 @@ static struct tree *tree_of(struct inode *inode, uint64_t file_block)
 
 // --- finding ---------------------------------------------------------------------------------
 
-// The extent at a cursor; -ENOENT if an item of another kind stands there.
+// A hole ends after so many hidden extents (rule 94). A first write allocates it, and up to 255
+// blocks in front of it.
+enum { HOLE_HIDDEN_MAX = 64 };
+_Static_assert(HOLE_HIDDEN_MAX + 256 <= FORMAT_MAP_COVERED_MAX, "a filled hole covers too many");
+
+// The extent at a cursor; -ENOENT if an item of another kind stands there. A hidden one is a hole
+// of no blocks.
 static int decode(const struct inode *inode, const struct tree_cursor *cursor,
                   struct extent *extent)
 {
     if (cursor->key.kind != ITEM_EXTENT)
         return -ENOENT;
+    if (cursor->key.major < EXTENT_FILE_BLOCKS && tree_cursor_is_hidden(cursor)) {
+        *extent = (struct extent){.file_block = cursor->key.major, .is_frozen = true};
+        return 0;
+    }
     struct format_item item = {
         .key = {cursor->key.kind, cursor->key.minor, cursor->key.major},
         .value = cursor->value,
@@ -70,26 +82,95 @@ static int decode(const struct inode *inode, const struct tree_cursor *cursor,
     return 0;
 }
 
+static bool is_hidden(const struct extent *extent)
+{
+    return extent->state == EXTENT_HOLE;
+}
+
 static int next(struct inode *inode, struct tree_cursor *cursor, struct extent *extent)
 {
     int result = tree_cursor_next(cursor);
     return result != 0 ? result : decode(inode, cursor, extent);
 }
 
-// The extent that holds `file_block`, or else the first behind it; the cursor stands on it.
+static int previous(struct inode *inode, struct tree_cursor *cursor, struct extent *extent)
+{
+    int result = tree_cursor_previous(cursor);
+    return result != 0 ? result : decode(inode, cursor, extent);
+}
+
+static int seek_item(struct inode *inode, struct tree_cursor *cursor, uint64_t file_block,
+                     enum tree_seek how, struct extent *extent)
+{
+    int result = tree_cursor_seek(cursor, key_of(file_block), how);
+    return result != 0 ? result : decode(inode, cursor, extent);
+}
+
+// A file may have millions: others have their turn now and then.
+static void pause_after_many(const struct inode *inode, unsigned seen)
+{
+    enum { EXTENTS_BEFORE_PAUSE = 1024 };
+    struct scheduler *scheduler = inode->volume->scheduler;
+    if (seen % EXTENTS_BEFORE_PAUSE == 0 && coroutine_current(scheduler) != NULL)
+        coroutine_pause(scheduler);
+}
+
+// From the cursor's item back to one that is not hidden. -ENOENT: none can reach `file_block`.
+static int pass_hidden_back(struct inode *inode, struct tree_cursor *cursor, uint64_t file_block,
+                            struct extent *extent)
+{
+    unsigned count_max = SABOTAGE(map_looks_back_little) ? 8 : FORMAT_MAP_COVERED_MAX, count = 0;
+    int result = 0;
+    for (unsigned seen = 1; result == 0 && is_hidden(extent); seen++) {
+        pause_after_many(inode, seen);
+        count += extent->file_block <= file_block;
+        result = count > count_max ? -ENOENT : previous(inode, cursor, extent);
+    }
+    return result;
+}
+
+// The same forwards. -ENOENT: none begins before `end`.
+static int pass_hidden(struct inode *inode, struct tree_cursor *cursor, uint64_t end,
+                       struct extent *extent)
+{
+    int result = 0;
+    for (unsigned seen = 1; result == 0 && is_hidden(extent); seen++) {
+        pause_after_many(inode, seen);
+        result = extent->file_block < end ? next(inode, cursor, extent) : -ENOENT;
+    }
+    return result;
+}
+
+// The last extent that begins before `end`, unless it is too far in front to reach `file_block`.
+static int seek_last(struct inode *inode, struct tree_cursor *cursor, uint64_t file_block,
+                     uint64_t end, struct extent *extent)
+{
+    int result = seek_item(inode, cursor, end - 1, TREE_FLOOR, extent);
+    return result != 0 ? result : pass_hidden_back(inode, cursor, file_block, extent);
+}
+
+// The extent that holds `file_block`, or else the first item behind it, which may be hidden. The
+// cursor stands on it.
 static int seek(struct inode *inode, struct tree_cursor *cursor, uint64_t file_block,
                 struct extent *extent)
 {
-    int result = tree_cursor_seek(cursor, key_of(file_block), TREE_FLOOR);
-    if (result == 0) {
-        result = decode(inode, cursor, extent);
-        if (result == -ENOENT || (result == 0 && extent_end(extent) <= file_block))
-            result = next(inode, cursor, extent);
-        return result;
-    }
-    if (result == -ENOENT)
-        result = tree_cursor_seek(cursor, key_of(file_block), TREE_CEILING);
-    return result != 0 ? result : decode(inode, cursor, extent);
+    int result = seek_item(inode, cursor, file_block, TREE_FLOOR, extent);
+    if (result == 0 && !is_hidden(extent))
+        return extent_end(extent) > file_block ? 0 : next(inode, cursor, extent);
+    if (result == 0)
+        result = pass_hidden_back(inode, cursor, file_block, extent);
+    if (result == -ENOENT || (result == 0 && extent_end(extent) <= file_block))
+        return seek_item(inode, cursor, file_block, TREE_CEILING, extent);
+    return result;
+}
+
+// To the item at which a hole ends that has reached the cursor's.
+static int seek_hole_end(struct inode *inode, struct tree_cursor *cursor, struct extent *extent)
+{
+    int result = 0;
+    for (unsigned i = 0; result == 0 && is_hidden(extent) && i < HOLE_HIDDEN_MAX; i++)
+        result = next(inode, cursor, extent);
+    return result;
 }
 
 static struct extent hole(uint64_t file_block, uint64_t end)
@@ -102,6 +183,8 @@ int extent_map_lookup(struct inode *inode, uint64_t file_block, struct extent *e
     CHECK(file_block < EXTENT_FILE_BLOCKS);
     TREE_CURSOR(cursor, tree_of(inode, file_block));
     int result = seek(inode, &cursor, file_block, extent);
+    if (result == 0)
+        result = seek_hole_end(inode, &cursor, extent);
     if (result == -ENOENT || (result == 0 && extent->file_block >= EXTENT_FILE_BLOCKS))
         *extent = hole(file_block, EXTENT_FILE_BLOCKS);
     else if (result == 0 && extent->file_block > file_block)
@@ -109,10 +192,18 @@ int extent_map_lookup(struct inode *inode, uint64_t file_block, struct extent *e
     return result == -ENOENT ? 0 : result;
 }
 
-int extent_map_find(struct inode *inode, uint64_t file_block, struct extent *extent)
+// May give -ENOENT in place of an extent that begins at `end` or behind it.
+static int find_before(struct inode *inode, uint64_t file_block, uint64_t end,
+                       struct extent *extent)
 {
     TREE_CURSOR(cursor, tree_of(inode, file_block));
-    return seek(inode, &cursor, file_block, extent);
+    int result = seek(inode, &cursor, file_block, extent);
+    return result != 0 ? result : pass_hidden(inode, &cursor, end, extent);
+}
+
+int extent_map_find(struct inode *inode, uint64_t file_block, struct extent *extent)
+{
+    return find_before(inode, file_block, FORMAT_FILE_BLOCKS_END, extent);
 }
 
 int extent_map_end(struct inode *inode, uint64_t file_block, uint64_t end, uint64_t *behind)
@@ -120,21 +211,10 @@ int extent_map_end(struct inode *inode, uint64_t file_block, uint64_t end, uint6
     struct extent last;
     TREE_CURSOR(cursor, tree_of(inode, file_block));
     *behind = file_block;
-    int result = tree_cursor_seek(&cursor, key_of(end - 1), TREE_FLOOR);
-    if (result == 0)
-        result = decode(inode, &cursor, &last);
+    int result = seek_last(inode, &cursor, file_block, end, &last);
     if (result == 0 && extent_end(&last) > file_block)
         *behind = extent_end(&last);
     return result == -ENOENT ? 0 : result;
-}
-
-// A file may have millions: others have their turn now and then.
-static void pause_after_many(const struct inode *inode, unsigned seen)
-{
-    enum { EXTENTS_BEFORE_PAUSE = 1024 };
-    struct scheduler *scheduler = inode->volume->scheduler;
-    if (seen % EXTENTS_BEFORE_PAUSE == 0 && coroutine_current(scheduler) != NULL)
-        coroutine_pause(scheduler);
 }
 
 int extent_map_iterate(struct inode *inode, uint64_t file_block,
@@ -144,31 +224,42 @@ int extent_map_iterate(struct inode *inode, uint64_t file_block,
     struct extent extent;
     uint64_t at = file_block;
     int result = seek(inode, &cursor, file_block, &extent);
-    for (unsigned seen = 0; result == 0 && extent.file_block < EXTENT_FILE_BLOCKS;) {
-        if (seen > 0 && extent.file_block < at)
+    for (unsigned seen = 0; result == 0; result = next(inode, &cursor, &extent)) {
+        result = seek_hole_end(inode, &cursor, &extent);
+        if (result != 0 || extent.file_block >= EXTENT_FILE_BLOCKS)
+            break;
+        if (seen > 0 && extent.file_block < at && !is_hidden(&extent))
             return corrupt(inode, extent.file_block, "two extents overlap");
-        struct extent gap = hole(at, extent.file_block > at ? extent.file_block : at);
+        struct extent gap = hole(at, MAX(at, extent.file_block));
+        gap.is_frozen = is_hidden(&extent);
         if (gap.block_count > 0 && !emit(context, &gap))
             return 0;
-        if (!emit(context, &extent))
+        if (!is_hidden(&extent) && !emit(context, &extent))
             return 0;
-        at = extent_end(&extent);
+        at = MAX(at, extent_end(&extent));
         pause_after_many(inode, ++seen);
-        result = next(inode, &cursor, &extent);
     }
     return result == -ENOENT ? 0 : result;
 }
 
-int extent_map_iterate_from(struct inode *inode, uint64_t file_block,
+unsigned extent_weight(const struct extent *extent)
+{
+    return extent->state != EXTENT_HOLE ? 1 : extent->is_frozen ? HOLE_HIDDEN_MAX : 0;
+}
+
+int extent_map_iterate_from(struct inode *inode, uint64_t file_block, uint64_t end,
                             bool (*emit)(void *context, const struct extent *extent), void *context)
 {
     TREE_CURSOR(cursor, tree_of(inode, file_block));
     struct extent extent;
-    int result = tree_cursor_seek(&cursor, key_of(file_block), TREE_CEILING);
-    if (result == 0)
-        result = decode(inode, &cursor, &extent);
-    while (result == 0 && emit(context, &extent))
+    int result = seek_item(inode, &cursor, file_block, TREE_CEILING, &extent);
+    for (unsigned hidden = 0; result == 0 && extent.file_block < end;) {
+        if (is_hidden(&extent))
+            pause_after_many(inode, ++hidden);
+        else if (!emit(context, &extent))
+            break;
         result = next(inode, &cursor, &extent);
+    }
     return result == -ENOENT ? 0 : result;
 }
 
@@ -277,43 +368,63 @@ static bool continues(const struct extent *a, const struct extent *b)
            a->block_count + b->block_count <= EXTENT_BLOCKS_MAX;
 }
 
-// The extents before and behind a run of a hole; counts of 0 where there is none.
+// The extents before and behind a run of a hole, if they may touch it; counts of 0 where there is
+// none. `*covered`: the hidden extents that begin in the run.
 static int find_neighbours(struct inode *inode, const struct extent *run, struct extent *left,
-                           struct extent *right)
+                           struct extent *right, unsigned *covered)
 {
+    struct extent found = {.state = EXTENT_HOLE};
     *left = *right = (struct extent){0};
     TREE_CURSOR(cursor, tree_of(inode, run->file_block));
-    int result = tree_cursor_seek(&cursor, key_of(run->file_block), TREE_FLOOR);
-    if (result == 0) {
-        result = decode(inode, &cursor, left);
-        if (result == 0 || result == -ENOENT)
-            result = tree_cursor_next(&cursor);
-    } else if (result == -ENOENT) {
-        result = tree_cursor_seek(&cursor, key_of(run->file_block), TREE_CEILING);
-    }
+    int result = seek_item(inode, &cursor, run->file_block, TREE_FLOOR, &found);
+    bool is_next_to = result == 0 && !is_hidden(&found);
     if (result == 0)
-        result = decode(inode, &cursor, right);
+        result = pass_hidden_back(inode, &cursor, run->file_block, &found);
+    if (result == 0)
+        *left = found;
+    if (result == 0 || result == -ENOENT)
+        result = is_next_to ? next(inode, &cursor, &found)
+                            : seek_item(inode, &cursor, run->file_block, TREE_CEILING, &found);
+    for (*covered = 0; result == 0 && is_hidden(&found) && found.file_block < extent_end(run);
+         ++*covered)
+        result = next(inode, &cursor, &found);
     if (result != 0 && result != -ENOENT)
         return result;
+    if (result == 0 && !is_hidden(&found))
+        *right = found;
     bool overlaps = (left->block_count > 0 && extent_end(left) > run->file_block) ||
                     (right->block_count > 0 && right->file_block < extent_end(run));
     return overlaps ? corrupt(inode, run->file_block, "the range to map is already mapped") : 0;
 }
 
-// Adds a run, merged with its neighbours, unless their leaves would have to be copied for that.
+// Whether `left`, an item, can grow by `right`: no leaf would have to be copied for that, and they
+// do not cover more hidden extents than `right` does. An error says no.
+static bool may_join(struct inode *inode, const struct extent *left, const struct extent *right)
+{
+    struct extent last;
+    if (left->is_frozen || !continues(left, right))
+        return false;
+    TREE_CURSOR(cursor, tree_of(inode, left->file_block));
+    return cursor.tree != &inode->map || SABOTAGE(map_joins_over_hidden) ||
+           (seek_item(inode, &cursor, extent_end(left) - 1, TREE_FLOOR, &last) == 0 &&
+            !is_hidden(&last));
+}
+
+// Adds a run, merged with its neighbours if they allow it.
 static int put(struct inode *inode, struct journal_handle *handle, const struct extent *run)
 {
     struct extent left, right;
-    int result = find_neighbours(inode, run, &left, &right);
-    if (result != 0)
-        return result;
+    unsigned covered;
+    int result = find_neighbours(inode, run, &left, &right, &covered);
+    if (result != 0 || covered > FORMAT_MAP_COVERED_MAX)
+        return result != 0 ? result : -ERROR_JOURNAL_FULL;
     struct extent merged = *run;
-    bool joins_left = !left.is_frozen && continues(&left, &merged);
+    bool joins_left = may_join(inode, &left, &merged);
     if (joins_left)
         merged = (struct extent){left.file_block,   left.block_count + merged.block_count,
                                  left.volume_block, left.state,
                                  left.is_shared,    false};
-    bool joins_right = !right.is_frozen && continues(&merged, &right);
+    bool joins_right = !right.is_frozen && covered == 0 && continues(&merged, &right);
     if (joins_right)
         merged.block_count += right.block_count;
     if (joins_left && joins_right)
@@ -355,16 +466,17 @@ int extent_map_insert(struct inode *inode, struct journal_handle *handle,
 static int restate(struct inode *inode, struct journal_handle *handle, const struct extent *extent)
 {
     struct extent merged = *extent, left = {0}, right = {0};
-    int result = extent_map_find(inode, extent_end(extent), &right);
-    if (result == 0 && !right.is_frozen && continues(&merged, &right)) {
+    int result = find_before(inode, extent_end(extent), 0, &right);
+    merged.is_frozen = false; // its own leaf is changed anyway
+    if (result == 0 && !right.is_frozen && may_join(inode, &merged, &right)) {
         merged.block_count += right.block_count;
         result = tree_delete(tree_of(inode, right.file_block), handle, key_of(right.file_block));
     }
     if ((result == 0 || result == -ENOENT) && extent->file_block > 0)
-        result = extent_map_find(inode, extent->file_block - 1, &left);
+        result = find_before(inode, extent->file_block - 1, 0, &left);
     if (result != 0 && result != -ENOENT)
         return result;
-    if (left.is_frozen || !continues(&left, &merged))
+    if (!may_join(inode, &left, &merged))
         return replace_item(inode, handle, &merged);
     left.block_count += merged.block_count;
     result = tree_delete(tree_of(inode, extent->file_block), handle, key_of(extent->file_block));
@@ -409,7 +521,7 @@ int extent_map_mark_written(struct inode *inode, struct journal_handle *handle, 
     uint64_t at = file_block;
     for (int looked = 0; at < end && looked < EXTENT_MAP_STEP_MAX; looked++) {
         struct extent extent;
-        int result = extent_map_find(inode, at, &extent);
+        int result = find_before(inode, at, end, &extent);
         if (result == -ENOENT || (result == 0 && extent.file_block >= end)) {
             at = end;
             break;
@@ -436,20 +548,6 @@ static uint64_t range_end(uint64_t file_block, uint64_t count)
     return file_block + (count < most ? count : most);
 }
 
-// The last extent that begins before `end`; -ENOENT.
-static int seek_last(struct inode *inode, struct tree_cursor *cursor, uint64_t end,
-                     struct extent *extent)
-{
-    int result = tree_cursor_seek(cursor, key_of(end - 1), TREE_FLOOR);
-    return result != 0 ? result : decode(inode, cursor, extent);
-}
-
-static int previous(struct inode *inode, struct tree_cursor *cursor, struct extent *extent)
-{
-    int result = tree_cursor_previous(cursor);
-    return result != 0 ? result : decode(inode, cursor, extent);
-}
-
 static uint64_t leaf_of(const struct tree_cursor *cursor)
 {
     return cursor->path[cursor->depth - 1].block->address;
@@ -466,7 +564,7 @@ int extent_map_plan_removal(struct inode *inode, uint64_t file_block, uint64_t c
         return 0;
     TREE_CURSOR(cursor, tree_of(inode, file_block));
     struct extent extent;
-    int result = seek_last(inode, &cursor, end, &extent);
+    int result = seek_last(inode, &cursor, file_block, end, &extent);
     uint64_t leaf = result == 0 ? leaf_of(&cursor) : 0;
     while (result == 0 && extent_end(&extent) > file_block) {
         if (extent_end(&extent) > end && removal->count > 0)
@@ -480,6 +578,8 @@ int extent_map_plan_removal(struct inode *inode, uint64_t file_block, uint64_t c
         removal->runs[removal->count++] = part_of(&extent, from, to);
         end = from;
         result = previous(inode, &cursor, &extent);
+        if (result == 0)
+            result = pass_hidden_back(inode, &cursor, file_block, &extent);
     }
     return result == -ENOENT ? 0 : result;
 }

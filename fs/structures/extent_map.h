@@ -47,7 +47,8 @@ enum { EXTENT_MAP_STEP_MAX = 16 };
 #define EXTENT_BLOCKS_MAX ((uint64_t)1 << 31)
 
 // The run that holds `file_block`, from its start to its end, or the part of the hole from
-// `file_block` up to the next extent (or to EXTENT_FILE_BLOCKS, if none follows).
+// `file_block` up to the next extent (or to EXTENT_FILE_BLOCKS, if none follows). In a clone a hole
+// may end earlier, where its source has many unwritten extents, and the next one continues it.
 #define EXTENT_FILE_BLOCKS FORMAT_FILE_SPARE_BLOCK
 int extent_map_lookup(struct inode *inode, uint64_t file_block, struct extent *extent);
 // The extent that holds `file_block`, or the first behind it in the same tree; -ENOENT.
@@ -55,11 +56,14 @@ int extent_map_find(struct inode *inode, uint64_t file_block, struct extent *ext
 // The block behind the last extent of [file_block, end), or `file_block` if there is none.
 int extent_map_end(struct inode *inode, uint64_t file_block, uint64_t end, uint64_t *behind);
 // Extents and holes of [file_block, ...) in order, until `emit` returns false or no extent follows.
-// The first may begin before `file_block`. A hole is reported where an extent follows it.
+// The first may begin before `file_block`. A hole is reported where an extent follows it. Its
+// parts that end earlier in a clone are `is_frozen`, and may also come behind the last extent.
 int extent_map_iterate(struct inode *inode, uint64_t file_block,
                        bool (*emit)(void *context, const struct extent *extent), void *context);
-// The same without holes, of the extents that begin at `file_block` or behind it in the same tree.
-int extent_map_iterate_from(struct inode *inode, uint64_t file_block,
+// About how many items it has read for that extent or hole.
+unsigned extent_weight(const struct extent *extent);
+// The same without holes, of the extents that begin in [file_block, end) in the same tree.
+int extent_map_iterate_from(struct inode *inode, uint64_t file_block, uint64_t end,
                             bool (*emit)(void *context, const struct extent *extent),
                             void *context);
 // The first written block of [file_block, end_block), or -ENXIO.
@@ -68,7 +72,7 @@ int extent_map_seek_data(struct inode *inode, uint64_t file_block, uint64_t end_
 
 // Maps a hole: `extent` is a run of newly allocated blocks, EXTENT_UNWRITTEN_RUN or
 // EXTENT_WRITTEN_RUN. -ERROR_CORRUPT_INODE if any of it is mapped. The block count of the inode
-// grows by it.
+// grows by it. -ERROR_JOURNAL_FULL if it reaches far beyond the hole that extent_map_lookup gives.
 int extent_map_insert(struct inode *inode, struct journal_handle *handle,
                       const struct extent *extent);
 // Makes unwritten blocks of [file_block, file_block + count) written. Holes and written blocks in

@@ -252,28 +252,21 @@ static int step(struct tree_cursor *cursor, bool forward)
     return result;
 }
 
-static bool is_hidden(const struct tree_cursor *cursor)
+bool tree_cursor_is_hidden(const struct tree_cursor *cursor)
 {
     uint64_t marks = tree_cursor_marks(cursor);
     return marks != 0 && cursor->tree->sharing->hides(cursor->tree, marks, cursor->key,
                                                       cursor->value, cursor->length);
 }
 
-static int pass_hidden(struct tree_cursor *cursor, int result, bool forward)
-{
-    while (result == 0 && is_hidden(cursor))
-        result = step(cursor, forward);
-    return result;
-}
-
 int tree_cursor_next(struct tree_cursor *cursor)
 {
-    return pass_hidden(cursor, step(cursor, true), true);
+    return step(cursor, true);
 }
 
 int tree_cursor_previous(struct tree_cursor *cursor)
 {
-    return pass_hidden(cursor, step(cursor, false), false);
+    return step(cursor, false);
 }
 
 // The leaf holds no item at or below the key: the floor is the last item of the leaf before.
@@ -308,8 +301,8 @@ static int seek_any(struct tree_cursor *cursor, struct tree_key key, enum tree_s
 int tree_cursor_seek(struct tree_cursor *cursor, struct tree_key key, enum tree_seek seek)
 {
     int result = seek_any(cursor, key, seek);
-    if (result != 0 || seek != TREE_EXACT || !is_hidden(cursor))
-        return pass_hidden(cursor, result, seek == TREE_CEILING);
+    if (result != 0 || seek != TREE_EXACT || !tree_cursor_is_hidden(cursor))
+        return result;
     tree_path_truncate(cursor, 0);
     return -ENOENT;
 }

@@ -23,6 +23,10 @@ static inline uint64_t tree_cursor_marks(const struct tree_cursor *cursor)
     return cursor->path[cursor->depth - 1].marks;
 }
 
+// Whether its item does not exist for this tree. Only TREE_EXACT and changes ignore such items:
+// there may be millions in a row, so the user of a cursor decides how many to pass.
+bool tree_cursor_is_hidden(const struct tree_cursor *cursor);
+
 // A node, as its parent knows it.
 struct tree_child {
     uint64_t address;

@@ -58,7 +58,7 @@ struct slice {
     bool (*emit)(void *context, const struct extent *extent);
     void *context;
     uint64_t emitted_end;
-    unsigned left;
+    int left;
 };
 
 // An extent may have been merged with one that the last slice has shown.
@@ -67,8 +67,7 @@ static bool emit_in_slice(void *context, const struct extent *extent)
     struct slice *slice = context;
     struct extent rest = extent_from(extent, slice->emitted_end);
     slice->emitted_end = extent_end(extent);
-    return slice->emit(slice->context, &rest) &&
-           (extent->state == EXTENT_HOLE || --slice->left > 0);
+    return slice->emit(slice->context, &rest) && (slice->left -= (int)extent_weight(extent)) > 0;
 }
 
 int extent_walk_iterate(struct extent_walk *walk, uint64_t file_block,

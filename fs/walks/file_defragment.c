@@ -152,7 +152,7 @@ static int copy_data(struct volume *volume, struct move *move, uint64_t volume_b
 // As many of the parts as the journal has room for.
 static int exchange(struct inode *inode, struct move *move, const struct extent *spare)
 {
-    struct block_exchange exchange = {inode, move->parts, move->count, *spare, false};
+    struct block_exchange exchange = {inode, move->parts, move->count, *spare, .is_written = false};
     int result;
     while ((result = block_exchange_run(&exchange)) == -ERROR_JOURNAL_FULL && exchange.count > 1)
         exchange.count /= 2;

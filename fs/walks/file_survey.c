@@ -27,8 +27,6 @@ static bool add_extent(void *context, const struct extent *extent)
 {
     struct taking *taking = context;
     struct file_survey *survey = taking->survey;
-    if (survey->count > 0 && extent->file_block >= taking->end_block)
-        return false;
     survey->extents[survey->count++] = *extent;
     taking->may_be_shared |= extent->is_shared;
     return survey->count < FILE_SURVEY_EXTENTS_MAX && extent_end(extent) < taking->end_block;
@@ -46,7 +44,8 @@ int file_survey_take(struct inode *inode, uint64_t file_block, struct file_surve
     if (result == 0)
         result = map_tree_visit(inode, first.file_block, add_node, &taking);
     if (result == 0)
-        result = extent_map_iterate_from(inode, first.file_block, add_extent, &taking);
+        result =
+            extent_map_iterate_from(inode, first.file_block, taking.end_block, add_extent, &taking);
     if (result == 0 && taking.may_be_shared) {
         result = map_tree_oldest_debt(inode, &debt);
         survey->has_debts = result == 0;

@@ -104,7 +104,8 @@ static bool add_extent(void *context, const struct extent *extent)
     if (is_written)
         add_row(listing, rest.file_block, listing->at, rest.volume_block,
                 rest.is_shared ? LUNFS_EXTENT_SHARED : 0);
-    return extent->state == EXTENT_HOLE || --listing->work_left > 0;
+    listing->work_left -= (int)extent_weight(extent);
+    return listing->work_left > 0;
 }
 
 static int fill_page(struct listing *listing)

@@ -104,8 +104,6 @@ static bool note_extent(void *context, const struct extent *extent)
 {
     struct slice *slice = context;
     struct map_node *leaf = &slice->leaves[slice->next_leaf];
-    if (extent->file_block >= leaf->end_block)
-        return false;
     leaf->first_block = extent_end(extent);
     if (extent->is_shared)
         slice->runs[slice->run_count++] =
@@ -120,8 +118,9 @@ static int find_extents(struct slice *slice)
 {
     slice->run_count = slice->extent_count = 0;
     for (; slice->next_leaf < slice->leaf_count; slice->next_leaf++) {
-        int result = extent_map_iterate_from(
-            &slice->walk.inode, slice->leaves[slice->next_leaf].first_block, note_extent, slice);
+        const struct map_node *leaf = &slice->leaves[slice->next_leaf];
+        int result = extent_map_iterate_from(&slice->walk.inode, leaf->first_block, leaf->end_block,
+                                             note_extent, slice);
         if (result != 0 || slice->extent_count == EXTENT_WALK_SLICE)
             return result;
     }

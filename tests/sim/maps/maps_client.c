@@ -19,6 +19,7 @@
 #include "tests/sim/maps/maps_world.h"
 
 enum { PATTERN_EXTENTS = 100, PATTERN_BLOCKS = 3 * PATTERN_EXTENTS };
+enum { BARE_BLOCKS = 3 * FORMAT_MAP_COVERED_MAX }; // at the beginning: see maps_make_first
 
 static void judge(struct maps_world *w, const struct maps_file *file, const char *what,
                   uint64_t number, int64_t result)
@@ -126,6 +127,28 @@ static void resize(struct maps_world *w, struct maps_file *file, uint64_t block_
           operation_set_attributes(file->volume, file->inode, &wanted, SET_SIZE, &out));
 }
 
+static void read_block(struct maps_world *w, struct maps_file *file, uint64_t block)
+{
+    uint32_t *data = block_buffer_new(BLOCK_BYTES);
+    judge(w, file, "read at", block,
+          operation_read(file->volume, file->open, block * BLOCK_BYTES, data, BLOCK_BYTES));
+    if (*data != file->stamps[block])
+        maps_fail(w, "%s: block %llu reads %u, not %u", file->name, (unsigned long long)block,
+                  *data, file->stamps[block]);
+    free(data);
+}
+
+// In a clone, long extents then cover the unwritten ones of its source.
+static void fill_beginning(struct maps_world *w, struct maps_file *file)
+{
+    uint64_t count = MIN(BARE_BLOCKS, w->block_count), block = maps_draw(w, count);
+    if (maps_draw(w, 2) == 0)
+        allocate(w, file, 0, 0, count);
+    write_blocks(w, file, block, 1 + maps_draw(w, MIN(200, count - block)));
+    sync_file(w, file);
+    read_block(w, file, maps_draw(w, count));
+}
+
 static void scatter(struct maps_world *w, struct maps_file *file)
 {
     static const int modes[] = {0, FALLOC_FL_PUNCH_HOLE, FALLOC_FL_ZERO_RANGE};
@@ -182,7 +205,10 @@ static void look_at_map(struct maps_world *w, const struct maps_file *file, stru
         w->tally.indebted_clones += map_tree_oldest_debt(&inode, &debt) == 0;
     }
     for (int result = 0; steps > 0 && result == 0; steps--) {
+        uint64_t awaited_block = 0;
+        inode.awaited_block = steps % 2 == 0 ? &awaited_block : NULL;
         result = debt_batch_step(&batch, &inode);
+        result = result == -EINPROGRESS && awaited_block != 0 ? 0 : result;
         judge(w, file, "payment", steps, result == -ENOENT ? 0 : result);
     }
     debt_batch_end(&batch);
@@ -217,7 +243,10 @@ void maps_make_first(struct maps_world *w, uint64_t extent_count)
         copy_range(w, pattern, 0, first, block, PATTERN_BLOCKS);
     maps_delete(w, pattern);
     // Whole leaves of unwritten extents, in which a clone has only holes.
-    for (uint64_t block = 0; block < PATTERN_BLOCKS && extent_count % 4 == 0; block += 2)
+    uint64_t bare_count = extent_count % 4 == 0 ? MIN(BARE_BLOCKS, w->block_count) : 0;
+    if (bare_count > 0)
+        allocate(w, first, FALLOC_FL_PUNCH_HOLE, 0, bare_count);
+    for (uint64_t block = 0; block < bare_count; block += 2)
         allocate(w, first, 0, block, 1);
     scatter(w, first);
 }
@@ -251,8 +280,11 @@ static void step_of_one(struct maps_world *w, struct maps_file *file)
     } else if (luck < 8) {
         sync_file(w, file);
         maps_verify(w, any_node(w), file);
+    } else if (luck == 8) {
+        fill_beginning(w, file);
     } else {
         scatter(w, file);
+        read_block(w, file, maps_draw(w, w->block_count));
     }
 }
 

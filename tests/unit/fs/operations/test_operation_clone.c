@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Clones of many files as of one moment: other work continues meanwhile, times are kept on request,
-// and a file has one role only.
+// a file has one role only, and what a clone does not see costs it little.
 #include <errno.h>
+#include <linux/falloc.h>
 #include <stdio.h>
 
+#include "base/block/block_device.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
+#include "fs/cache/cache.h"
 #include "fs/operations/clone_group.h"
 #include "fs/volume/volume.h"
 #include "tests/unit/fs/operation_world.h"
@@ -114,12 +117,61 @@ static void test_target_has_no_second_role(void **state)
     operation_world_run(*state, mixing_roles);
 }
 
+static void add_extents(struct operation_world *w, struct open_file *disk, uint64_t first,
+                        uint64_t end, bool is_written)
+{
+    uint8_t *data = memset(block_buffer_new(BLOCK_BYTES), 1, BLOCK_BYTES);
+    for (uint64_t offset = 2 * first * BLOCK_BYTES; offset < 2 * end * BLOCK_BYTES;
+         offset += 2 * BLOCK_BYTES) {
+        assert_int_equal(operation_allocate(w->volume, disk, 0, offset, BLOCK_BYTES), 0);
+        if (is_written)
+            assert_int_equal(operation_write(w->volume, disk, offset, data, BLOCK_BYTES),
+                             BLOCK_BYTES);
+    }
+    free(data);
+}
+
+// How many tree nodes are visited to empty a new clone of the disk.
+static uint64_t cost_of_emptying(struct operation_world *w, uint64_t disk, size_t number)
+{
+    struct open_file *clone = open_by_number(w, make_numbered(w, 't', number));
+    struct cache_status before, after;
+    assert_int_equal(operation_clone(w->volume, disk, clone), 0);
+    cache_status_get(w->volume->cache, &before);
+    assert_int_equal(operation_allocate(w->volume, clone,
+                                        FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, 1 << 30),
+                     0);
+    cache_status_get(w->volume->cache, &after);
+    assert_int_equal(operation_release(w->volume, clone), 0);
+    return after.hit_count - before.hit_count;
+}
+
+// The clone has a hole in the place of the source's unwritten extents (rule 94).
+static void emptying_behind_hidden(void *argument)
+{
+    enum { WRITTEN = 2000, UNWRITTEN = 12000 };
+    struct operation_world *w = argument;
+    uint64_t number = make_numbered(w, 's', 0);
+    struct open_file *disk = open_by_number(w, number);
+    add_extents(w, disk, 0, WRITTEN, true);
+    uint64_t without = cost_of_emptying(w, number, 0);
+    add_extents(w, disk, WRITTEN, WRITTEN + UNWRITTEN, false);
+    assert_in_range(cost_of_emptying(w, number, 1), WRITTEN, without * 3 / 2);
+    assert_int_equal(operation_release(w->volume, disk), 0);
+}
+
+static void test_a_discard_passes_hidden_extents_once(void **state)
+{
+    operation_world_run(*state, emptying_behind_hidden);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         OPERATION_TEST(test_many_files_let_others_run),
         OPERATION_TEST(test_times_are_kept_on_request),
         OPERATION_TEST(test_target_has_no_second_role),
+        OPERATION_TEST(test_a_discard_passes_hidden_extents_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -52,6 +52,7 @@ void allocator_close(struct allocator *allocator)
     discarder_free(allocator->discarder);
     free(allocator->groups);
     free(allocator->hints.free_counts);
+    free(allocator->hints.scrap_counts);
     free(allocator->states);
     free(allocator);
 }
@@ -266,8 +267,12 @@ static int take_run(struct allocator_reservation *space, struct allocator_group 
     int result = allocator_group_prepare(group, handle);
     if (result == 0)
         result = allocator_group_find(group, request, run);
+    if (result == -ENOSPC && request->is_hasty)
+        allocator_hints_note_scraps(group);
     if (result == 0)
         result = free_extents_take(&group->extents, handle, run->start_block, run->block_count);
+    if (result == 0)
+        allocator_hints_note_taken(group, run->block_count);
     return allocator_note_result(space, group, result);
 }
 

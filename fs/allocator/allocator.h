@@ -48,6 +48,7 @@ struct volume;
 enum {
     ALLOCATOR_GROUPS_MAX = 16, // locked by one reservation
     ALLOCATOR_PASSED_MAX = 4,
+    ALLOCATOR_UNIT_BLOCKS = 16, // 64 KiB: what a small write to shared blocks copies
 };
 
 // What blocks are taken for. Each group keeps a margin of free blocks that data may not use, and

@@ -57,15 +57,21 @@ struct amount {
 
 static struct amount held_amount(const struct allocator_reservation *space)
 {
-    return (struct amount){allocator_held_usable(space, ALLOCATOR_FOR_DATA),
-                           allocator_held_usable(space, space->depth)};
+    struct amount amount = {0, allocator_held_usable(space, space->depth)};
+    for (uint32_t i = 0; i < space->group_count; i++) {
+        const struct allocator_group *group = space->groups[i];
+        amount.data += allocator_hints_without_scraps(
+            space, group->number, allocator_group_usable(group, ALLOCATOR_FOR_DATA));
+    }
+    return amount;
 }
 
 static struct amount with_group(const struct allocator_reservation *space, struct amount amount,
                                 uint32_t number)
 {
     const struct allocator *allocator = space->volume->allocator;
-    amount.data += allocator_hints_room(allocator, number, ALLOCATOR_FOR_DATA);
+    amount.data += allocator_hints_without_scraps(
+        space, number, allocator_hints_room(allocator, number, ALLOCATOR_FOR_DATA));
     amount.all += allocator_hints_room(allocator, number, space->depth);
     return amount;
 }

@@ -22,7 +22,6 @@
 
 enum {
     SMALL_RUN_MAX = 16,
-    UNIT_BLOCKS = 16,
     FEW_UNITS = 8,
     SCAN_MAX = 128, // pieces looked at for a better one than the best so far
 };
@@ -336,8 +335,8 @@ static bool consider(struct search *search, uint64_t start, uint64_t count)
         count -= skip;
     }
     // An old volume's free space is in units of copying, and a single block would spoil one.
-    bool spoils_unit =
-        request->max == 1 && count % UNIT_BLOCKS == 0 && count <= FEW_UNITS * UNIT_BLOCKS;
+    bool spoils_unit = request->max == 1 && count % ALLOCATOR_UNIT_BLOCKS == 0 &&
+                       count <= FEW_UNITS * ALLOCATOR_UNIT_BLOCKS;
     count = lesser(count, request->max);
     search->pieces++;
     search->last_start = start;

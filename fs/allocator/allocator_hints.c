@@ -57,6 +57,14 @@ uint64_t allocator_hints_room(const struct allocator *allocator, uint32_t number
                     : room_by_hint(allocator, number, purpose);
 }
 
+uint64_t allocator_hints_without_scraps(const struct allocator_reservation *space, uint32_t number,
+                                        uint64_t room)
+{
+    bool is_hasty = space->is_optional && space->data_blocks_min > 1;
+    uint64_t scraps = space->volume->allocator->hints.scrap_counts[number];
+    return is_hasty ? room - MIN(room, scraps) : room;
+}
+
 // --- taking note -------------------------------------------------------------------------------
 
 static void set_hint(struct allocator *allocator, uint32_t number, uint64_t count)
@@ -66,15 +74,32 @@ static void set_hint(struct allocator *allocator, uint32_t number, uint64_t coun
     hints->available_count -= room_by_hint(allocator, number, ALLOCATOR_FOR_DATA);
     hints->free_counts[number] = count;
     hints->unknown_count += count == HINT_UNKNOWN;
-    hints->available_count += room_by_hint(allocator, number, ALLOCATOR_FOR_DATA);
+    uint64_t room = room_by_hint(allocator, number, ALLOCATOR_FOR_DATA);
+    hints->available_count += room;
+    hints->scrap_counts[number] = MIN(hints->scrap_counts[number], room);
+}
+
+void allocator_hints_note_scraps(const struct allocator_group *group)
+{
+    group->allocator->hints.scrap_counts[group->number] =
+        allocator_group_usable(group, ALLOCATOR_FOR_DATA);
+}
+
+void allocator_hints_note_taken(const struct allocator_group *group, uint64_t block_count)
+{
+    uint64_t *scraps = &group->allocator->hints.scrap_counts[group->number];
+    *scraps -= block_count < ALLOCATOR_UNIT_BLOCKS ? MIN(*scraps, block_count) : *scraps;
 }
 
 void allocator_hints_grow(struct allocator *allocator, uint32_t count_before, uint32_t count)
 {
     struct allocator_hints *hints = &allocator->hints;
     hints->free_counts = memory_resize(hints->free_counts, count, sizeof(*hints->free_counts));
-    for (uint32_t i = count_before; i < count; i++)
+    hints->scrap_counts = memory_resize(hints->scrap_counts, count, sizeof(*hints->scrap_counts));
+    for (uint32_t i = count_before; i < count; i++) {
         hints->free_counts[i] = HINT_UNKNOWN;
+        hints->scrap_counts[i] = 0;
+    }
     hints->unknown_count += count - count_before;
     if (count_before > 0)
         set_hint(allocator, count_before - 1, HINT_UNKNOWN);

@@ -12,6 +12,7 @@
 
 struct allocator_hints {
     uint64_t *free_counts;    // by number; HINT_UNKNOWN
+    uint64_t *scrap_counts;   // by number: blocks for data that seemed to be in short pieces
     uint32_t unknown_count;   // of those
     uint64_t available_count; // blocks for data in all others
     uint64_t next_any;        // allocator_hints_next
@@ -32,6 +33,14 @@ void allocator_hints_note_map(struct allocator *allocator, uint32_t number, cons
 // What the group can probably give; 0 if that is not known.
 uint64_t allocator_hints_room(const struct allocator *allocator, uint32_t number,
                               enum allocator_purpose purpose);
+
+// A hasty search of the held group has found no long run, so it is passed over for those until
+// blocks are freed there. Or a run of `block_count` blocks was taken from it.
+void allocator_hints_note_scraps(const struct allocator_group *group);
+void allocator_hints_note_taken(const struct allocator_group *group, uint64_t block_count);
+// How many of `room` blocks in the group probably serve the reservation's data.
+uint64_t allocator_hints_without_scraps(const struct allocator_reservation *space, uint32_t number,
+                                        uint64_t room);
 
 // Group `index` of an order that visits every group once in `count` steps, and in which any few
 // steps are spread over the whole volume. Free space tends to lie together, so a search in this

@@ -29,7 +29,8 @@ static int exchange_part(struct transaction *t, const struct exchange_change *ch
                                  EXTENT_WRITTEN_RUN);
     if (result != 0)
         return result;
-    return extent_map_move(exchange->inode, t->handle, &spare, old->file_block, old->state);
+    return extent_map_move(exchange->inode, t->handle, &spare, old->file_block,
+                           exchange->is_written ? EXTENT_WRITTEN_RUN : old->state);
 }
 
 static int exchange_all(struct transaction *t, void *context)

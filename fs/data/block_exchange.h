@@ -12,9 +12,10 @@ struct block_exchange {
     unsigned count;
     struct extent spare; // as many blocks, among the spare ones
     bool is_owed;        // the write was acknowledged: the map's reserve may be used
+    bool is_written;     // all new blocks, also in the place of unwritten ones
 };
 
-// The new blocks are written or not as the old ones were, and written in the place of a hole.
-// LOCK_INODE is held EXCLUSIVE, and nobody writes to the old blocks. 0; -ERROR_JOURNAL_FULL if
-// these are too many parts; or another error, with nothing changed. Waits.
+// Without `is_written` the new blocks are written or not as the old ones were, and written in the
+// place of a hole. LOCK_INODE is held EXCLUSIVE, and nobody writes to the old blocks. 0;
+// -ERROR_JOURNAL_FULL if these are too many parts; or another error, with nothing changed. Waits.
 int block_exchange_run(const struct block_exchange *exchange);

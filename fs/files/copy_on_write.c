@@ -21,6 +21,7 @@
 #include "fs/files/open_inode.h"
 #include "fs/files/past_blocks.h"
 #include "fs/files/spare_blocks.h"
+#include "fs/files/write_offers.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
@@ -31,7 +32,7 @@
 enum {
     COPY_BLOCKS_MAX = 256, // 1 MiB: at once
     SPARE_BLOCKS = 256,    // allocated at once, if there is space enough
-    // Holes are filled by one copy in so many at most, over so many copies.
+    // Gaps are filled by one copy in so many at most, over so many copies.
     COPIES_OF_A_FILLING = 16,
     FILLING_COST_MAX = 256,
     FRAGMENTS_MAX = 3, // spare runs that one copy passes over
@@ -177,8 +178,8 @@ static int choose_parts(struct copy *copy, struct open_inode *open, unsigned cou
         int result = file_map_lookup(copy->inode, open, at, &run);
         if (result != 0)
             return result;
-        bool is_part = run.is_shared ||
-                       (run.state == EXTENT_HOLE && copy->fills_holes && unit_of(at) == first);
+        bool is_part = run.is_shared || (run.state != EXTENT_WRITTEN_RUN && patch->fills_gaps &&
+                                         unit_of(at) == first);
         if (!run.is_shared)
             run.block_count = MIN(run.block_count, unit_of(at) + COPY_UNIT_BLOCKS - at);
         bool is_break = !is_part || copy->part_count == count_max;
@@ -251,7 +252,7 @@ static size_t add_pieces(const struct copy *copy, uint64_t first, uint64_t end,
 {
     for (const struct extent *part = copy->parts; part < copy->parts + copy->part_count; part++) {
         uint64_t from = MAX(first, part->file_block), to = MIN(end, extent_end(part));
-        if (from < to && part->state != EXTENT_HOLE)
+        if (from < to && part->state == EXTENT_WRITTEN_RUN)
             pieces[count++] =
                 (struct data_piece){part->volume_block + (from - part->file_block), to - from,
                                     copy->buffer + (from - copy->first_block) * BLOCK_BYTES};
@@ -311,7 +312,7 @@ static int write_copy(struct copy *copy, uint64_t size, uint64_t *end)
 static int run_exchange(const struct copy *copy)
 {
     struct block_exchange exchange = {copy->inode, copy->parts, copy->part_count, copy->spare,
-                                      false};
+                                      .is_written = true};
     return block_exchange_run(&exchange);
 }
 
@@ -334,18 +335,30 @@ static int end_pending(struct open_inode *open, struct inode *inode)
     return open != NULL && open->copies.reserved_end != 0 ? open_inode_flush(open, inode) : 0;
 }
 
+// Before the map is trusted that blocks of this unit are unwritten (rule 68).
+static int end_first_writes(struct open_inode *open, struct inode *inode, uint64_t block)
+{
+    uint64_t first = unit_of(block), end = first + COPY_UNIT_BLOCKS;
+    struct written_range range;
+    if (SABOTAGE(receipt_gap_filled_early))
+        return 0;
+    write_offers_take_back(open, first, end);
+    bool has_written = written_ranges_find(&open->written, first, &range) && range.file_block < end;
+    return has_written ? open_inode_flush(open, inode) : 0;
+}
+
 int copy_on_write(struct inode *inode, struct open_inode *open, const struct copy_patch *patch,
                   uint64_t size, uint64_t *end)
 {
-    struct copy copy = {
-        .inode = inode, .volume = inode->volume, .patch = patch, .fills_holes = patch->fills_holes};
+    struct copy copy = {.inode = inode, .volume = inode->volume, .patch = patch};
     if (open != NULL) // on a full volume, one may be in place in an extent that keeps its flag
         open_inode_end_writes(open);
-    int result = end_pending(open, inode);
+    int result = patch->fills_gaps ? end_first_writes(open, inode, patch->offset / BLOCK_BYTES) : 0;
+    if (result == 0)
+        result = end_pending(open, inode);
     if (result == 0)
         result = run_copy(&copy, COPY_PARTS_MAX, size, end);
-    copy.fills_holes = false;
-    if ((result == -ERROR_JOURNAL_FULL || result == -EDQUOT) && copy.part_count > 1)
+    if (result == -ERROR_JOURNAL_FULL && copy.part_count > 1 && !patch->fills_gaps)
         result = run_copy(&copy, 1, size, end);
     if (result != 0)
         return result;
@@ -359,21 +372,22 @@ int copy_on_write(struct inode *inode, struct open_inode *open, const struct cop
 
 bool copy_on_write_should_fill(struct inode *inode, struct open_inode *open, uint64_t block)
 {
-    uint64_t end = unit_of(block) + COPY_UNIT_BLOCKS, hole_blocks = 0;
+    uint64_t end = unit_of(block) + COPY_UNIT_BLOCKS;
+    bool has_shared = false, has_gap = false;
     struct extent run;
     open->filling_cost -= open->filling_cost > 0;
     if (!inode_has_map_tree(inode) || end > inode_size(inode) / BLOCK_BYTES ||
-        open->filling_cost > FILLING_COST_MAX)
+        open->filling_cost > FILLING_COST_MAX || allocator_is_short(inode->volume))
         return false;
     for (uint64_t at = unit_of(block); at < end; at = extent_end(&run)) {
         if (file_map_lookup(inode, open, at, &run) != 0 ||
-            (run.state != EXTENT_HOLE && !run.is_shared))
+            (run.state == EXTENT_WRITTEN_RUN && !run.is_shared))
             return false;
-        hole_blocks += run.is_shared ? 0 : MIN(run.block_count, end - at);
+        has_shared |= run.is_shared;
+        has_gap |= !run.is_shared;
     }
-    bool fills = hole_blocks > 0 && hole_blocks <= COPY_UNIT_BLOCKS / 2;
-    open->filling_cost += fills ? COPIES_OF_A_FILLING : 0;
-    return fills;
+    open->filling_cost += has_shared && has_gap ? COPIES_OF_A_FILLING : 0;
+    return has_shared && has_gap;
 }
 
 // --- pending copies ------------------------------------------------------------------------------
@@ -469,7 +483,7 @@ static int map_pending(struct inode *inode, const struct pending_copy *copy)
         if (result != 0)
             return result;
         old.block_count = old.block_count < left ? old.block_count : left;
-        struct block_exchange exchange = {inode, &old, 1, copy->spare, true};
+        struct block_exchange exchange = {inode, &old, 1, copy->spare, .is_owed = true};
         exchange.spare.file_block += done;
         exchange.spare.volume_block += done;
         exchange.spare.block_count = old.block_count;

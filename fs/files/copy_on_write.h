@@ -13,13 +13,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "fs/allocator/allocator.h"
 #include "fs/structures/extent_map.h"
 
 struct open_inode;
 struct volume;
 
-enum { COPY_UNIT_BLOCKS = 16 }; // 64 KiB: what one small write copies
-enum { COPY_PARTS_MAX = 6 };    // extents that one copy replaces
+enum { COPY_UNIT_BLOCKS = ALLOCATOR_UNIT_BLOCKS };
+enum { COPY_PARTS_MAX = 6 }; // extents that one copy replaces
 
 // How many of the first blocks of a shared run certainly have no other owner. Unless `may_wait`, it
 // waits for no other node, no commit and no debt, and so may miss some.
@@ -31,13 +32,14 @@ int copy_on_write_count_sole(struct inode *inode, const struct extent *run, bool
 int copy_on_write_claim(struct inode *inode, struct open_inode *open, struct extent *run);
 
 struct copy_patch {
-    uint64_t offset; // in a shared extent
+    uint64_t offset; // in a shared extent, or in a gap that is filled
     uint64_t length;
     const uint8_t *data; // NULL: zeros
-    bool fills_holes;    // of its first unit, with zeros; only for copy_on_write
+    bool fills_gaps;     // holes and unwritten blocks of its first unit, with zeros
 };
-// Whether a write to the shared `block` should do that. Small discards would otherwise split the
-// units of a disk for good. It cannot be a pending copy, so few writes are told to.
+// Whether a write to `block`, which is shared or a hole, should do that, by copy_on_write. Discards
+// and first writes would otherwise split the units of a disk for good. It cannot be a pending copy,
+// so few writes are told to. After -ENOSPC, -EDQUOT or -ERROR_JOURNAL_FULL, write without it.
 bool copy_on_write_should_fill(struct inode *inode, struct open_inode *open, uint64_t block);
 // Puts the patch into the file, or as much of it as goes at once: `*end` is the offset behind. What
 // stands behind `size`, the file's, becomes zeros. `open` may be NULL. 0; -ENOSPC and other errors
@@ -52,9 +54,8 @@ struct copy {
     struct volume *volume;
     const struct copy_patch *patch;
     uint64_t first_block, end_block;     // of the file: what is copied
-    struct extent parts[COPY_PARTS_MAX]; // the shared extents there
+    struct extent parts[COPY_PARTS_MAX]; // the shared extents there, and the gaps that it fills
     unsigned part_count;
-    bool fills_holes;    // which are then among the parts
     struct extent spare; // where to; its places are those of spare blocks
     uint8_t *buffer;     // NULL: the patch has all of the data
 };

@@ -64,10 +64,11 @@ struct writing {
     bool is_part;                // of blocks: lanes are kept out
     bool is_growing;             // the file
     bool defers_copy;            // of shared blocks, if it comes to one
-    bool fills_holes;            // that copy
-    bool has_met_shared;         // it has come to one
-    bool extends_tail;           // appends to a last block that has a record of its own
-    bool is_unlocked;            // the lock went before the data
+    bool fills_gaps;             // that copy
+    bool has_failed_to_fill;
+    bool has_met_shared; // it has come to one
+    bool extends_tail;   // appends to a last block that has a record of its own
+    bool is_unlocked;    // the lock went before the data
     struct extent runs[RUNS_MAX];
     unsigned run_count;
     uint64_t early_ticket; // of spare blocks for later writes; 0: none
@@ -243,17 +244,27 @@ static int shorten(struct writing *w, uint64_t end_block, int error)
     return 0;
 }
 
+static bool should_fill(struct writing *w)
+{
+    w->fills_gaps =
+        !w->has_failed_to_fill && copy_on_write_should_fill(&w->inode, w->open, w->first_block);
+    return w->fills_gaps;
+}
+
 // All blocks of the range into `runs`, up to the first one that others may own; `*is_shared` if
-// that is where the range begins.
+// that is where the range begins, or in a hole that is copied with such blocks.
 static int map_blocks(struct writing *w, bool *is_shared)
 {
-    *is_shared = false;
+    *is_shared = w->fills_gaps = false;
     w->run_count = 0;
     for (uint64_t block = w->first_block; block < w->end_block;) {
         struct extent run;
         int result = file_map_lookup(&w->inode, w->open, block, &run);
         if (result == 0 && run.state == EXTENT_HOLE) {
             uint64_t allocated;
+            *is_shared = block == w->first_block && should_fill(w);
+            if (*is_shared)
+                return 0;
             result = fill_before(w, &run, &allocated);
             if (result == 0 && allocated == 0)
                 result = fill_hole(w, &run);
@@ -488,7 +499,7 @@ static bool is_in_place(const struct writing *w)
 static struct copy_patch patch_of(const struct writing *w)
 {
     return (struct copy_patch){
-        .offset = w->offset, .length = w->length, .data = w->data, .fills_holes = w->fills_holes};
+        .offset = w->offset, .length = w->length, .data = w->data, .fills_gaps = w->fills_gaps};
 }
 
 static int transfer_copy(struct writing *w, struct copy *copy)
@@ -569,8 +580,8 @@ static int write_range(struct writing *w)
         result = zero_old_tail(w);
     if (result == 0)
         result = map_blocks(w, &is_shared);
-    w->fills_holes = is_shared && copy_on_write_should_fill(&w->inode, w->open, w->first_block);
-    w->defers_copy &= !w->fills_holes;
+    if (is_shared && (w->fills_gaps || should_fill(w)))
+        w->defers_copy = false;
     if (result == 0 && is_shared && w->defers_copy)
         w->defers_copy = spare_blocks_cover(&w->inode, w->open, SPARE_BLOCKS_ITEMS_OF_A_RECORD);
     w->has_met_shared = is_shared;
@@ -625,6 +636,10 @@ static int write_held_range(struct writing *w)
     if (takes_spare(w) && copy_on_write_plan_again(&w->inode, w->open, &patch, &copy))
         return transfer_copy(w, &copy);
     int result = write_range(w);
+    w->has_failed_to_fill =
+        w->fills_gaps && (result == -ENOSPC || result == -EDQUOT || result == -ERROR_JOURNAL_FULL);
+    if (w->has_failed_to_fill)
+        result = write_range(w);
     // There is no space for a copy. Perhaps none is needed, which is now worth waiting to know.
     return result == -ENOSPC && w->has_met_shared && !w->is_unlocked ? write_range(w) : result;
 }

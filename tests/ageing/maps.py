@@ -14,6 +14,7 @@ from volume import Node, Volume, snapshot_of
 
 DISK = "aged/disk.raw"
 COPY_BLOCKS = 16  # what one write to shared blocks may replace
+HIDDEN_COUNT = 20000
 IOC_USAGE, IOC_CLONE_PREPARE = 0x8010ec05, 0xec08
 
 
@@ -190,3 +191,49 @@ def upgrade_until(volume: Volume, request_count: str) -> None:
     if has_ended:
         command.result()
     print("the step had ended" if has_ended else "the step was cut off")
+
+
+def stay_in_units(volume: Volume, round_count: str) -> None:
+    """A disk with 12 snapshots takes nine tenths of the volume. Its guest's discards are not aligned."""
+    node, blocks = volume.nodes[0], range(128 * MIB // BLOCK)
+    with volume.guest(node, volume.create(node, "aged", len(blocks) * BLOCK, is_thick=False)) as guest:
+        guest.write_through(blocks)
+        for number in range(int(round_count)):
+            volume.snapshot(node, DISK, str(number))
+            volume.prune(node, DISK, 12)
+            first, *others = guest.places(blocks[:-COPY_BLOCKS], 80)
+            guest.discard(first, COPY_BLOCKS)
+            for block in others:
+                guest.write(block, volume.chance.randint(1, 4))
+            guest.flush()
+    count, units = _ask(node, "stat", DISK)["extent_count"], len(blocks) // COPY_BLOCKS
+    print(f"{count} extents in {units} units; {node.available_bytes() >> 20} MiB are available")
+    _expect(f"{count} extents are at most 2 % more than the units", count <= units * 1.02, True)
+    volume.verify(node, list(volume.images)[::6])
+
+
+def clone_scattered_thick(volume: Volume) -> None:
+    """As a thick disk is on an old volume. Its clone has one hole in the place of 160 leaves."""
+    node = volume.nodes[0]
+    with open(node.path(volume.create(node, "aged", 2 * HIDDEN_COUNT * BLOCK, is_thick=False)), "r+b") as disk:
+        for number in range(HIDDEN_COUNT):
+            os.posix_fallocate(disk.fileno(), 2 * number * BLOCK, BLOCK)
+    volume.clone(node, DISK, "clone")
+
+
+def use_hidden_part(volume: Volume) -> None:
+    """On a node that has just mounted."""
+    node = volume.nodes[0]
+    with volume.guest(node, "clone/disk.raw") as guest:
+        before = node.cost()
+        guest.write(HIDDEN_COUNT)
+        guest.discard(HIDDEN_COUNT // 2, 1)
+        with open(guest.path, "rb", buffering=0) as disk:
+            _expect("a hole", os.pread(disk.fileno(), BLOCK, HIDDEN_COUNT * 3 // 2 * BLOCK), bytes(BLOCK))
+        requests = (node.cost() - before).requests
+    print(f"a write, a discard and a read take {requests} LUN requests")
+    _expect(f"{requests} LUN requests are at most 100", requests <= 100, True)
+    node.run("lunfs", "allocate", "clone/disk.raw", str(2 * HIDDEN_COUNT * BLOCK))
+    with volume.guest(node, "clone/disk.raw") as guest:
+        guest.work(range(2 * HIDDEN_COUNT), 300)
+    volume.verify(node)

@@ -43,6 +43,7 @@ STEPS = {step.__name__: step for step in (
     filling.thick_disk, filling.write_while_filling, filling.write_thick, filling.things_to_delete, filling.free_space,
     maps.fragmented_disk, maps.clone_map, maps.list_extents, maps.ask_directory, maps.compare, maps.change,
     maps.count_reads, maps.count_space, maps.count_beside_guest, maps.free_listed_space, maps.upgrade_until,
+    maps.stay_in_units, maps.clone_scattered_thick, maps.use_hidden_part,
     recovery.exhaust_group, recovery.exhaust_volume, recovery.try_exhausted_group, recovery.use_exhausted_group,
     recovery.free_exhausted_volume, recovery.write_thick_on_first)}
 

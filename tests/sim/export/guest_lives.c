@@ -396,6 +396,18 @@ static void discard_all(void *argument)
     memset(guest->sectors, 0, sizeof(guest->sectors));
 }
 
+// In a dense disk, the copies of one queue then fill the gaps to which I/O threads write for the
+// next. The third has its zone in another unit, and its write has the gaps offered.
+static void share_beside_gaps(void *argument)
+{
+    struct guest *guest = argument;
+    for (unsigned zone = 0; zone < ZONES; zone += QUEUES)
+        change_sectors(guest, zone, 0, ZONE_SECTORS);
+    snapshot(guest);
+    for (unsigned zone = QUEUES - 1; zone < ZONES; zone += QUEUES)
+        change_sectors(guest, zone, 0, BLOCK_BYTES / SECTOR);
+}
+
 // As a freeze does.
 static void return_spare_blocks(void *argument)
 {
@@ -422,6 +434,10 @@ static void run_guest(struct guest *guest)
     guest->is_filling = draw(guest, 2) == 0;
     if (guest->is_filling)
         ring2_run(&guest->world, discard_all, guest);
+    if (guest->is_filling && guest->is_dense && draw(guest, 4) == 0) {
+        ring2_run(&guest->world, share_beside_gaps, guest);
+        guest->is_filling = false;
+    }
     if (draw(guest, 2) == 0)
         ring2_run(&guest->world, return_spare_blocks, guest);
     guest->dies_early = guest->is_filling && draw(guest, 3) == 0;

@@ -132,9 +132,11 @@ static int write_some(struct journal *journal, struct journal_write_back *write_
     journal_io_init(&group, journal->config.device, journal->scheduler);
     if (is_fua)
         journal_io_use_fua(&group);
-    while (count < CHUNKS_IN_FLIGHT && *next < write_back->count) {
+    while (count < CHUNKS_IN_FLIGHT && *next < write_back->count && !journal->is_failed) {
         chunks[count] = journal_pool_get_chunk(&journal->pool);
         *next = submit_chunk(write_back, *next, &group, chunks[count++]);
+        if (*next < write_back->count && !write_back->is_for_locks) // rule P4
+            journal_pause(journal->scheduler);
     }
     int result = journal_io_wait(&group);
     for (uint32_t i = 0; i < count; i++)

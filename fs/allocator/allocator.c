@@ -94,6 +94,11 @@ void allocator_set_optional(struct allocator_reservation *space)
     space->is_optional = true;
 }
 
+void allocator_set_impatient(struct allocator_reservation *space, uint64_t *awaited_block)
+{
+    space->awaited_block = awaited_block;
+}
+
 void allocator_allow_interrupt(struct allocator_reservation *space)
 {
     space->is_interruptible = true;

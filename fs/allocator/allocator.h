@@ -96,6 +96,7 @@ struct allocator_reservation {
     bool wants_borrowing;         // the next reserve asks whether the volume allows it
     bool is_borrowing_refused;    // and it does not
     bool is_interruptible;        // lock_table_interrupt may end the waits for locks
+    uint64_t *awaited_block;      // allocator_set_impatient
     struct allocator_busy *freed; // by the open handle
     uint64_t inode_taken;         // by the open handle; 0: none
     bool looks_further;           // for a number whose locks are here: in other groups, too
@@ -139,6 +140,9 @@ void allocator_set_optional(struct allocator_reservation *space);
 // The operation has changed nothing yet, or ends well here: lock_table_interrupt may end a wait of
 // allocator_reserve for a lock, with its error (rule 34).
 void allocator_allow_interrupt(struct allocator_reservation *space);
+// Unless `awaited_block` is NULL, allocator_reserve does not wait for a group's lock. It fails with
+// -EINPROGRESS, and stores a block of that group there (rule P9).
+void allocator_set_impatient(struct allocator_reservation *space, uint64_t *awaited_block);
 
 // Takes the locks of groups that can serve all wants, LOCK_AG in ascending order; of lower rank may
 // be held anything, no handle may be open. 0, -ENOSPC, -ERROR_BLOCK_*, -ERROR_CORRUPT_*, the

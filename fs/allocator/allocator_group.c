@@ -63,6 +63,8 @@ static void busy_remove(struct allocator_busy *busy)
         return;
     RB_REMOVE(allocator_busy_tree, &group->busy, busy);
     group->busy_block_count -= busy->block_count;
+    if (busy->is_node && --group->busy_node_count == 0)
+        free_extents_note_nodes_ready(&group->extents);
     if (busy->start_block < group->lowest_released)
         group->lowest_released = busy->start_block;
 }
@@ -166,8 +168,11 @@ int allocator_busy_wait(struct allocator *allocator)
 static void node_released(void *context, struct journal_handle *handle, uint64_t block)
 {
     // A node of ours cannot have been busy: the tree referred to it.
-    bool is_new = allocator_busy_add(context, handle, block, 1);
+    struct allocator_group *group = context;
+    bool is_new = allocator_busy_add(group, handle, block, 1);
     CHECK(is_new);
+    group->user->freed->is_node = true;
+    group->busy_node_count++;
 }
 
 static const struct free_extents_user extents_user = {is_busy, node_released};

@@ -27,6 +27,7 @@ struct allocator_busy {
     struct allocator_group *group; // NULL once it was forgotten
     uint64_t start_block, block_count;
     uint64_t sequence; // of the end of its handle
+    bool is_node;      // it went to the reserve
 };
 RB_HEAD(allocator_busy_tree, allocator_busy);
 TAILQ_HEAD(allocator_busy_list, allocator_busy);
@@ -50,7 +51,8 @@ struct allocator_group {
     uint64_t lowered_ticket;           // of the newest transaction in which a count fell
     struct allocator_busy_tree busy;
     uint64_t busy_block_count;
-    uint64_t small_cursor; // inodes, nodes and short runs come from here on
+    uint32_t busy_node_count; // of these, with `is_node`
+    uint64_t small_cursor;    // inodes, nodes and short runs come from here on
     uint64_t large_cursor;
     uint64_t lowest_released; // since the small cursor was last moved back
     struct numbers_asked asked;

@@ -81,6 +81,21 @@ void allocator_drop_number(struct allocator_reservation *space, uint32_t number)
     }
 }
 
+static int acquire(struct allocator_reservation *space, struct cluster_lock *lock, uint32_t number,
+                   bool may_wait)
+{
+    if (!may_wait || space->awaited_block == NULL)
+        return cluster_lock_acquire(lock, LOCK_EXCLUSIVE,
+                                    may_wait ? allocator_wait_flags(space) : LOCK_TRY);
+    int result = cluster_lock_is_cached(lock, LOCK_EXCLUSIVE)
+                     ? cluster_lock_acquire(lock, LOCK_EXCLUSIVE, LOCK_TRY)
+                     : -EAGAIN;
+    if (result != -EAGAIN)
+        return result;
+    *space->awaited_block = geometry_ag_first_block(&space->volume->geometry, number);
+    return -EINPROGRESS;
+}
+
 int allocator_hold(struct allocator_reservation *space, uint32_t number, bool may_wait)
 {
     struct allocator *allocator = space->volume->allocator;
@@ -88,8 +103,7 @@ int allocator_hold(struct allocator_reservation *space, uint32_t number, bool ma
     uint32_t held = space->group_count;
     bool is_in_order = held == 0 || space->groups[held - 1]->number < number;
     struct cluster_lock *lock = cluster_lock_get(space->volume->locks, lock_name_ag(number));
-    unsigned flags = may_wait && is_in_order ? allocator_wait_flags(space) : LOCK_TRY;
-    int result = cluster_lock_acquire(lock, LOCK_EXCLUSIVE, flags);
+    int result = acquire(space, lock, number, may_wait && is_in_order);
     if (result == 0) {
         struct allocator_group *group;
         result = allocator_group_load(allocator, number, lock, &group);

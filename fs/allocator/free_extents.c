@@ -61,11 +61,19 @@ static bool is_busy(const struct free_extents *extents, uint64_t block, uint64_t
     return extents->user->is_busy(extents->context, block, count);
 }
 
+static bool is_ready(const struct free_extents *extents, unsigned index)
+{
+    uint64_t block = le64_get(header_of(extents)->reserve[index]);
+    return (extents->released_bits >> block % 64 & 1) == 0 || !is_busy(extents, block, 1);
+}
+
 static unsigned reserve_ready_count(const struct free_extents *extents)
 {
     unsigned ready = 0;
+    if (extents->released_bits == 0)
+        return reserve_count(extents);
     for (unsigned i = 0; i < reserve_count(extents); i++)
-        ready += !is_busy(extents, le64_get(header_of(extents)->reserve[i]), 1);
+        ready += is_ready(extents, i);
     return ready;
 }
 
@@ -75,7 +83,7 @@ static int node_allocate(struct tree_nodes *nodes, struct journal_handle *handle
         (struct free_extents *)((char *)nodes - offsetof(struct free_extents, nodes));
     cache_change(extents->header, handle);
     for (unsigned i = reserve_count(extents); i > 0; i--) {
-        if (is_busy(extents, le64_get(header_of(extents)->reserve[i - 1]), 1))
+        if (!is_ready(extents, i - 1))
             continue;
         *block = reserve_take(extents, i - 1);
         return 0;
@@ -94,6 +102,7 @@ static int node_release(struct tree_nodes *nodes, struct journal_handle *handle,
         return result;
     cache_change(extents->header, handle);
     reserve_push(extents, block);
+    extents->released_bits |= UINT64_C(1) << block % 64;
     extents->user->released(extents->context, handle, block);
     return 0;
 }
@@ -394,6 +403,11 @@ int free_extents_balance(struct free_extents *extents, struct journal_handle *ha
     if (reserve_ready_count(extents) < RESERVE_LOW)
         return fill_reserve(extents, handle);
     return 0;
+}
+
+void free_extents_note_nodes_ready(struct free_extents *extents)
+{
+    extents->released_bits = 0;
 }
 
 unsigned free_extents_ready_count(const struct free_extents *extents)

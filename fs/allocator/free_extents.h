@@ -37,6 +37,9 @@ struct free_extents {
     uint64_t block_count;       // of the group
     const struct free_extents_user *user;
     void *context; // the user's
+    // Each change asks which blocks of the reserve are busy. Only released nodes can be, and each
+    // of those has set the bit of its number modulo 64.
+    uint64_t released_bits;
 };
 
 // For the group whose header block is given. The header was verified (format_ag_decode).
@@ -70,6 +73,8 @@ int free_extents_add(struct free_extents *extents, struct journal_handle *handle
 // Before a take or add: brings the reserve back to its middle, from the ends of a few free extents
 // that are not busy, or into the tree. A change that the reserve cannot serve gives -EAGAIN.
 int free_extents_balance(struct free_extents *extents, struct journal_handle *handle);
+// No node that was released is busy any more.
+void free_extents_note_nodes_ready(struct free_extents *extents);
 // Blocks of the reserve that can become nodes now.
 unsigned free_extents_ready_count(const struct free_extents *extents);
 // Whether the tree may release nodes, and the reserve has no room for `node_count` of them.

@@ -62,6 +62,7 @@ struct cache {
     size_t bytes, bytes_max;    // that they count for
     const size_t *other_bytes;  // may be NULL
     size_t referenced_count;
+    unsigned packing_pause; // calls of pack_one that do not look, after one that found nothing
     uint64_t hit_count, miss_count, eviction_count, verify_failure_count;
 };
 
@@ -286,6 +287,10 @@ struct cache_block *cache_get(struct cache_block *block)
 
 static bool pack_one(struct cache *cache)
 {
+    if (cache->packing_pause > 0) {
+        cache->packing_pause--;
+        return false;
+    }
     for (int i = 0; i < PACKING_TRIES; i++) {
         struct cache_block *block = TAILQ_FIRST(&cache->lru);
         if (block == NULL)
@@ -297,6 +302,7 @@ static bool pack_one(struct cache *cache)
         TAILQ_REMOVE(&cache->lru, block, lru_link);
         TAILQ_INSERT_TAIL(&cache->lru, block, lru_link);
     }
+    cache->packing_pause = PACKING_TRIES;
     return false;
 }
 

@@ -26,6 +26,7 @@
 enum {
     WORKERS_MAX = 4,
     LOCKED_STEPS_MAX = 64, // of past_blocks_return
+    MISSES_MAX = 8,        // then a step waits for its groups under the inode's lock
 };
 
 // Guests may be waiting for the next worker.
@@ -39,6 +40,7 @@ struct job {
     bool is_sweeping;
     bool has_paid, lacks_space; // the last batch of debts
     bool has_begun;
+    unsigned miss_count; // steps in a row for which a group's lock was not here
     UT_hash_handle by_number;
     TAILQ_ENTRY(job) link;
 };
@@ -143,7 +145,8 @@ static int step(struct job *job, struct open_inode *open, struct inode *inode)
     inode->is_tidying = job->has_begun = true;
     int result = step_in_turn(job, open, inode);
     inode->is_tidying = false;
-    if (open != NULL && (result != 0 || open_inode_is_shut_out(open, inode)))
+    bool has_more = result == 0 || result == -EINPROGRESS;
+    if (open != NULL && (!has_more || open_inode_is_shut_out(open, inode)))
         open->has_past = false;
     return result;
 }
@@ -170,7 +173,7 @@ int past_blocks_or_spare_exist(struct inode *inode)
 // --- one slice -----------------------------------------------------------------------------------
 
 // An error is left for the step to meet.
-static void fetch_counts(struct volume *volume, const struct job *job)
+static void fetch_counts(struct volume *volume, const struct job *job, uint64_t awaited_block)
 {
     struct counted_blocks blocks;
     uint64_t shared;
@@ -178,6 +181,9 @@ static void fetch_counts(struct volume *volume, const struct job *job)
         extent_sweep_look_ahead(&job->sweep, &volume->geometry, &blocks);
     else
         debt_batch_look_ahead(&job->debts, &volume->geometry, &blocks);
+    if (awaited_block != 0) // the step does with less, down to its first block
+        blocks = (struct counted_blocks){
+            {blocks.count > 0 ? blocks.all[0] : awaited_block, awaited_block}, 2};
     if (blocks.count == 0 || freeze_enter(volume->freeze) != 0)
         return;
     for (unsigned i = 0; i < blocks.count; i++)
@@ -189,16 +195,20 @@ static void fetch_counts(struct volume *volume, const struct job *job)
 static int run_slice(struct volume *volume, struct job *job)
 {
     struct inode inode;
+    uint64_t awaited_block = 0;
     LOCK_SET(set);
     int result = live_inode_acquire(&inode, &set, volume, job->number, LOCK_EXCLUSIVE);
     if (result != 0)
         return result;
+    inode.awaited_block = job->miss_count < MISSES_MAX ? &awaited_block : NULL;
     result = step(job, open_inode_find(volume, job->number), &inode);
     live_inode_release(&inode, &set);
-    if (result != 0)
+    bool has_missed = result == -EINPROGRESS;
+    job->miss_count = has_missed ? job->miss_count + 1 : 0;
+    if (result != 0 && !has_missed)
         return result;
     transaction_pause(volume);
-    fetch_counts(volume, job);
+    fetch_counts(volume, job, has_missed ? awaited_block : 0);
     return 0;
 }
 

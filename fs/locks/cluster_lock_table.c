@@ -294,6 +294,11 @@ int lock_table_release_all(struct lock_table *table)
     return table->failure;
 }
 
+bool lock_table_is_demoting(const struct lock_table *table)
+{
+    return table->demoting_count > 0;
+}
+
 void lock_table_wait_demotions(struct lock_table *table)
 {
     while (table->demoting_count > 0)

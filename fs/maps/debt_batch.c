@@ -19,13 +19,14 @@
 #include "base/error.h"
 #include "base/memory.h"
 #include "base/sabotage.h"
+#include "base/sort.h"
 #include "fs/allocator/allocator_usage.h"
 #include "fs/structures/map_tree.h"
 #include "fs/structures/transaction.h"
 #include "fs/volume/volume.h"
 #include "fs/volume/volume_look.h"
 
-enum { BATCH_DEBTS = 128, GATHERED_AT_ONCE = 8, ENDED_AT_ONCE = 16 };
+enum { BATCH_DEBTS = 128, GATHERED_AT_ONCE = 2, ENDED_AT_ONCE = 16 };
 
 struct batch_debt {
     uint64_t sequence, node;
@@ -110,18 +111,6 @@ static int add_debt(struct debt_batch *batch, struct inode *inode)
     return 0;
 }
 
-static int gather(struct debt_batch *batch, struct inode *inode)
-{
-    int result = 0;
-    for (unsigned i = 0; i < GATHERED_AT_ONCE && result == 0; i++)
-        result = add_debt(batch, inode);
-    if (batch->debt_count == 0 || (result != 0 && result != -ENOENT))
-        return result;
-    if (result == -ENOENT || batch->debt_count >= BATCH_DEBTS)
-        batch->phase = DEBTS_ASKING;
-    return 0;
-}
-
 static int by_address(const void *a, const void *b)
 {
     const struct batch_run *x = a, *y = b;
@@ -132,14 +121,26 @@ static int by_address(const void *a, const void *b)
     return x->offset < y->offset ? -1 : x->offset > y->offset;
 }
 
+static int gather(struct debt_batch *batch, struct inode *inode)
+{
+    size_t sorted_count = batch->run_count;
+    int result = 0;
+    for (unsigned i = 0; i < GATHERED_AT_ONCE && result == 0; i++)
+        result = add_debt(batch, inode);
+    sort_appended(batch->runs, sorted_count, batch->run_count, sizeof(*batch->runs), by_address);
+    if (batch->debt_count == 0 || (result != 0 && result != -ENOENT))
+        return result;
+    if (result == -ENOENT || batch->debt_count >= BATCH_DEBTS)
+        batch->phase = DEBTS_ASKING;
+    return 0;
+}
+
 // A full volume has no nodes for counts that may not be needed.
 static int ask(struct debt_batch *batch, struct volume *volume)
 {
     uint64_t shared;
     int result = allocator_count_shared(volume, batch->debts[0].node, 1, &shared);
     bool raises = shared > 0 && batch->run_count > 0 && !allocator_is_exhausted(volume);
-    if (raises)
-        qsort(batch->runs, batch->run_count, sizeof(*batch->runs), by_address);
     batch->phase = raises ? DEBTS_RAISING : DEBTS_ENDING;
     return result;
 }
@@ -289,6 +290,7 @@ static int pay(struct payment *payment, const struct counted_blocks *blocks)
             return -ERROR_JOURNAL_FULL;
     }
     t.is_owed = true;
+    allocator_set_impatient(&t.space, inode->awaited_block);
     if (is_in_advance)
         allocator_set_optional(&t.space);
     else
@@ -307,7 +309,8 @@ static int pay_what_fits(struct debt_batch *batch, struct inode *inode)
     struct payment payment = {batch, inode,
                               batch->phase == DEBTS_RAISING ? blocks.count : ENDED_AT_ONCE, 0};
     int result;
-    while (((result = pay(&payment, &blocks)) == -ERROR_JOURNAL_FULL || result == -ENOSPC) &&
+    while (((result = pay(&payment, &blocks)) == -ERROR_JOURNAL_FULL || result == -ENOSPC ||
+            result == -EINPROGRESS) &&
            payment.change_count > 1)
         payment.change_count /= 2;
     batch->next += result == 0 ? payment.done : 0;

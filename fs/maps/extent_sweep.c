@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "base/memory.h"
+#include "base/sort.h"
 #include "fs/maps/run_removal.h"
 #include "fs/volume/volume.h"
 
@@ -52,7 +53,8 @@ static int by_address(const void *a, const void *b)
 
 static int gather(struct extent_sweep *sweep, struct inode *inode, uint64_t first, uint64_t end)
 {
-    struct gathering gathering = {sweep, end, sweep->count + GATHERED_AT_ONCE};
+    size_t sorted_count = sweep->count;
+    struct gathering gathering = {sweep, end, sorted_count + GATHERED_AT_ONCE};
     sweep->runs = memory_resize(sweep->runs, gathering.count_max, sizeof(*sweep->runs));
     int result = extent_map_iterate_from(inode, MAX(first, sweep->gathered_end), end, gather_extent,
                                          &gathering);
@@ -75,7 +77,7 @@ static unsigned count_next(const struct extent_sweep *sweep, const struct geomet
 void extent_sweep_look_ahead(const struct extent_sweep *sweep, const struct geometry *g,
                              struct counted_blocks *blocks)
 {
-    blocks->count = sweep->is_sorted ? count_next(sweep, g) : 0;
+    blocks->count = sweep->is_gathered ? count_next(sweep, g) : 0;
     for (unsigned i = 0; i < blocks->count; i++) {
         const struct extent *run = &sweep->runs[sweep->next + i];
         blocks->all[i] = run->volume_block + run->block_count - 1;
@@ -125,7 +127,7 @@ static int remove_next(struct extent_sweep *sweep, struct inode *inode, uint64_t
 
 int extent_sweep_step(struct extent_sweep *sweep, struct inode *inode, uint64_t first, uint64_t end)
 {
-    if (!sweep->is_sorted)
+    if (!sweep->is_gathered)
         return gather(sweep, inode, first, end);
     return sweep->next < sweep->count ? remove_next(sweep, inode, end) : -ENOENT;
 }

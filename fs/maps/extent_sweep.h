@@ -15,7 +15,7 @@ struct extent_sweep {
     struct extent *runs;
     size_t count, next;
     uint64_t gathered_end;
-    bool is_sorted;
+    bool is_gathered;
     bool lacks_space; // a run was passed over for that
     bool has_removed;
 };
@@ -23,7 +23,8 @@ struct extent_sweep {
 // It is zeros again afterwards.
 void extent_sweep_end(struct extent_sweep *sweep);
 // A few reads or one transaction, for the first extents that begin in [first, end). The range may
-// differ from step to step. 0; -ENOENT: the batch is done; or an error. Waits.
+// differ from step to step. 0; -ENOENT: the batch is done; or an error, as of debt_batch_step.
+// Waits.
 int extent_sweep_step(struct extent_sweep *sweep, struct inode *inode, uint64_t first,
                       uint64_t end);
 void extent_sweep_look_ahead(const struct extent_sweep *sweep, const struct geometry *g,

@@ -82,7 +82,7 @@ static int release_some(struct inode *inode, uint64_t first)
     int result = map_tree_find(inode, first, MAP_CHILD_CLONED, &node);
     release.end = node.end_block;
     if (result == 0 && node.marks == MAP_CHILD_SHARED)
-        result = extent_map_iterate_from(inode, first, plan_extent, &release);
+        result = extent_map_iterate_from(inode, first, release.end, plan_extent, &release);
     if (result != 0)
         return result;
     while ((result = run_release(&release)) == -ERROR_JOURNAL_FULL && release.count > 1) {

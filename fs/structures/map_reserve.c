@@ -119,8 +119,10 @@ int map_reserve_run(struct transaction *t, struct inode *inode,
     struct map_reserve_draw draw = {.inode = inode, .change = change, .context = context};
     t->is_owed = true;
     struct transaction drawing = *t;
+    uint64_t awaited_block;
     allocator_set_optional(&t->space);
+    allocator_set_impatient(&t->space, &awaited_block);
     int result = transaction_run(t, change, context);
-    bool lacks_room = result == -ENOSPC || result == -ERROR_JOURNAL_FULL;
+    bool lacks_room = result == -ENOSPC || result == -ERROR_JOURNAL_FULL || result == -EINPROGRESS;
     return lacks_room ? run_drawing(&drawing, &draw) : result;
 }

@@ -7,6 +7,7 @@
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
 #include "base/sabotage.h"
+#include "fs/locks/cluster_lock.h"
 #include "fs/structures/inode.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
@@ -14,9 +15,11 @@
 enum {
     TAKES_AT_ONCE = 2, // of shares, for one transaction; then pauses, each longer than the last
     PAUSE_DOUBLINGS_MAX = 8,
-    BACKGROUND_BLOCKS_MAX = 384, // changed, and not in place yet
+    BACKGROUND_BLOCKS_MAX = 192, // changed, and not in place yet
+    YIELDS_MAX = 10,             // of such work between two steps, while a lock is handed over
 };
 
+static const uint64_t yield_ns = 1000000;
 static const uint64_t pause_ns = 500 * 1000;
 
 struct timespec transaction_clock(struct volume *volume)
@@ -198,6 +201,10 @@ int transaction_run(struct transaction *transaction,
 void transaction_pause(struct volume *volume)
 {
     struct journal_status status;
+    for (unsigned i = 0; i < YIELDS_MAX && coroutine_is_background(volume->scheduler) &&
+                         lock_table_is_demoting(volume->locks);
+         i++)
+        environment_sleep(volume->environment, yield_ns);
     journal_status_get(volume->journal, &status);
     if (status.running_block_count + status.dirty_block_count >= BACKGROUND_BLOCKS_MAX)
         journal_checkpoint(volume->journal);

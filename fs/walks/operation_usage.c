@@ -224,6 +224,6 @@ int operation_get_usage(struct volume *volume, uint64_t inode, bool (*must_give_
         if (result == 0)
             result = count_slice(slice, &is_complete);
     }
-    owed_counts_deinit(&slice->owed);
+    owed_counts_deinit(&slice->owed, volume);
     return result;
 }

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/memory.h"
+#include "base/runtime/coroutine.h"
 #include "fs/allocator/allocator_usage.h"
 #include "fs/structures/map_tree.h"
 #include "fs/volume/volume.h"
@@ -65,10 +66,21 @@ int owed_counts_is_shared(const struct owed_counts *owed, struct volume *volume,
     return result;
 }
 
-void owed_counts_deinit(struct owed_counts *owed)
+// A set may have a range for each leaf of the map, too many to free in one turn (rule P4).
+static void empty_set(void **set, struct scheduler *scheduler)
 {
-    tdestroy(owed->nodes, free);
-    tdestroy(owed->file_blocks, free);
+    for (size_t i = 0; *set != NULL; i++) {
+        struct range *range = *(struct range **)*set;
+        tdelete(range, set, compare);
+        free(range);
+        coroutine_pause_in_loop(scheduler, i);
+    }
+}
+
+void owed_counts_deinit(struct owed_counts *owed, struct volume *volume)
+{
+    empty_set(&owed->nodes, volume->scheduler);
+    empty_set(&owed->file_blocks, volume->scheduler);
 }
 
 // --- debts ---------------------------------------------------------------------------------------

@@ -16,7 +16,8 @@ struct owed_counts {
     uint64_t last_sequence, last_node; // of the newest debt that is known
 };
 
-void owed_counts_deinit(struct owed_counts *owed);
+// Waits.
+void owed_counts_deinit(struct owed_counts *owed, struct volume *volume);
 // Learns of a few more debts, under LOCK_INODE. 0: all are known; -EAGAIN; other errors. Waits.
 int owed_counts_update(struct owed_counts *owed, struct inode *inode);
 // The leaf of a debt from which the shared extent at `file_block` has come, or 0.

@@ -16,7 +16,7 @@
 #include "fs/check/passes/passes.h"
 #include "fs/check/quota_blocks.h"
 
-enum { GROUP_RUNS_MAX = 16384 }; // are sorted without a pause
+enum { GROUP_RUNS_MAX = 2048 }; // are sorted, or moved to a tally, without a pause
 
 // So that a cancel is not slept over.
 static const uint64_t nap_ns = 200000000;

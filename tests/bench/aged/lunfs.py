@@ -7,8 +7,9 @@ import pathlib
 import subprocess
 import time
 from collections.abc import Iterator
+from typing import IO
 
-from store import BUILD, EXTENT, IS_EMULATED, IS_SCATTERED, MEMORY, CutShort, Store, cpu_ms_of, run, wait_until
+from store import BUILD, EXTENT, IS_EMULATED, IS_SCATTERED, MEMORY, MIB, CutShort, Store, cpu_ms_of, run, wait_until
 
 MOUNT = f"{os.environ['RUN_DIR']}/mount"
 FOLDER = f"{MOUNT}/directory-1"
@@ -42,6 +43,18 @@ class Lunfs(Store):
 
     def run(self, *command: object) -> str:
         return run(*self.inside(), *command)
+
+    @contextlib.contextmanager
+    def service(self, *command: str) -> Iterator[IO[str]]:
+        """Runs until the context ends, and gives its output."""
+        inside = self.inside()
+        with subprocess.Popen([*inside, "sh", "-c", 'echo $$; exec "$@"', "sh", *command],
+                              stdout=subprocess.PIPE, text=True) as server:
+            pid = int(server.stdout.readline())
+            try:
+                yield server.stdout
+            finally:
+                run(*inside, "kill", pid)
 
     def mount(self, *options: str) -> None:
         """Discards would trickle on for minutes, and a short lease would add heartbeats to the counts."""
@@ -81,16 +94,9 @@ class Lunfs(Store):
         self.run("lunfs", "snapshot", "revert", FOLDER, name)
 
     def changes(self, old: str, new: str) -> None:
-        command = ["lunfs", "snapshot", "serve", DISK, new, "--since", old, "--socket", "/run/nbd"]
-        with subprocess.Popen([*self.inside(), "sh", "-c", 'echo $$; exec "$@"', "sh", *command],
-                              stdout=subprocess.PIPE, text=True) as server:
-            pid = int(server.stdout.readline())
-            try:
-                server.stdout.readline()  # it listens
-                totals = self.run("nbdinfo", f"--map=qemu:dirty-bitmap:{old}", "--totals",
-                                  "nbd+unix:///?socket=/run/nbd")
-            finally:
-                self.run("kill", pid)
+        with self.service("lunfs", "snapshot", "serve", DISK, new, "--since", old, "--socket", "/run/nbd") as output:
+            output.readline()  # it listens
+            totals = self.run("nbdinfo", f"--map=qemu:dirty-bitmap:{old}", "--totals", "nbd+unix:///?socket=/run/nbd")
         if "dirty" not in totals:
             raise OSError(f"no changed blocks are listed: {totals}")
 
@@ -150,6 +156,21 @@ class CopiedMaps(Lunfs):
     title = "lunfs without shared maps"
     paths = ("mount",)
     mkfs_options = ("--no-shared-maps",)
+
+
+class Tight(Lunfs):
+    """Only for `rounds`, which fill it to nine tenths."""
+    title = "lunfs on 240 MiB"
+
+    def construct(self) -> None:
+        run("truncate", "--size", "240M", self.lun)
+        self.callback(self.lun.unlink)
+        run("mkfs.lunfs", "-q", "--journal-size", "8M", "--slots", 2, self.lun)
+
+    def start(self) -> None:
+        super().start()
+        self.run("mkdir", FOLDER)
+        self.run("dd", "if=/dev/urandom", f"of={DISK}", "bs=1M", f"count={self.size // MIB}", "status=none")
 
 
 class Direct(Lunfs):

@@ -7,10 +7,12 @@ from collections.abc import Callable
 
 from lunfs import MOUNT, CopiedMaps, Lunfs
 from store import GIB, IS_EMULATED, MIB, Cost, CutShort, Guest, Store
+from vms import Vm
 
 TAIL_SECONDS = 0.25  # a command's effects on the guest may follow it
 FREEING_SECONDS = 0.75
 CACHE_MIB = 64
+WRITES_BETWEEN_SNAPSHOTS = 100
 
 
 def note(store: Store, table: str, row: str, value: float, *where: str) -> None:
@@ -89,7 +91,8 @@ def under_load(store: Store, steps: list[tuple[str, str, Callable[[], object], f
                 with store.on(node):
                     for step in steps:
                         watch(store, guest, path, *step[1:])
-        note(store, "duration", "Until idle after the guest has stopped", ms_of(store.settle), path)
+        if not IS_EMULATED:  # there the debts would take a quarter of an hour
+            note(store, "duration", "Until idle after the guest has stopped", ms_of(store.settle), path)
 
 
 def revert(store: Store) -> None:
@@ -105,6 +108,32 @@ def revert(store: Store) -> None:
     for _ in runs(store):
         revert_and_start(store.paths[-1])
         store.settle()
+
+
+def vm(store: Vm) -> None:
+    def snapshot(row: str) -> None:
+        with store.tapped() as tap:
+            store.add_snapshot()
+        freeze, thaw = "guest-fsfreeze-freeze", "guest-fsfreeze-thaw"
+        note(store, "frozen", row, (tap.answered[thaw] - tap.asked[freeze]) * 1000, store.node)
+        note(store, "frozen", f"{row}, without the guest's own work", (tap.asked[thaw] - tap.answered[freeze]) * 1000,
+             store.node)
+
+    store.power_on()
+    store.await_boot()
+    store.write(WRITES_BETWEEN_SNAPSHOTS)
+    snapshot("First snapshot")
+    for node in store.nodes * int(os.environ["AGEING_RUNS"]):
+        store.write(WRITES_BETWEEN_SNAPSHOTS)
+        with store.on(node):
+            snapshot("Snapshot")
+    for name in store.snapshots[1::2]:
+        store.power_off()
+        store.settle()
+        took_ms = ms_of(lambda: store.revert(name)) + ms_of(store.power_on)
+        note(store, "duration", "From a revert to the VM's start", took_ms)
+        store.await_boot()
+        store.write(WRITES_BETWEEN_SNAPSHOTS)
 
 
 def costs(store: Store) -> None:
@@ -149,7 +178,7 @@ def discards(store: Store) -> None:
 
 def migration(store: Store) -> None:
     count = 200
-    for path in store.paths if isinstance(store, Lunfs) else ():
+    for path in store.paths if isinstance(store, Lunfs) and not IS_EMULATED else ():
         store.unmount()  # the destination has never seen the disk
         store.mount()
         with store.guest(path) as guest:
@@ -194,4 +223,4 @@ def rounds(store: Store) -> None:
 
 
 # In this order: discards leave holes, and `memory` leaves the volume unmounted.
-ON_AGED_DISK = (costs, stalls, scans, revert, migration, discards, memory)
+ON_AGED_DISK = (costs, revert, stalls, scans, migration, discards, memory)

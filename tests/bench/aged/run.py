@@ -17,13 +17,14 @@ from collections.abc import Callable
 
 import luns
 import measures
-from lunfs import CopiedMaps, Direct, Lunfs
+from lunfs import CopiedMaps, Direct, Lunfs, Tight
 from peers import Qcow2, Thin, Xfs
 from store import EXTENT, MEMORY, MIB, Store
+from vms import Vm
 
-NATIVE = {"lunfs": Lunfs, "copied": CopiedMaps, "xfs": Xfs, "qcow2": Qcow2}
+NATIVE = {"lunfs": Lunfs, "copied": CopiedMaps, "tight": Tight, "vm": Vm, "xfs": Xfs, "qcow2": Qcow2}
 EMULATED = {"direct": Direct, "thin": Thin}
-PARTS = {part.__name__: part for part in (*measures.ON_AGED_DISK, measures.rounds)}
+PARTS = {part.__name__: part for part in (*measures.ON_AGED_DISK, measures.vm, measures.rounds)}
 
 
 def count_of(word: str) -> int:
@@ -66,11 +67,12 @@ def main(mode: str, folder: str = "") -> int:
         reached = sorted(size for size in sizes if size <= stores.get(name, 0))
         if kind is Direct:  # each size takes minutes
             del reached[1:-1]
+        possible = {Vm: (measures.vm,), Tight: ()}.get(kind, measures.ON_AGED_DISK)
         for size in reached:
-            due = [part for part in measures.ON_AGED_DISK if size <= parts.get(part.__name__, 0)]
+            due = [part for part in possible if size <= parts.get(part.__name__, 0)]
             if due:
-                jobs.append((name, kind(size), [measures.first_snapshot, *due]))
-        if name in stores and "rounds" in parts and mode == "native":
+                jobs.append((name, kind(size), due if kind is Vm else [measures.first_snapshot, *due]))
+        if name in stores and "rounds" in parts and mode == "native" and kind is not Vm:
             jobs.append((name, kind(128 * MIB // EXTENT, is_aged=False), [measures.rounds]))
     for name, store, due in jobs:
         random.seed(1)

@@ -10,6 +10,7 @@ import time
 
 TITLES = {
     "stall": "The guest's longest request, ms",
+    "frozen": "The guest's file systems are frozen, ms",
     "duration": "Duration, ms",
     "cpu": "Writes in 1 % of the disk: CPU time, ms",
     "read": "Writes in 1 % of the disk: MiB read",

@@ -159,7 +159,8 @@ static int check_room(struct volume *volume, uint64_t block_count)
         if (result != 0 && !allocator_note_bad(allocator, number, result))
             return result;
     }
-    return may_fit(hints, block_count) ? 0 : -ENOSPC;
+    // A read of the map of groups may have failed. The allocation will tell.
+    return may_fit(hints, block_count) || hints->unknown_count > 0 ? 0 : -ENOSPC;
 }
 
 // Another node may have grown it a moment ago, and this one not have heard of it yet.

@@ -201,8 +201,13 @@ void ring3_grow_use(struct ring3 *ring3, struct ring3_life *life)
     uint64_t offset = fill(volume, file);
     ring3->grown_from = volume->geometry.block_count * BLOCK_BYTES;
     result = grow_again(ring3, life);
-    if (result == 0)
+    // The old groups may have got blocks back meanwhile.
+    for (struct reach reach = {0, 0}; result == 0 && reach.end <= ring3->grown_from;
+         offset += STEP_BYTES) {
         result = operation_allocate(volume, file, FALLOC_FL_KEEP_SIZE, offset, STEP_BYTES);
+        if (result == 0)
+            result = operation_list_extents(volume, made.inode, add_extent, &reach);
+    }
     if (result != 0)
         ring3_fail(ring3, "all is well, and the volume does not grow as it should: %s",
                    error_text(result));

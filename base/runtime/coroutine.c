@@ -66,6 +66,7 @@ TAILQ_HEAD(coroutine_list, coroutine);
 struct scheduler {
     struct coroutine_list ready;
     struct coroutine_list postponed;      // paused after the end of the slice
+    struct coroutine_list resting;        // in the background, and paused in an earlier slice
     bool (*is_slice_over)(void *context); // NULL outside scheduler_run_slice
     void *slice_context;
     struct coroutine_list pool;
@@ -240,6 +241,7 @@ struct scheduler *scheduler_new(void)
     CHECK(scheduler != NULL);
     TAILQ_INIT(&scheduler->ready);
     TAILQ_INIT(&scheduler->postponed);
+    TAILQ_INIT(&scheduler->resting);
     TAILQ_INIT(&scheduler->pool);
     TAILQ_INIT(&scheduler->spare);
     scheduler->pool_max = POOL_MAX;
@@ -370,7 +372,7 @@ struct coroutine *coroutine_start(struct scheduler *scheduler, const char *name,
     return coroutine;
 }
 
-void scheduler_run(struct scheduler *scheduler)
+static void run_ready(struct scheduler *scheduler)
 {
     CHECK(scheduler->current == NULL);
     struct coroutine *coroutine;
@@ -383,13 +385,39 @@ void scheduler_run(struct scheduler *scheduler)
     }
 }
 
+void scheduler_run(struct scheduler *scheduler)
+{
+    TAILQ_CONCAT(&scheduler->ready, &scheduler->resting, link);
+    run_ready(scheduler);
+}
+
+// One of them runs in any case, so that requests cannot starve them.
+static void run_resting(struct scheduler *scheduler)
+{
+    struct coroutine *coroutine;
+    while (!scheduler->has_visitor && (coroutine = TAILQ_FIRST(&scheduler->resting)) != NULL) {
+        TAILQ_REMOVE(&scheduler->resting, coroutine, link);
+        TAILQ_INSERT_TAIL(&scheduler->ready, coroutine, link);
+        run_ready(scheduler);
+        if (scheduler->is_slice_over(scheduler->slice_context))
+            return;
+    }
+}
+
 void scheduler_run_slice(struct scheduler *scheduler, bool (*is_over)(void *context), void *context)
 {
+    struct coroutine *coroutine;
     scheduler->is_slice_over = is_over;
     scheduler->slice_context = context;
-    scheduler_run(scheduler);
+    run_ready(scheduler);
+    run_resting(scheduler);
     scheduler->is_slice_over = NULL;
-    TAILQ_CONCAT(&scheduler->ready, &scheduler->postponed, link);
+    while ((coroutine = TAILQ_FIRST(&scheduler->postponed)) != NULL) {
+        struct coroutine_list *list =
+            coroutine->is_background ? &scheduler->resting : &scheduler->ready;
+        TAILQ_REMOVE(&scheduler->postponed, coroutine, link);
+        TAILQ_INSERT_TAIL(list, coroutine, link);
+    }
 }
 
 void scheduler_set_visitor(struct scheduler *scheduler, bool is_visitor)
@@ -404,7 +432,7 @@ void coroutine_set_movable(struct coroutine *coroutine)
 
 bool scheduler_has_ready(const struct scheduler *scheduler)
 {
-    return !TAILQ_EMPTY(&scheduler->ready);
+    return !TAILQ_EMPTY(&scheduler->ready) || !TAILQ_EMPTY(&scheduler->resting);
 }
 
 size_t scheduler_alive(const struct scheduler *scheduler)

@@ -58,7 +58,7 @@ void coroutine_wake(struct scheduler *scheduler, struct coroutine *coroutine);
 // may run meanwhile, as during any wait.
 void coroutine_pause(struct scheduler *scheduler);
 // The rest of the running coroutine's work is less urgent than any request: each of its pauses lets
-// the event loop have a turn.
+// the event loop have a turn, and those that it wakes run first.
 void coroutine_enter_background(struct scheduler *scheduler);
 bool coroutine_is_background(const struct scheduler *scheduler);
 // For a loop over many cheap items: pauses after every 64th. `index` counts from 0. Does nothing

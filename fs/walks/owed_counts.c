@@ -13,7 +13,7 @@
 #include "fs/structures/map_tree.h"
 #include "fs/volume/volume.h"
 
-enum { DEBTS_AT_ONCE = 16 };
+enum { DEBTS_AT_ONCE = 16 }; // leaves; an inner node has as much work as all of them
 
 // --- sets of ranges ------------------------------------------------------------------------------
 
@@ -98,7 +98,7 @@ static int find_next(const struct owed_counts *owed, struct inode *inode, struct
 }
 
 static int add_children(struct owed_counts *owed, const struct geometry *g,
-                        const struct tree_block_disk *disk)
+                        const struct tree_block_disk *disk, unsigned *work)
 {
     struct format_node node;
     struct format_extent last;
@@ -106,6 +106,7 @@ static int add_children(struct owed_counts *owed, const struct geometry *g,
     if (format_node_open(&node, disk->area, sizeof(disk->area), &reason) != 0 ||
         node.item_count == 0)
         return -ERROR_CORRUPT_TREE;
+    *work += node.level > 0 ? DEBTS_AT_ONCE : 1;
     if (node.level > 0) {
         for (unsigned i = 0; i < node.item_count; i++) {
             uint64_t child = format_node_child(&node, i) & ~MAP_CHILD_MARKS;
@@ -122,7 +123,7 @@ static int add_children(struct owed_counts *owed, const struct geometry *g,
     return 0;
 }
 
-static int learn_next(struct owed_counts *owed, struct inode *inode)
+static int learn_next(struct owed_counts *owed, struct inode *inode, unsigned *work)
 {
     struct format_debt debt;
     struct cache_block *block;
@@ -136,8 +137,8 @@ static int learn_next(struct owed_counts *owed, struct inode *inode)
         return result;
     owed->last_sequence = debt.sequence;
     owed->last_node = debt.node;
-    result =
-        add_children(owed, &inode->volume->geometry, (const struct tree_block_disk *)block->bytes);
+    result = add_children(owed, &inode->volume->geometry,
+                          (const struct tree_block_disk *)block->bytes, work);
     cache_put(block);
     return result;
 }
@@ -145,7 +146,7 @@ static int learn_next(struct owed_counts *owed, struct inode *inode)
 int owed_counts_update(struct owed_counts *owed, struct inode *inode)
 {
     int result = 0;
-    for (unsigned i = 0; i < DEBTS_AT_ONCE && result == 0; i++)
-        result = learn_next(owed, inode);
+    for (unsigned work = 0; work < DEBTS_AT_ONCE && result == 0;)
+        result = learn_next(owed, inode, &work);
     return result == -ENOENT ? 0 : result == 0 ? -EAGAIN : result;
 }

@@ -23,7 +23,7 @@ from store import EXTENT, MEMORY, MIB, Store
 from vms import Vm
 
 NATIVE = {"lunfs": Lunfs, "copied": CopiedMaps, "tight": Tight, "vm": Vm, "xfs": Xfs, "qcow2": Qcow2}
-EMULATED = {"direct": Direct, "thin": Thin}
+EMULATED = {"thin": Thin, "direct": Direct}
 PARTS = {part.__name__: part for part in (*measures.ON_AGED_DISK, measures.vm, measures.rounds)}
 
 

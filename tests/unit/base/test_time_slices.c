@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #include <cmocka.h>
@@ -131,6 +132,42 @@ static void test_only_pauses_are_postponed(void **state)
     scheduler_free(world.scheduler);
 }
 
+struct step_log {
+    struct scheduler *scheduler;
+    char steps[8];
+};
+
+static void take_two_steps(void *argument)
+{
+    struct step_log *log = argument;
+    coroutine_enter_background(log->scheduler);
+    coroutine_pause(log->scheduler);
+    log->steps[strlen(log->steps)] = 'b';
+}
+
+static void serve_request(void *argument)
+{
+    struct step_log *log = argument;
+    log->steps[strlen(log->steps)] = 'r';
+}
+
+static void test_request_overtakes_the_background(void **state)
+{
+    struct step_log log = {scheduler_new(), ""};
+    (void)state;
+    for (int i = 0; i < 3; i++)
+        coroutine_start(log.scheduler, "background", take_two_steps, &log);
+    scheduler_run_slice(log.scheduler, is_over, NULL);
+    for (int i = 0; i < 2; i++) {
+        coroutine_start(log.scheduler, "request", serve_request, &log);
+        scheduler_run_slice(log.scheduler, is_over, NULL);
+    }
+    assert_true(scheduler_has_ready(log.scheduler));
+    scheduler_run(log.scheduler);
+    assert_string_equal(log.steps, "rbrbb");
+    scheduler_free(log.scheduler);
+}
+
 struct element {
     uint64_t key;
     UT_hash_handle hh;
@@ -162,6 +199,7 @@ int main(void)
         cmocka_unit_test(test_timer_fires_during_long_work),
         cmocka_unit_test(test_slice_is_counted_in_cpu_time),
         cmocka_unit_test(test_only_pauses_are_postponed),
+        cmocka_unit_test(test_request_overtakes_the_background),
         cmocka_unit_test(test_large_table_is_not_rehashed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

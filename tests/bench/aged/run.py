@@ -70,6 +70,9 @@ def main(mode: str, folder: str = "") -> int:
         possible = {Vm: (measures.vm,), Tight: ()}.get(kind, measures.ON_AGED_DISK)
         for size in reached:
             due = [part for part in possible if size <= parts.get(part.__name__, 0)]
+            if kind is Direct and measures.scans in due:  # on a settled volume, as natively; a new one is quicker
+                due.remove(measures.scans)
+                jobs.append((name, kind(size), [measures.first_snapshot, measures.scans]))
             if due:
                 jobs.append((name, kind(size), due if kind is Vm else [measures.first_snapshot, *due]))
         if name in stores and "rounds" in parts and mode == "native" and kind is not Vm:

@@ -32,8 +32,8 @@ enum {
     BATCH = 128,
     BLOCKS_SKIPPED_MAX = 32768, // from the lowest number that was skipped to the cursor
     // By one create. Space that was freed between the numbers of a batch was never asked for, and
-    // may be of any length.
-    NUMBERS_SKIPPED_MAX = 2 * BATCH,
+    // may be of any length. Less would not reach past the batches of other nodes in the group.
+    NUMBERS_SKIPPED_MAX = 4 * BATCH,
     BLOCKS_BACK_MAX = 1024, // that the cursor goes back without a new batch
 };
 

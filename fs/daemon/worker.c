@@ -307,7 +307,8 @@ static uint64_t cache_bytes(const struct mount_options *options)
     const uint64_t least = CACHE_BYTES_DEFAULT, most = 4ull << 30;
     uint64_t buffer_bytes = (uint64_t)(2 * lane_count(options) + 16) << 20;
     if (options->cache_bytes != 0)
-        return options->cache_bytes - MIN(buffer_bytes, options->cache_bytes / 2);
+        return MAX(options->cache_bytes - MIN(buffer_bytes, options->cache_bytes / 2),
+                   (uint64_t)MOUNT_CACHE_BYTES_MIN);
     uint64_t share = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE) / 16;
     return share < least ? least : share > most ? most : share;
 }

@@ -8,7 +8,7 @@ PURE += fs/check/passes/access_list.c fs/check/scrub/read_set.c
 PURE += $(addprefix fs/cluster/fencing/,heartbeat_block.c heartbeat_machine.c lease.c)
 PURE += $(addprefix fs/cluster/membership/,membership.c membership_echo.c membership_events.c \
     membership_facts.c membership_grace.c membership_install.c membership_merge.c \
-    membership_message.c membership_prepared.c membership_round.c membership_state.c \
+    membership_choice.c membership_message.c membership_prepared.c membership_round.c membership_state.c \
     membership_tasks.c membership_text.c membership_wishes.c)
 PURE += fs/data/written_ranges.c
 PURE += fs/export/export_format.c

@@ -124,6 +124,9 @@ static void replay(void *argument)
 static void start_replay(struct cluster *cluster, const struct membership_effect *effect)
 {
     const struct membership_node *node = &effect->node;
+    // A node that leaves has stopped waiting for replays. The next view names another recoverer.
+    if (cluster->is_closing && !SABOTAGE(cluster_orders_after_leave))
+        return;
     struct replay_job *job = malloc(sizeof(*job));
     CHECK(job != NULL);
     *job = (struct replay_job){cluster, *node};

@@ -30,9 +30,9 @@ enum { BODY_OFFSET = 48 };
 enum { MARK_REFUSED, MARK_VIEW = MEMBERSHIP_MESSAGE_TYPE_COUNT, MARK_DRAINED };
 
 static const char *const marks[] = {
-    "a refusal", "START",          "SYNC",   "ACK",       "FOUND", "JOIN",     "PROVED",   "SEEN",
-    "LEAVING",   "EXPEL",          "FENCED", "RECOVERED", "LINK",  "FEATURES", "STRANGER", "ECHO",
-    "a view",    "a guard's word", NULL,
+    "a refusal", "START",   "SYNC",   "ACK",    "FOUND",          "JOIN", "PROVED",
+    "SEEN",      "LEAVING", "EXPEL",  "FENCED", "RECOVERED",      "LINK", "FEATURES",
+    "STRANGER",  "ECHO",    "CHOICE", "a view", "a guard's word", NULL,
 };
 
 static const uint8_t volume_id[16] = "a volume to fuzz";

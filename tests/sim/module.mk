@@ -120,7 +120,8 @@ endif
 ifneq ($(SABOTAGE),)
 TEST_PROGRAMS += tests/sabotage-merge
 tests/sabotage-merge_SOURCES   := tests/sim/mutation/sabotage_merge.c tests/sim/mutation/sabotage_hunt.c \
-                                  tests/sim/mutation/sabotage_switch.c tests/sim/membership/merge_rivals.c
+                                  tests/sim/mutation/sabotage_switch.c tests/sim/membership/merge_rivals.c \
+                                  tests/sim/membership/view_rivals.c
 tests/sabotage-merge_LIBRARIES := fs/probe fs/cluster/membership fs/cluster/fencing fs/format dlm base
 endif
 

@@ -148,7 +148,7 @@ endef
 $(foreach test,$(FUSE_TESTS),$(eval $(call fuse_test,$(test))))
 
 UNIT_TESTS += tests/unit/test_membership_merge
-tests/unit/test_membership_merge_SOURCES   := tests/unit/fs/cluster/test_membership_merge.c tests/sim/membership/merge_rivals.c
+tests/unit/test_membership_merge_SOURCES   := tests/unit/fs/cluster/test_membership_merge.c tests/sim/membership/merge_rivals.c tests/sim/membership/view_rivals.c
 tests/unit/test_membership_merge_LIBRARIES := fs/probe fs/cluster/membership fs/cluster/fencing fs/format dlm base
 tests/unit/test_membership_merge_LDLIBS    := -lcmocka
 

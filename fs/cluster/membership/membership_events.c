@@ -87,7 +87,8 @@ static void on_delivered(struct membership *self, struct membership_process from
     bool is_current = result == 0 && self->has_ring &&
                       membership_ring_equal(message->ring, self->ring) &&
                       !membership_process_is_excluded(self, from);
-    if (is_current && message->type <= MEMBERSHIP_MESSAGE_ACK)
+    if (is_current &&
+        (message->type <= MEMBERSHIP_MESSAGE_ACK || message->type == MEMBERSHIP_MESSAGE_CHOICE))
         membership_round_deliver(self, from, message);
     else if (is_current && message->type == MEMBERSHIP_MESSAGE_ECHO)
         membership_echo_deliver(self, from);

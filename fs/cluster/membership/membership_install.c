@@ -107,9 +107,10 @@ static void take_standing(struct membership *self)
     }
 }
 
-static void install_prepared(struct membership *self)
+static void install_prepared(struct membership *self, bool is_complete)
 {
     struct membership_state *old = self->state;
+    membership_choice_record(self, is_complete);
     self->state = self->prepared;
     self->prepared = old;
     membership_prepared_forget(self);
@@ -126,7 +127,7 @@ static bool catch_up(struct membership *self, const struct membership_state *bas
 {
     bool is_new = !self->has_state || self->state->generation != base->generation;
     if (is_new && membership_prepared_find(self, base->generation))
-        install_prepared(self);
+        install_prepared(self, false);
     else if (is_new && membership_carries_state(self))
         return false;
     return true;
@@ -163,16 +164,6 @@ static void merge_all(struct membership *self, const struct membership_state *ba
     }
     tell_recovered(self, before);
     free(before);
-}
-
-static bool is_member_of(const struct membership_state *state, uint32_t node_id,
-                         uint64_t incarnation)
-{
-    for (uint32_t i = 0; i < state->view.member_count; i++)
-        if (state->view.members[i].node_id == node_id &&
-            state->view.members[i].incarnation == incarnation)
-            return true;
-    return false;
 }
 
 // If the ring breaks now, the joiner itself may be the only one that hears all ACKs: it takes its
@@ -234,9 +225,10 @@ void membership_syncs_complete(struct membership *self)
         membership_end(self, -ERROR_CLAIM_HELD, "another node acquired the volume first");
         return;
     }
+    if (membership_choice_expels(self, base))
+        return;
     if (!catch_up(self, base)) {
-        bool is_named = is_member_of(base, self->config.self.node_id, self->incarnation);
-        if (is_named) // this node has since installed another view that it had prepared
+        if (membership_state_has_member(base, self->config.self.node_id, self->incarnation))
             membership_end(self, -ERROR_VIEW_MISSED, "this node missed a membership change");
         else
             membership_end(self, -ERROR_NODE_EXPELLED, "the cluster continued without this node");
@@ -252,7 +244,8 @@ void membership_acks_complete(struct membership *self)
 {
     self->round.phase = ROUND_COMPLETE;
     if (self->is_prepared && self->prepared->generation != self->state->generation)
-        install_prepared(self);
+        install_prepared(self, true);
+    membership_choice_confirm(self);
     self->is_prepared = false;
     self->link_count = 0; // reports that still hold are sent again
     membership_grace_reset(self);

@@ -9,6 +9,7 @@
 //   membership_echo.c    the timeout of a round counts only while corosync delivers
 //   membership_install.c which state that is, and what it makes of this life
 //   membership_prepared.c  what was prepared in rings that broke
+//   membership_choice.c  which of two rival states goes on
 //   membership_facts.c   ordered facts on delivery
 //   membership_wishes.c  what this node wants to be known, until it is
 //   membership_state.c   the replicated state and what follows from it
@@ -28,6 +29,7 @@ struct membership_member_process { // of the CPG group
     bool has_synced;
     bool has_acked;
     struct membership_sync *sync; // what it said in this round; NULL: nothing yet
+    struct membership_choice choice;
 };
 
 enum membership_round_phase {
@@ -53,7 +55,7 @@ struct membership_wish {
     struct membership_node node;
     struct membership_process process; // EXPEL
     bool is_down;                      // LINK
-    bool is_request;                   // EXPEL: from an event, not from a timeout of the machine
+    bool is_request;                   // EXPEL: from an event, not from a round
     bool is_sent;
     char reason[MEMBERSHIP_REASON_BYTES];
 };
@@ -120,9 +122,10 @@ struct membership {
     struct membership_ring prepared_ring; // in which it was
     uint32_t unsure_count; // prepared in earlier rings: somebody may have installed them
     struct membership_state *unsure[MEMBERSHIP_UNSURE_MAX];
-    uint64_t changed_ns;           // when the state last changed here
-    uint64_t view_told;            // epoch of the last VIEW effect
-    struct membership_view *shown; // what membership_view_get answers
+    struct membership_choice choice; // by which `state` was installed
+    uint64_t changed_ns;             // when the state last changed here
+    uint64_t view_told;              // epoch of the last VIEW effect
+    struct membership_view *shown;   // what membership_view_get answers
 
     // this life
     enum membership_standing standing;
@@ -251,6 +254,17 @@ bool membership_prepared_knows(const struct membership *self, uint32_t node_id,
                                uint64_t incarnation);
 void membership_prepared_forget(struct membership *self);
 
+// --- membership_choice.c ---------------------------------------------------------------------
+
+// Call before `prepared` is installed. `is_complete`: this node has heard all ACKs for it.
+void membership_choice_record(struct membership *self, bool is_complete);
+// A round has completed.
+void membership_choice_confirm(struct membership *self);
+// Call before SYNC is sent.
+void membership_choice_send(struct membership *self);
+// Call after the last SYNC. True: `base` has a rival, and the round ends with an expulsion.
+bool membership_choice_expels(struct membership *self, const struct membership_state *base);
+
 // --- membership_facts.c ----------------------------------------------------------------------
 
 void membership_facts_deliver(struct membership *self, struct membership_process from,
@@ -262,7 +276,10 @@ uint64_t membership_links_deadline_ns(const struct membership *self);
 // --- membership_wishes.c ---------------------------------------------------------------------
 
 void membership_wish_add(struct membership *self, const struct membership_wish *wish);
+// Holds for the current ring only.
+void membership_wish_expel(struct membership *self, struct membership_process process,
+                           const char *reason);
 void membership_wishes_drive(struct membership *self);
 void membership_wishes_unsend(struct membership *self);
-// Forgets the expulsions that came from a timeout. In a new ring the timeout begins again.
+// Forgets the expulsions that came from a round. A new ring decides again.
 void membership_wishes_drop_timeouts(struct membership *self);

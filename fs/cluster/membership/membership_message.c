@@ -228,6 +228,10 @@ static void walk_body(struct walk *walk, struct membership_message *message)
         walk_u16(walk, &message->features.version);
         walk_u64(walk, &message->features.features);
         break;
+    case MEMBERSHIP_MESSAGE_CHOICE:
+        walk_u64(walk, &message->choice.dropped_generation);
+        walk_u64(walk, &message->choice.ring_sequence);
+        break;
     case MEMBERSHIP_MESSAGE_ECHO:
     case MEMBERSHIP_MESSAGE_TYPE_COUNT:
         break;
@@ -310,6 +314,7 @@ const char *membership_message_text(enum membership_message_type type)
         [MEMBERSHIP_MESSAGE_FEATURES] = "FEATURES",
         [MEMBERSHIP_MESSAGE_STRANGER] = "STRANGER",
         [MEMBERSHIP_MESSAGE_ECHO] = "ECHO",
+        [MEMBERSHIP_MESSAGE_CHOICE] = "CHOICE",
     };
     return type >= MEMBERSHIP_MESSAGE_START && type < MEMBERSHIP_MESSAGE_TYPE_COUNT ? names[type]
                                                                                     : "?";

@@ -32,6 +32,7 @@ enum membership_message_type {
     MEMBERSHIP_MESSAGE_FEATURES,
     MEMBERSHIP_MESSAGE_STRANGER, // a life on the LUN that nobody here knows
     MEMBERSHIP_MESSAGE_ECHO,     // for its sender: shows that the ring delivers
+    MEMBERSHIP_MESSAGE_CHOICE,   // precedes a SYNC: its sender has dropped prepared states
     MEMBERSHIP_MESSAGE_TYPE_COUNT,
 };
 
@@ -71,6 +72,12 @@ struct membership_sync {
     struct membership_state state;
 };
 
+// A node has installed one of several states that it had prepared (membership_choice.c).
+struct membership_choice {
+    uint64_t dropped_generation; // the highest of the others; 0: there was no choice
+    uint64_t ring_sequence;      // in which it chose, or last completed a round with its choice
+};
+
 struct membership_message {
     enum membership_message_type type;
     struct membership_ring ring;
@@ -81,6 +88,7 @@ struct membership_message {
             struct membership_process excluded[MEMBERSHIP_PROCESSES_MAX];
         } start;
         struct membership_sync sync;
+        struct membership_choice choice;
         uint64_t generation; // ACK
         struct {
             struct membership_member member;

@@ -13,7 +13,8 @@
 //
 // Forgetting P1 at P2 is what made n6 miss a view. If some n2 did hear all ACKs of P2 and is not in
 // ring 72, then n2 goes the way of all who are left behind: P1 goes on without it, it is dead in
-// the next view, and when it comes back it is not named and ends.
+// the next view, and when it comes back it is not named and ends. membership_choice.c covers an n2
+// that comes back before that view is installed.
 //
 // Within one ring nothing needs to be kept: what voids a round there does so at the same place of
 // the order for all. Whatever is installed settles all that was kept: P1 and P2 exclude each other.

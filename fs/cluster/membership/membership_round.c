@@ -12,7 +12,7 @@
 //
 // A cause in between voids the round. Whoever prepared a state that was installed elsewhere just
 // before the ring broke finds it as the base of a later round, and installs it first
-// (membership_prepared.c).
+// (membership_prepared.c, membership_choice.c).
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -174,6 +174,7 @@ static void deliver_start(struct membership *self, struct membership_process fro
     for (uint32_t i = 0; i < self->process_count; i++) {
         struct membership_member_process *process = &self->processes[i];
         process->has_synced = process->has_acked = false;
+        process->choice = (struct membership_choice){0};
         process->is_expected = !membership_process_is_excluded(self, process->id);
     }
 }
@@ -191,6 +192,7 @@ static void send_sync(struct membership *self)
     if (sync->has_state)
         sync->state = *self->state;
     self->round.has_sent_sync = true;
+    membership_choice_send(self);
     membership_send(self, &message);
 }
 
@@ -306,7 +308,9 @@ void membership_round_deliver(struct membership *self, struct membership_process
     }
     if (!process->is_expected || !is_of_this_round(self, message))
         return;
-    if (message->type == MEMBERSHIP_MESSAGE_SYNC)
+    if (message->type == MEMBERSHIP_MESSAGE_CHOICE)
+        process->choice = message->choice;
+    else if (message->type == MEMBERSHIP_MESSAGE_SYNC)
         deliver_sync(self, process, message);
     else
         deliver_ack(self, process, message);
@@ -337,9 +341,7 @@ uint64_t membership_round_deadline_ns(const struct membership *self)
 
 static void expel_process(struct membership *self, struct membership_process process)
 {
-    struct membership_wish wish = {.type = MEMBERSHIP_MESSAGE_EXPEL, .process = process};
-    snprintf(wish.reason, sizeof(wish.reason), "it does not respond to membership messages");
-    membership_wish_add(self, &wish);
+    membership_wish_expel(self, process, "it does not respond to membership messages");
 }
 
 void membership_round_tick(struct membership *self)

@@ -46,6 +46,13 @@ struct membership_dead *membership_state_dead(struct membership_state *state, ui
     return NULL;
 }
 
+bool membership_state_has_member(const struct membership_state *state, uint32_t node_id,
+                                 uint64_t incarnation)
+{
+    struct membership_state *found = (struct membership_state *)state; // only read
+    return membership_state_member(found, node_id, incarnation) != NULL;
+}
+
 bool membership_state_has_node(const struct membership_state *state, uint32_t node_id)
 {
     for (uint32_t i = 0; i < state->view.member_count; i++)

@@ -45,6 +45,8 @@ struct membership_joiner *membership_state_joiner(struct membership_state *state
                                                   uint64_t incarnation);
 struct membership_dead *membership_state_dead(struct membership_state *state, uint32_t node_id,
                                               uint64_t incarnation);
+bool membership_state_has_member(const struct membership_state *state, uint32_t node_id,
+                                 uint64_t incarnation);
 // Whether any life of the node stands in it.
 bool membership_state_has_node(const struct membership_state *state, uint32_t node_id);
 bool membership_state_was_recovered(const struct membership_state *state, uint32_t node_id,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What this node wants everybody to know: said in each round, and again after each ring that broke,
 // until the state shows it.
+#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -25,6 +26,14 @@ void membership_wish_add(struct membership *self, const struct membership_wish *
     }
     CHECK(self->wish_count < MEMBERSHIP_WISHES_MAX);
     self->wishes[self->wish_count++] = *wish;
+}
+
+void membership_wish_expel(struct membership *self, struct membership_process process,
+                           const char *reason)
+{
+    struct membership_wish wish = {.type = MEMBERSHIP_MESSAGE_EXPEL, .process = process};
+    snprintf(wish.reason, sizeof(wish.reason), "%s", reason);
+    membership_wish_add(self, &wish);
 }
 
 void membership_wishes_unsend(struct membership *self)

@@ -99,6 +99,8 @@ void life_simple_event(struct sim_life *life, enum membership_event_type type)
 static void begin_replay(struct sim_life *life, struct membership_node node)
 {
     struct sim *sim = life->sim;
+    if (life->is_leaving) // as start_replay in fs/cluster/cluster_recovery.c
+        return;
     check_replay_begins(life, &node);
     CHECK(life->replay_count < SIM_LIVES_MAX / 4);
     struct sim_replay *replay = &life->replays[life->replay_count++];

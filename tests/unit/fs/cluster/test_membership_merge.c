@@ -11,6 +11,7 @@
 
 #include "fs/cluster/membership/membership_state.h"
 #include "tests/sim/membership/merge_rivals.h"
+#include "tests/sim/membership/view_rivals.h"
 
 enum { GENERATION = 7, SLOTS = 6 };
 
@@ -180,6 +181,16 @@ static void test_rings_that_break_at_random(void **state)
     }
 }
 
+static void test_rival_views(void **state)
+{
+    char failure[VIEW_RIVALS_FAILURE_BYTES];
+    (void)state;
+    for (uint64_t seed = 1; seed <= 2000; seed++) {
+        if (view_rivals_run(seed, failure))
+            fail_msg("seed %llu: %s", (unsigned long long)seed, failure);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -191,6 +202,7 @@ int main(void)
         cmocka_unit_test(test_without_a_free_slot_the_other_one_asks_again),
         cmocka_unit_test(test_old_offers_do_not_count),
         cmocka_unit_test(test_rings_that_break_at_random),
+        cmocka_unit_test(test_rival_views),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

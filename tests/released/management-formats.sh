@@ -30,8 +30,8 @@ read_level_3_vms() {
 }
 
 # These run the real lunvm, because the mock would tell QEMU of a KVM that the host may lack.
-qemu_memory() {
-    on n1 sh -c 'find -L "/proc/$(pgrep -f "^[^ ]*qemu-system")/fd" -maxdepth 1 -type f -size 65536k -print -quit'
+qemu_memory() { # the QEMU of the last run may not be reaped yet
+    on n1 sh -c 'find "/proc/$(pgrep --newest "^qemu-system")/fd" -lname "*memory-backend-memfd*" -print -quit'
 }
 qemu_memory_is_kept() { on n1 cmp -n 256K "$WORK/qemu-memory" "$(qemu_memory)" 0 20M; }
 

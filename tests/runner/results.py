@@ -72,9 +72,10 @@ def judge(part, log, status, allowed_skips):
 
 
 def excerpt(log):
-    """The lines before each failure, and the end of the log."""
+    """The lines around each failure and after the last result, without those of the tests that passed."""
     lines = log.splitlines()
-    failed = [number for number, line in enumerate(lines) if line.startswith("not ok ")]
-    wanted = sorted({before for number in failed for before in range(max(number - 15, 0), number + 1)})[:120]
-    wanted = sorted({*wanted, *range(max(len(lines) - 15, 0), len(lines))})
+    ends = [-1, *(number for number, line in enumerate(lines) if line.startswith(("ok ", "not ok ", "skip "))), len(lines)]
+    wanted = sorted({number for before, at, after in zip(ends, ends[1:], ends[2:]) if lines[at].startswith("not ok ")
+                     for number in range(max(before + 1, at - 15), min(after, at + 3))})[:120]
+    wanted = sorted({*wanted, *range(ends[-2] + 1, len(lines))[-15:]})
     return "\n".join(f"    {number + 1}: {lines[number][:400]}" for number in wanted)

@@ -43,8 +43,13 @@ static bool can_admit(struct journal *journal, uint32_t credits)
 {
     if (journal->is_draining)
         return false;
-    if (!is_room_in_transaction(journal, credits)) {
+    if (!is_room_in_transaction(journal, credits) ||
+        journal->running->block_count > journal->dirty_blocks_max / 2) {
         journal_commit_request(journal);
+        return false;
+    }
+    if (journal->dirty_count > journal->dirty_blocks_max) {
+        journal_checkpoint_request(journal, journal->ring.head);
         return false;
     }
     if (is_room_in_log(journal, credits))

@@ -51,6 +51,8 @@ static void keep_log_half_empty(struct journal *journal)
     const struct journal_ring *ring = &journal->ring;
     if (journal_ring_used(ring) > ring->block_count / 2)
         journal_checkpoint_request(journal, ring->head - ring->block_count / 4);
+    if (journal->dirty_count > journal->dirty_blocks_max / 2)
+        journal_checkpoint_request(journal, ring->head);
     journal_checkpoint_timer_arm(journal);
 }
 

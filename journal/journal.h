@@ -74,6 +74,8 @@ struct journal_config {
     uint8_t format_id[16];
     uint64_t commit_interval_ns;     // oldest change to commit; 0: 5 s
     uint64_t checkpoint_interval_ns; // commit to write-back at leisure; 0: 10 s
+    uint32_t
+        dirty_blocks_max; // above it, handles wait for the checkpoint; 0: as many as the log has
     bool provisions; // journal_open writes the whole ring once, so that a thin LUN allocates it
 };
 

@@ -60,6 +60,10 @@ static void init_sizes(struct journal *journal)
     uint32_t blocks = journal->ring.block_count;
     journal->credits_max = lesser(blocks / 8, TRANSACTION_BLOCKS_MAX / 2);
     journal->transaction_blocks_max = lesser(blocks / 4, TRANSACTION_BLOCKS_MAX);
+    journal->dirty_blocks_max =
+        journal->config.dirty_blocks_max != 0 ? journal->config.dirty_blocks_max : UINT32_MAX;
+    journal->commit_blocks =
+        lesser(journal->transaction_blocks_max / 2, journal->dirty_blocks_max / 4 + 1);
 }
 
 static void init_lists(struct journal *journal)

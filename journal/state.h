@@ -122,6 +122,8 @@ struct journal {
     struct journal_barrier barrier;
     uint32_t credits_max;
     uint32_t transaction_blocks_max;
+    uint32_t commit_blocks; // a transaction of this size is committed at once
+    uint32_t dirty_blocks_max;
 
     // The log. `next_*` belong to the next record.
     struct journal_transaction_list log; // records between tail and head, oldest first

@@ -308,7 +308,7 @@ void journal_transaction_end(struct journal_handle *handle)
     if (handle->needs_data_flush)
         transaction->data_flush = journal_barrier_ticket(&journal->barrier);
     arm_commit_timer(journal);
-    if (transaction->block_count + transaction->revoke_count >= journal->transaction_blocks_max / 2)
+    if (transaction->block_count + transaction->revoke_count >= journal->commit_blocks)
         journal_commit_request(journal);
     close_handle(handle);
 }

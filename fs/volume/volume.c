@@ -72,6 +72,18 @@ void volume_free(struct volume *volume)
     free(volume);
 }
 
+// The cache cannot evict dirty blocks, so they get half of it.
+static uint32_t dirty_blocks_max(const struct volume *volume)
+{
+    enum {
+        BLOCKS_MIN = 1024
+    }; // fewer would make each checkpoint too small to be worth its flushes
+    uint64_t blocks = volume->options.cache_bytes / 2 / BLOCK_BYTES;
+    if (blocks == 0 || blocks >= volume->geometry.journal_block_count)
+        return 0;
+    return blocks < BLOCKS_MIN ? BLOCKS_MIN : (uint32_t)blocks;
+}
+
 void volume_journal_config(struct volume *volume, uint32_t slot, struct journal_config *config)
 {
     *config = (struct journal_config){
@@ -84,6 +96,7 @@ void volume_journal_config(struct volume *volume, uint32_t slot, struct journal_
         .start_block = geometry_journal_block(&volume->geometry, slot),
         .block_count = volume->geometry.journal_block_count,
         .slot = slot,
+        .dirty_blocks_max = dirty_blocks_max(volume),
     };
     for (int i = 0; i < 16; i++)
         config->format_id[i] = volume->geometry.format_id[i];

@@ -81,6 +81,7 @@ struct journal_config sim_journal_config(struct sim *sim, uint32_t slot,
         .format_id = "simulated",
         .commit_interval_ns = sim->commit_interval_ns,
         .checkpoint_interval_ns = sim->checkpoint_interval_ns,
+        .dirty_blocks_max = sim->dirty_blocks_max,
     };
 }
 
@@ -195,6 +196,7 @@ static void init(struct sim *sim, uint64_t seed, const struct sim_options *optio
     *sim = (struct sim){.options = *options, .next_serial = 1};
     world_init(&sim->world, seed, options->scheduler);
     draw_shape(sim);
+    sim->dirty_blocks_max = seed % 4 == 0 ? 1 + (uint32_t)(seed / 4 % 16) : 0;
     sim->disk = make_disk(sim);
     sim->callbacks = test_block_callbacks;
     sim->callbacks.failed = journal_failed;

@@ -162,6 +162,7 @@ struct sim {
     uint64_t lock_clocks[LOCKS_MAX]; // as lock messages carry it
     struct wait_queue locks_changed;
     uint64_t commit_interval_ns, checkpoint_interval_ns, think_ns_max;
+    uint32_t dirty_blocks_max;
     uint32_t space_percent;            // operations that allocate or free
     bool has_affinity;                 // each node mostly works on an object of its own
     uint32_t sync_percent;             // that sync

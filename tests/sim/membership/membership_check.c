@@ -308,7 +308,8 @@ void check_pause(struct sim_life *life, const struct membership_view *view)
 {
     struct sim *sim = life->sim;
     struct membership_node self = {life->process.node_id, life->slot, life->incarnation};
-    for (uint32_t i = 0; life->has_io && !life->runs && i < view->dead_count; i++) {
+    bool is_suspended = life->has_io && !life->runs && !life->has_ended;
+    for (uint32_t i = 0; is_suspended && i < view->dead_count; i++) {
         const struct sim_life *dead =
             sim_life_of(sim, view->dead[i].node_id, view->dead[i].incarnation);
         const struct sim_epoch *last =

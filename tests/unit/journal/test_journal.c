@@ -588,6 +588,24 @@ static void body_change_during_write_back(struct fixture *fixture)
     wide_free(&wide);
 }
 
+// The log has room for all of these blocks, but the cache has not.
+static void body_dirty_blocks_are_limited(struct fixture *fixture)
+{
+    enum { LIMIT = 64, STEP = 10 };
+    struct wide wide = wide_new();
+    fixture->config.dirty_blocks_max = LIMIT;
+    open_new(fixture);
+    for (uint32_t first = 0; first < 600; first += STEP) {
+        wide_change(fixture, &wide, first, STEP, 1);
+        uint32_t busy = 0;
+        for (uint32_t i = 0; i < first; i++)
+            busy += journal_block_is_busy(&wide.blocks[i]);
+        assert_in_range(busy, 0, LIMIT + 2 * (LIMIT / 2 + STEP)); // with two transactions
+    }
+    close_clean(fixture);
+    wide_free(&wide);
+}
+
 // --- locks ---------------------------------------------------------------------------------------
 
 static void body_write_back_then_retire(struct fixture *fixture)
@@ -886,6 +904,7 @@ JOURNAL_TEST(image_is_no_block, 256)
 JOURNAL_TEST(retires_wait_for_room, 32)
 JOURNAL_TEST(on_durable_alone, 64)
 JOURNAL_TEST(change_during_write_back, 16384)
+JOURNAL_TEST(dirty_blocks_are_limited, 16384)
 JOURNAL_TEST(write_error, 256)
 JOURNAL_TEST(flush_error, 256)
 JOURNAL_TEST(status_text, 64)
@@ -918,6 +937,7 @@ int main(void)
         cmocka_unit_test(retires_wait_for_room),
         cmocka_unit_test(on_durable_alone),
         cmocka_unit_test(change_during_write_back),
+        cmocka_unit_test(dirty_blocks_are_limited),
         cmocka_unit_test(write_error),
         cmocka_unit_test(flush_error),
         cmocka_unit_test(status_text),

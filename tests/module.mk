@@ -139,6 +139,7 @@ bench: test-packages
 	@BUILD=$(BUILD) tests/bench/shares
 	@BUILD=$(BUILD) tests/bench/block
 	@BUILD=$(BUILD) tests/bench/block direct
+	@BUILD=$(BUILD) tests/bench/counted
 	@BUILD=$(BUILD) tests/bench/direct-scale
 	@BUILD=$(BUILD) tests/bench/growth
 	@BUILD=$(BUILD) tests/bench/ageing

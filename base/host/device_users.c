@@ -4,6 +4,9 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -67,6 +70,7 @@ static bool describe(const struct device_query *query, const char *descriptor,
         return false;
     unsigned long flags = strtoul(skip_words(line, 1), NULL, 8);
     user->is_writable = (flags & O_ACCMODE) != O_RDONLY;
+    user->is_cached = (flags & O_DIRECT) == 0;
     user->has_lock = has_lock_on(text, query->lock_byte);
     return (flags & O_PATH) == 0 && read_start(&user->process);
 }
@@ -81,11 +85,13 @@ static void visit_process(const struct device_query *query, pid_t pid, device_us
         return;
     for (const struct dirent *entry; (entry = readdir(descriptors)) != NULL;) {
         struct statx found;
-        if (statx(dirfd(descriptors), entry->d_name, AT_STATX_DONT_SYNC, 0, &found) != 0 ||
+        if (statx(dirfd(descriptors), entry->d_name, AT_STATX_DONT_SYNC, STATX_INO, &found) != 0 ||
             (found.stx_mode & S_IFMT) != query->type)
             continue;
         struct device_user user = {.process.pid = pid,
-                                   .device = makedev(found.stx_rdev_major, found.stx_rdev_minor)};
+                                   .device = makedev(found.stx_rdev_major, found.stx_rdev_minor),
+                                   .node_system = makedev(found.stx_dev_major, found.stx_dev_minor),
+                                   .node_inode = found.stx_ino};
         if ((query->device == 0 || query->device == user.device) &&
             describe(query, entry->d_name, &user))
             visit(context, &user);
@@ -109,4 +115,48 @@ int device_users_visit(const struct device_query *query, device_user_visit *visi
     }
     closedir(processes);
     return 0;
+}
+
+// --- users that are no processes -----------------------------------------------------------------
+
+static bool is_mounted(dev_t device)
+{
+    CLEANUP_FREE char *line = NULL;
+    size_t capacity = 0;
+    bool is_found = false;
+    TEXT(number, 32);
+    text_add(&number, "%u:%u ", major(device), minor(device));
+    FILE *mounts = fopen("/proc/self/mountinfo", "re");
+    if (mounts == NULL)
+        return false;
+    while (!is_found && getline(&line, &capacity, mounts) > 0)
+        is_found = strncmp(skip_words(line, 2), number.bytes, number.length) == 0;
+    (void)fclose(mounts);
+    return is_found;
+}
+
+// Only paths in /dev are looked up, because another one may be on a mount that does not answer.
+static bool backs_loop(const char *attribute, dev_t device)
+{
+    char path[PROC_FILE_BYTES];
+    struct stat found;
+    if (!read_text(attribute, path))
+        return false;
+    path[strcspn(path, "\n")] = '\0';
+    return strncmp(path, "/dev/", strlen("/dev/")) == 0 && stat(path, &found) == 0 &&
+           S_ISBLK(found.st_mode) && found.st_rdev == device;
+}
+
+bool device_is_held(dev_t device)
+{
+    glob_t holders = {.gl_pathc = 0}, loops = {.gl_pathc = 0};
+    TEXT(pattern, PROC_PATH_BYTES);
+    text_add(&pattern, "/sys/dev/block/%u:%u/holders/*", major(device), minor(device));
+    bool is_held = glob(pattern.bytes, 0, NULL, &holders) == 0 || is_mounted(device);
+    glob("/sys/block/loop*/loop/backing_file", 0, NULL, &loops);
+    for (size_t i = 0; i < loops.gl_pathc && !is_held; i++)
+        is_held = backs_loop(loops.gl_pathv[i], device);
+    globfree(&holders);
+    globfree(&loops);
+    return is_held;
 }

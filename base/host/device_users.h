@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Which processes have a device open, according to /proc. Other users' processes need root.
+// Who has a device open, according to /proc and /sys. Other users' processes need root.
 //
 // F_OFD_GETLK cannot replace this: a lock belongs to a device node, and libvirt gives each QEMU
 // its own nodes in a private /dev.
@@ -19,8 +19,10 @@ struct process_identity {
 struct device_user {
     struct process_identity process;
     dev_t device;
-    bool is_writable;
-    bool has_lock; // an OFD lock covers the query's `lock_byte`
+    dev_t node_system; // with the next member, the device node that was opened
+    ino_t node_inode;
+    bool is_writable, is_cached; // the latter: without O_DIRECT
+    bool has_lock;               // an OFD lock covers the query's `lock_byte`
 };
 
 struct device_query {
@@ -34,6 +36,10 @@ typedef void device_user_visit(void *context, const struct device_user *user);
 
 // Never waits for a file system's server. 0, or -errno if /proc cannot be listed.
 int device_users_visit(const struct device_query *query, device_user_visit *visit, void *context);
+
+// Whether the block device is mounted in this mount namespace, or another device is built on it.
+// This does not open it.
+bool device_is_held(dev_t device);
 
 static inline bool process_is_same(const struct process_identity *a,
                                    const struct process_identity *b)

@@ -35,6 +35,7 @@ static void add_export(struct json_object *row, const struct export_status *stat
             json_add_text(row, "not_direct_reason", status->direct_obstacle);
         json_add_number(row, "direct_reads", status->direct_reads);
         json_add_number(row, "direct_writes", status->direct_writes);
+        json_add_number(row, "direct_flushes", status->direct_flushes);
     }
     json_add_number(row, "waiting_for_space", status->waiting_count);
     json_add_number(row, "waiting_since", status->waiting_since_s);

@@ -36,6 +36,7 @@
 #include "fs/fuse/fuse_state.h"
 #include "fs/guard/guard.h"
 #include "fs/probe/fence_outlook.h"
+#include "fs/probe/lun_stack.h"
 #include "fs/probe/volume_probe.h"
 #include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/log_daemon.h"
@@ -50,6 +51,7 @@ struct invocation {
     bool foreground;
     const char *what, *where; // as given
     char *device, *directory; // absolute
+    dev_t device_number;      // by which a renamed device is found; 0: it is a file
     struct geometry geometry;
     struct device_timeouts timeouts;
     char layers[300]; // of the device: where its timeouts come from
@@ -388,6 +390,9 @@ static bool check_again(struct invocation *invocation, struct text *why)
 static int run_guard(void *context, const struct supervision *supervision, int parent, int lock)
 {
     struct invocation *invocation = context;
+    static char device[PATH_MAX]; // this is a process of its own
+    lun_stack_follow(invocation->device_number, invocation->device, device);
+    invocation->device = device;
     sigset_t none;
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
@@ -411,6 +416,7 @@ static int supervise(struct invocation *invocation, int parent)
     return supervisor_run(&(struct supervisor_config){
         .options = &invocation->options,
         .device = invocation->device,
+        .device_number = invocation->device_number,
         .directory = invocation->directory,
         .program = program,
         .is_foreground = invocation->foreground,
@@ -447,6 +453,7 @@ static int run_holding_luns(struct invocation *invocation, int parent)
 static int run_daemon(struct invocation *invocation, int parent)
 {
     const struct mount_options *options = &invocation->options;
+    invocation->device_number = lun_stack_number(invocation->device);
     invocation->log =
         log_daemon_new(invocation->directory, open_log_target(invocation), options->debug);
     if (invocation->log == NULL)
@@ -477,7 +484,7 @@ static int serve(struct invocation *invocation, int run_lock)
     return run_daemon(invocation, invocation->foreground ? -1 : go_to_background(invocation));
 }
 
-// After `lunfs restart`. Neither path is looked at: the mount has no worker, and the LUN may be
+// After `lunfs restart`. Neither path is opened: the mount has no worker, and the LUN may be
 // stalled.
 static int take_over(struct invocation *invocation)
 {

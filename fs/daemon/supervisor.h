@@ -14,6 +14,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 struct log;
 struct mount_options;
@@ -35,6 +36,7 @@ enum { SUPERVISOR_HANDOVER_VERSION = 2, SUPERVISOR_HANDOVER_DIRECT = 3 };
 struct supervisor_config {
     struct mount_options *options;  // what a remount changed is put here for the next incarnation
     const char *device, *directory; // absolute
+    dev_t device_number;            // for lun_stack_follow
     const char *program;            // the path of lunfsd, for a restart
     bool is_foreground;
     struct log *log;

@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "fs/export/export_state.h"
 #include "fs/fuse/fuse_state.h"
+#include "fs/probe/lun_stack.h"
 #include "fs/protocol/mount_options.h"
 #include "fs/protocol/startup.h"
 
@@ -33,16 +34,17 @@ static void set_flags(const struct supervisor_handover *handover, int flags)
 int supervisor_restart(const struct supervisor_config *config,
                        const struct supervisor_handover *handover)
 {
-    char number[16];
+    char number[16], device[PATH_MAX];
     TEXT(options, 4096);
     CLEANUP_CLOSE int descriptor = memfd_create("lunfs handover", 0);
     if (descriptor < 0 || write(descriptor, handover, sizeof(*handover)) < 0)
         return -errno;
     snprintf(number, sizeof(number), "%s%d", config->is_foreground ? "-fR" : "-R", descriptor);
     mount_options_to_text(config->options, &options);
+    lun_stack_follow(config->device_number, config->device, device);
     set_flags(handover, 0);
-    execl(config->program, "lunfsd", number, "-o", options.bytes, "--", config->device,
-          config->directory, (char *)NULL);
+    execl(config->program, "lunfsd", number, "-o", options.bytes, "--", device, config->directory,
+          (char *)NULL);
     int error = errno;
     set_flags(handover, FD_CLOEXEC);
     return -error;

@@ -50,4 +50,5 @@ extern const struct check versions_checks[];
 extern const struct check libvirt_checks[];
 extern const struct check space_checks[];
 extern const struct check exports_checks[];
+extern const struct check module_checks[];
 extern const struct check boot_checks[];

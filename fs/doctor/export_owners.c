@@ -2,6 +2,7 @@
 #include "fs/doctor/export_owners.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/host/clock.h"
 #include "base/host/paths.h"
@@ -83,7 +84,8 @@ static const char *judge(struct json_object *disk, struct json_object *answers)
 {
     for (unsigned i = 0; i < json_count(answers, "nodes"); i++) {
         struct json_object *node = json_element(answers, "nodes", i);
-        if (json_number(node, "node_id") != json_number(disk, "node_id"))
+        // A local mount lists itself without an id, and owns disks as node 1.
+        if (MAX(json_number(node, "node_id"), 1) != json_number(disk, "node_id"))
             continue;
         json_add_text(disk, "node", json_text(node, "node"));
         if (strcmp(json_text(node, "state"), "fenced") == 0)

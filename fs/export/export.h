@@ -143,7 +143,7 @@ struct export_status {
     uint64_t lane_reads, lane_writes, lane_read_bytes, lane_write_bytes, lane_errors;
     uint64_t core_requests;
     // Of a block export. The first two are also counted in those of the lanes.
-    uint64_t direct_reads, direct_writes;
+    uint64_t direct_reads, direct_writes, direct_flushes;
     const char *direct_obstacle; // why it is not on the direct path; NULL: it is
     bool can_resize;
     unsigned waiting_count;   // requests that wait for space

@@ -27,13 +27,15 @@
 static_assert((int)EXPORT_LANES_MAX == (int)UBLK_RINGS_MAX, "each I/O thread has a ring");
 static_assert((int)EXPORT_LINK_BYTES == (int)BLOCKDEV_LINK_BYTES, "the helper gets the whole link");
 
+enum { MISSED_COUNT_MAX = 1000 };
+
 struct export_block {
     struct blockdev_host host; // first
     struct export *export;
     struct blockdev_server *server;
     struct lock_watcher watcher;
     struct pass_routes routes;
-    bool is_resumed, is_served, has_ended;
+    bool is_resumed, is_served, has_ended, has_had_routes;
     struct blockdev_report start; // its result is -EINPROGRESS until the server has reported
     int resize_result;
     struct environment_post ended_post; // sets `has_ended`, for a device beside a socket
@@ -195,6 +197,19 @@ static bool has_file_as_lun(const struct lun_map *luns)
     return false;
 }
 
+// A file's grant has one holder (rule 64). A device that has the routes keeps them until it is
+// freed.
+static bool has_other_holder(const struct export *export)
+{
+    const struct export *other;
+    LIST_FOREACH (other, &export->exports->all, link) {
+        if (other != export && other->options.inode == export->options.inode &&
+            other->block != NULL && other->block->has_had_routes)
+            return true;
+    }
+    return false;
+}
+
 static const char *find_lasting_obstacle(const struct export *export)
 {
     const struct export_options *options = &export->options;
@@ -204,12 +219,16 @@ static const char *find_lasting_obstacle(const struct export *export)
         return "the module lunfs_direct was not loaded when it was created";
     if (options->requests_per_s != 0 || options->bytes_per_s != 0)
         return "it has a limit";
+    if (export->options.is_read_only && has_other_holder(export))
+        return "another export of the file is on it";
     return share_pace_is_on(&export->served.disk.pace) ? "I/O control is on" : NULL;
 }
 
 void export_block_review_routes(struct export *export)
 {
-    pass_routes_set_off(&export->block->routes, find_lasting_obstacle(export) != NULL);
+    bool is_off = find_lasting_obstacle(export) != NULL;
+    export->block->has_had_routes |= !is_off;
+    pass_routes_set_off(&export->block->routes, is_off);
 }
 
 void export_block_status(const struct export *export, struct export_status *status)
@@ -217,6 +236,7 @@ void export_block_status(const struct export *export, struct export_status *stat
     const struct lane_volume *volume = &export->exports->lane_volume;
     status->direct_reads = atomic_load(&export->block->routes.reads);
     status->direct_writes = atomic_load(&export->block->routes.writes);
+    status->direct_flushes = atomic_load(&export->block->routes.flushes);
     status->can_resize = export->block->start.can_resize;
     status->direct_obstacle = find_lasting_obstacle(export);
     if (status->direct_obstacle == NULL && volume->writes != NULL &&
@@ -224,6 +244,12 @@ void export_block_status(const struct export *export, struct export_status *stat
         status->direct_obstacle = "a LUN is being removed or replaced";
     if (status->direct_obstacle == NULL && has_file_as_lun(volume->luns))
         status->direct_obstacle = "a LUN of the volume is a file";
+    if (status->direct_obstacle == NULL && atomic_load(&export->served.disk.is_standby) &&
+        !export->options.has_no_image_lock)
+        status->direct_obstacle = "it is in standby";
+    if (status->direct_obstacle == NULL &&
+        atomic_load(&export->block->routes.missed_count) >= MISSED_COUNT_MAX)
+        status->direct_obstacle = "its last 1,000 reads and writes have all passed the daemon";
 }
 
 // --- life ----------------------------------------------------------------------------------------

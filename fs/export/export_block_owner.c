@@ -76,6 +76,14 @@ int export_block_owner_handle(struct export *export, const struct blockdev_repor
         export->options.writer = report->writer.process;
         export->options.writer_uses_locks = report->writer.uses_locks;
         return export_state_save(export->exports->run_id, &export->options, &export->claim);
+    case BLOCKDEV_RIVAL_REFUSED:
+        log_error(
+            export->exports->volume->log, 0,
+            "export %s: the writes of process %d fail, because process %d has locked %s through "
+            "another device node: stop one of the two",
+            export->options.block, report->writer.process.pid, export->options.writer.pid,
+            export->options.file);
+        return 0;
     case BLOCKDEV_TAKE_DISK:
         return take_disk(export, report->is_final);
     case BLOCKDEV_OFFER_DISK:

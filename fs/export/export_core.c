@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "fs/export/export_errand.h"
 #include "fs/export/export_image.h"
 #include "fs/lanes/pass.h"
 #include "fs/operations/operation.h"
@@ -34,12 +35,13 @@ static int pass_gate(const struct export_core *core, struct lane_wait *wait)
     }
 }
 
-static int64_t run(const struct export_core *core, const struct export_request *request)
+static int64_t run(const struct export_core *core, struct export_request *request)
 {
     const struct virtio_block_request *block = &request->block;
     uint64_t offset = block->offset + request->done;
     int punch = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
     int zero = block->may_unmap ? punch : FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE;
+    struct export_data data;
     if (core->image != NULL)
         return export_image_run(core->image, request);
     switch (block->kind) {
@@ -47,8 +49,9 @@ static int64_t run(const struct export_core *core, const struct export_request *
         return operation_read(core->volume, core->file, offset, request->buffer,
                               request->step_bytes);
     case VIRTIO_BLOCK_WRITE:
-        return operation_write(core->volume, core->file, offset, request->buffer,
-                               request->step_bytes);
+        return operation_write_from(core->volume, core->file, offset, request->buffer,
+                                    export_data_init(&data, request, core->volume),
+                                    request->step_bytes);
     case VIRTIO_BLOCK_FLUSH:
         return operation_sync_file(core->volume, core->file, true);
     case VIRTIO_BLOCK_DISCARD:
@@ -77,7 +80,7 @@ static int settle(const struct export_core *core, const struct export_request *r
     return result != 0 ? result : operation_settle_file(core->volume, core->file);
 }
 
-static int64_t run_and_settle(const struct export_core *core, const struct export_request *request)
+static int64_t run_and_settle(const struct export_core *core, struct export_request *request)
 {
     int64_t result = run(core, request);
     int settled = result >= 0 ? settle(core, request) : 0;
@@ -93,7 +96,7 @@ bool export_core_is_settled(const struct export_disk *disk)
 
 // --- space ---------------------------------------------------------------------------------------
 
-static int64_t run_once(struct export_core *core, const struct export_request *request)
+static int64_t run_once(struct export_core *core, struct export_request *request)
 {
     uint64_t mark = operation_reclaim_mark(core->volume);
     int64_t result = run_and_settle(core, request);
@@ -108,7 +111,7 @@ void export_core_tell_space(const struct export_request *request)
     const struct export_space *space = &request->disk->space;
     unsigned others = atomic_load(&space->waiting_count) - request->is_waiting;
     if (export_space_is_missing(request->result)) {
-        if (atomic_load(&space->is_waited_for) && !atomic_exchange(&core->is_short, true))
+        if (export_space_is_awaited(request) && !atomic_exchange(&core->is_short, true))
             log_line(core->volume->log, LOG_LEVEL_ERROR, ERROR_DISK_WAITS,
                      "%s: the VM is waiting for space (%s): delete files, grow the volume or raise "
                      "the quota",
@@ -129,7 +132,7 @@ static void run_with_space(struct export_core *core, struct export_request *requ
     if (request->is_waiting && export_space_is_missing(request->result) &&
         operation_statfs(core->volume, &space) == 0 &&
         space.f_bavail <= request->refused_free_blocks && now_ns < request->refused_until_ns &&
-        atomic_load(&request->disk->space.is_waited_for))
+        export_space_is_awaited(request))
         return;
     request->result = run_once(core, request);
     request->refused_free_blocks = space.f_bavail;
@@ -147,6 +150,10 @@ static void serve(void *argument)
     int gate = pass_gate(core, request->wait);
     if (gate == 0) {
         run_with_space(core, request);
+        if (request->routes != NULL && request->result >= 0)
+            operation_route_hole(core->volume, core->file, request->block.offset, request->routes);
+        atomic_store(&request->disk->takes_errands,
+                     core->image == NULL && !core->volume->device->has_volatile_cache);
         gate = pass_gate(core, request->wait);
     }
     if (gate != 0)

@@ -13,7 +13,7 @@
 #include "base/sabotage.h"
 #include "fs/allocator/allocator.h"
 #include "fs/data/block_exchange.h"
-#include "fs/data/data_io.h"
+#include "fs/data/data_source.h"
 #include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
 #include "fs/files/inode_table_private.h"
@@ -172,7 +172,7 @@ static int choose_parts(struct copy *copy, struct open_inode *open, unsigned cou
     uint64_t block = patch->offset / BLOCK_BYTES, first = unit_of(block);
     uint64_t end = unit_of((patch->offset + patch->length - 1) / BLOCK_BYTES) + COPY_UNIT_BLOCKS;
     struct extent run;
-    end = MIN(end, first + COPY_BLOCKS_MAX);
+    end = MIN(end + patch->ahead_blocks, first + COPY_BLOCKS_MAX);
     copy->part_count = 0;
     for (uint64_t at = first; at < end; at = extent_end(&run)) {
         int result = file_map_lookup(copy->inode, open, at, &run);
@@ -298,7 +298,9 @@ static void apply_patch(struct copy *copy, uint64_t *end)
 
 static int write_copy(struct copy *copy, uint64_t size, uint64_t *end)
 {
-    int result = read_old(copy);
+    int result = data_source_load(copy->patch->source);
+    if (result == 0)
+        result = read_old(copy);
     if (result != 0)
         return result;
     zero_behind(copy, size);
@@ -462,7 +464,7 @@ int copy_on_write_transfer(struct open_inode *open, struct copy *copy, uint64_t 
     int result;
     if (is_replaced_by_patch(copy)) {
         *end = copy->end_block * BLOCK_BYTES;
-        result = data_io_write(copy->volume, &piece, 1);
+        result = data_source_write(copy->patch->source, copy->volume, &piece, 1);
     } else {
         piece.buffer = copy->buffer = block_buffer_new(copy->spare.block_count * BLOCK_BYTES);
         result = write_copy(copy, FORMAT_FILE_BYTES_MAX, end);

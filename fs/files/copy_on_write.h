@@ -16,6 +16,7 @@
 #include "fs/allocator/allocator.h"
 #include "fs/structures/extent_map.h"
 
+struct data_source;
 struct open_inode;
 struct volume;
 
@@ -34,8 +35,10 @@ int copy_on_write_claim(struct inode *inode, struct open_inode *open, struct ext
 struct copy_patch {
     uint64_t offset; // in a shared extent, or in a gap that is filled
     uint64_t length;
-    const uint8_t *data; // NULL: zeros
-    bool fills_gaps;     // holes and unwritten blocks of its first unit, with zeros
+    const uint8_t *data;        // NULL: zeros
+    struct data_source *source; // of `data`; may be NULL
+    uint64_t ahead_blocks;      // that are copied behind the patch's last unit, if they are shared
+    bool fills_gaps;            // holes and unwritten blocks of its first unit, with zeros
 };
 // Whether a write to `block`, which is shared or a hole, should do that, by copy_on_write. Discards
 // and first writes would otherwise split the units of a disk for good. It cannot be a pending copy,

@@ -160,6 +160,8 @@ void inode_table_note_change(struct volume *volume, uint64_t number, uint64_t ti
         progress->has_changed = 1;
     if (open != NULL && open->ticket <= ticket)
         open->ticket = open->owed_ticket = ticket;
+    if (open != NULL)
+        pass_forget_holes(&open->pass);
 }
 
 // --- draining ----------------------------------------------------------------------------------

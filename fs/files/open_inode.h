@@ -21,6 +21,7 @@
 #include "fs/data/pending_copies.h"
 #include "fs/data/recent_writes.h"
 #include "fs/data/written_ranges.h"
+#include "fs/files/log_stream.h"
 #include "fs/files/page_loans.h"
 #include "fs/lanes/pass.h"
 
@@ -87,6 +88,7 @@ struct open_inode {
     bool has_written;       // since this node got LOCK_INODE: the intent flag is its own
     struct spare_batch spare_batch;
     struct map_debt map_debt;
+    struct log_stream log;
     unsigned filling_cost; // of copy_on_write_should_fill
 
     struct block_ranges block_ranges; // of writes under way in the core
@@ -202,6 +204,8 @@ int open_inode_flush(struct open_inode *open, struct inode *inode);
 int open_inode_flush_so_far(struct open_inode *open, struct inode *inode);
 // The same, taking the lock. Waits.
 int open_inode_flush_unlocked(struct open_inode *open);
+// The same for a guest's flush (fs/files/log_stream.h).
+int open_inode_flush_for_guest(struct open_inode *open);
 // The end of a file is cut off in memory (the caller cuts it in the inode).
 void open_inode_cut(struct open_inode *open, uint64_t size);
 // Gives up what could not be flushed: `error` is answered to the next fsync.

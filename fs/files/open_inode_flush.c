@@ -411,7 +411,7 @@ int open_inode_flush(struct open_inode *open, struct inode *inode)
     return open_inode_flush_so_far(open, inode);
 }
 
-int open_inode_flush_unlocked(struct open_inode *open)
+static int flush_under_lock(struct open_inode *open, bool is_for_guest)
 {
     struct inode inode;
     LOCK_SET(set);
@@ -421,9 +421,22 @@ int open_inode_flush_unlocked(struct open_inode *open)
         return result;
     result = inode_load(&inode, open->volume, open->number);
     if (result == 0) {
-        result = open_inode_flush_so_far(open, &inode);
+        if (is_for_guest)
+            result = log_stream_follow(open, &inode);
+        if (result == 0)
+            result = open_inode_flush_so_far(open, &inode);
         inode_unload(&inode);
     }
     lock_set_release(&set);
     return result;
+}
+
+int open_inode_flush_unlocked(struct open_inode *open)
+{
+    return flush_under_lock(open, false);
+}
+
+int open_inode_flush_for_guest(struct open_inode *open)
+{
+    return flush_under_lock(open, true);
 }

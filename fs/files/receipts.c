@@ -16,6 +16,12 @@
 #include "fs/lanes/first_writes.h"
 #include "fs/volume/volume.h"
 
+bool receipts_need_checksums(const struct open_inode *open)
+{
+    return open->owner_lock == NULL ||
+           (open->volume->device->has_volatile_cache && !SABOTAGE(receipt_unchecked_in_cache));
+}
+
 bool receipts_note(struct open_inode *open, const struct extent *run, const void *data,
                    unsigned flags)
 {
@@ -26,8 +32,11 @@ bool receipts_note(struct open_inode *open, const struct extent *run, const void
         .volume_block = run->volume_block,
         .block_count = (uint16_t)run->block_count,
         .flags = (uint16_t)flags,
-        .checksum = crc32c(0, data, run->block_count * BLOCK_BYTES),
     };
+    if (receipts_need_checksums(open))
+        receipt.checksum = crc32c(0, data, run->block_count * BLOCK_BYTES);
+    else
+        receipt.flags |= RECEIPT_UNCHECKED;
     return first_writes_add_receipt(write_offers_of(open), open->receipts, &receipt);
 }
 
@@ -99,6 +108,8 @@ static int check_not_zeroed(struct inode *inode, uint64_t file_block, const uint
 static int verify(struct inode *inode, const struct receipt *receipt, bool was_acknowledged)
 {
     struct volume *volume = inode->volume;
+    if ((receipt->flags & RECEIPT_UNCHECKED) != 0)
+        return 1;
     size_t bytes = (size_t)receipt->block_count * BLOCK_BYTES;
     struct data_piece piece = {receipt->volume_block, receipt->block_count,
                                block_buffer_new(bytes)};

@@ -25,8 +25,12 @@ struct extent;
 struct inode;
 struct open_inode;
 
+// False for a disk with a claim on LUNs without a volatile cache: a completed write is durable
+// there, and no other node changes the file.
+bool receipts_need_checksums(const struct open_inode *open);
+
 // `run` is on the LUN and holds `data`; `flags` are RECEIPT_*. False: there is no room, it takes a
-// flush.
+// flush. `data` is read only for a checksum.
 bool receipts_note(struct open_inode *open, const struct extent *run, const void *data,
                    unsigned flags);
 

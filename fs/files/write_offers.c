@@ -5,6 +5,7 @@
 #include "fs/files/file_map.h"
 #include "fs/files/inode_table_private.h"
 #include "fs/files/open_inode.h"
+#include "fs/files/receipts.h"
 #include "fs/lanes/first_writes.h"
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
@@ -51,7 +52,8 @@ static void offer_run(struct open_inode *open, const struct extent *run, uint64_
         if (!block_ranges_is_held(&open->block_ranges, block, &stop)) {
             struct pass_extent part = {block, run->volume_block + (block - run->file_block),
                                        stop - block, false};
-            first_writes_offer(write_offers_of(open), open->receipts, &part);
+            first_writes_offer(write_offers_of(open), open->receipts, &part,
+                               receipts_need_checksums(open));
         }
         block = stop;
     }

@@ -26,6 +26,7 @@
 #include "fs/export/ublk/ublk_driver.h"
 #include "fs/guard/guard_commands.h"
 #include "fs/guard/guard_luns.h"
+#include "fs/probe/lun_stack.h"
 #include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/mount_options.h"
 
@@ -35,9 +36,10 @@ struct helper {
     const struct guard_helper_config *config;
     struct guard_commands commands;
     int signals;
-    int worker;                // the worker's socket; -1: gone
-    int luns;                  // ... on which it asks for LUNs
-    int blocks;                // ... and for block devices
+    int worker; // the worker's socket; -1: gone
+    int luns;   // ... on which it asks for LUNs
+    int blocks; // ... and for block devices
+    dev_t first_number;
     int first_lun;             // O_PATH: its name may come to mean another device
     pid_t unmounter, measurer; // 0: none runs
     uint64_t measure_ms;       // when the next one starts
@@ -294,9 +296,11 @@ static void hear_of_lun(struct helper *helper)
     uint64_t lun_id;
     if (!guard_lun_hear(helper->luns, &lun_id))
         helper->luns = -1;
-    if (lun_id != 0 && fork_apart(helper) == 0)
-        _exit(guard_lun_answer(helper->luns, config->device, config->format_id, lun_id) == 0 ? 0
-                                                                                             : 1);
+    if (lun_id == 0 || fork_apart(helper) != 0)
+        return;
+    char first[PATH_MAX];
+    lun_stack_follow(helper->first_number, config->device, first);
+    _exit(guard_lun_answer(helper->luns, first, config->format_id, lun_id) == 0 ? 0 : 1);
 }
 
 // The child dies with the helper: its order must not reach a device that the next worker serves.
@@ -381,6 +385,7 @@ void guard_helper_run(const struct guard_helper_config *config)
                             .blocks = config->block_socket};
     helper.has_mounted = config->is_mounted;
     helper.first_lun = open(config->device, O_PATH | O_CLOEXEC);
+    helper.first_number = lun_stack_number(config->device);
     helper.measure_ms = clock_now_ms(CLOCK_BOOTTIME) + FIRST_MEASURE_MS;
     guard_commands_init(&helper.commands, config->log);
     helper.signals = open_signals();

@@ -45,7 +45,7 @@ struct first_writes {
     struct done_write *done;
     _Atomic size_t done_count;
     size_t done_capacity;
-    bool has_asked_for_commit;
+    bool has_asked_for_commit, needs_checksums;
 };
 
 // --- windows -------------------------------------------------------------------------------------
@@ -200,6 +200,7 @@ bool first_write_begin(struct pass *pass, uint64_t offset, uint64_t length,
     pthread_mutex_lock(&writes->mutex);
     bool has_begun = find_place(writes, write) && has_room(writes);
     if (has_begun) {
+        write->needs_checksum = writes->needs_checksums;
         if (!SABOTAGE(receipt_offer_stays))
             remove_offers(writes, write->file_block, write->file_block + write->block_count);
         LIST_INSERT_HEAD(&writes->in_flight, write, link);
@@ -226,7 +227,7 @@ bool first_write_end(struct pass *pass, struct first_write *write, uint32_t chec
         .file_block = write->file_block,
         .volume_block = write->volume_block,
         .block_count = (uint16_t)write->block_count,
-        .flags = RECEIPT_SETTLED,
+        .flags = RECEIPT_SETTLED | (write->needs_checksum ? 0 : RECEIPT_UNCHECKED),
         .checksum = checksum,
     };
     pthread_mutex_lock(&writes->mutex);
@@ -279,9 +280,10 @@ static void remove_offers_in_use(struct first_writes *writes)
 }
 
 void first_writes_offer(struct first_writes *writes, struct receipts *receipts,
-                        const struct pass_extent *unwritten)
+                        const struct pass_extent *unwritten, bool needs_checksums)
 {
     pthread_mutex_lock(&writes->mutex);
+    writes->needs_checksums = needs_checksums;
     writes->receipts = receipts;
     add_offers(writes, unwritten);
     if (!SABOTAGE(receipt_offered_twice))

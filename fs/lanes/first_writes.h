@@ -25,6 +25,7 @@ struct first_write {
     LIST_ENTRY(first_write) link;
     uint64_t file_block, volume_block, block_count;
     bool is_cancelled;
+    bool needs_checksum;
 };
 
 // --- I/O threads, counted in the pass for PASS_WRITE
@@ -34,8 +35,8 @@ struct first_write {
 // write's. first_write_end or first_write_abandon must follow before the pass is left.
 bool first_write_begin(struct pass *pass, uint64_t offset, uint64_t length,
                        struct first_write *write);
-// The LUN has data with this crc32c. True: the write may be acknowledged. False: the metadata
-// thread must repeat it.
+// The LUN has the data, with this crc32c if the write `needs_checksum`. True: the write may be
+// acknowledged. False: the metadata thread must repeat it.
 bool first_write_end(struct pass *pass, struct first_write *write, uint32_t checksum);
 void first_write_abandon(struct pass *pass, struct first_write *write);
 
@@ -48,7 +49,7 @@ void first_writes_free(struct first_writes *writes);
 // Offers `unwritten`, except for blocks that are in flight or done. Records go to `receipts`, which
 // stays valid until first_writes_withdraw_all.
 void first_writes_offer(struct first_writes *writes, struct receipts *receipts,
-                        const struct pass_extent *unwritten);
+                        const struct pass_extent *unwritten, bool needs_checksums);
 // No write begins in [first_block, end_block) until that is offered again. Returns whether one is
 // still in flight there.
 bool first_writes_withdraw(struct first_writes *writes, uint64_t first_block, uint64_t end_block);

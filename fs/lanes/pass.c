@@ -65,7 +65,8 @@ bool pass_find_from(struct pass *pass, uint64_t offset, struct pass_extent *exte
 bool pass_hold(struct pass *pass, struct pass_holder *holder, unsigned kinds)
 {
     uint64_t flags = (uint64_t)kinds << KINDS_SHIFT, word = atomic_load(&pass->word);
-    atomic_store(&pass->holder, holder);
+    struct pass_holder *before = atomic_exchange(&pass->holder, holder);
+    CHECK((word & HELD_MASK) == 0 || before == holder); // it would never be recalled
     while ((word & flags) == flags) {
         if (atomic_compare_exchange_weak(&pass->word, &word, word | (uint64_t)kinds << HELD_SHIFT))
             return true;
@@ -107,6 +108,14 @@ static void recall(struct pass *pass, unsigned kinds)
 void pass_recall(struct pass *pass)
 {
     recall(pass, PASS_ALL);
+}
+
+void pass_forget_holes(struct pass *pass)
+{
+    struct pass_holder *holder = pass->has_holes ? holder_of(pass, PASS_ALL) : NULL;
+    pass->has_holes = false;
+    if (holder != NULL && !SABOTAGE(route_hole_outlives_change))
+        holder->forget_holes(holder);
 }
 
 // --- the word ----------------------------------------------------------------------------------

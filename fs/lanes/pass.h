@@ -39,6 +39,8 @@ struct pass_map;
 struct pass_holder {
     // The map has changed in this range of bytes: no new I/O may use the copy there.
     void (*forget)(struct pass_holder *holder, uint64_t offset, uint64_t length);
+    // The file's inode is changing: what was a hole may not be one any more.
+    void (*forget_holes)(struct pass_holder *holder);
     // No new I/O may use any of it. pass_let_go follows when the last has ended.
     void (*recall)(struct pass_holder *holder);
     // pass_end_barrier or pass_let_go follows when the I/O that is now in flight has ended.
@@ -64,6 +66,7 @@ struct pass {
     unsigned wait_count;               // the core's, see pass_begin_wait
     bool had_writers;                  // the core's, see pass_may_have_writers
     bool is_partial;                   // the core's: the map may lack written extents
+    bool has_holes;                    // the core's: the holder may know of some
     uint64_t closed_first, closed_end; // see pass_close_range
     // NULL: the map has no limit, and is freed at once. Set before the first pass_publish.
     struct pass_pool *pool;
@@ -98,8 +101,8 @@ uint64_t pass_size(struct pass *pass);
 bool pass_find_from(struct pass *pass, uint64_t offset, struct pass_extent *extent);
 
 // Between enter and leave, and before the holder reads the map. False: not all of `kinds` are
-// allowed. On true the pass is not idle until pass_let_go. It has one holder at most, which only
-// the core's thread may free (rule 64).
+// allowed. On true the pass is not idle until pass_let_go. The core's thread admits one holder at
+// most, and only that thread may free it (rule 64).
 bool pass_hold(struct pass *pass, struct pass_holder *holder, unsigned kinds);
 void pass_let_go(struct pass *pass);
 void pass_end_barrier(struct pass *pass);
@@ -162,5 +165,7 @@ void pass_withdraw(struct pass *pass, unsigned kinds);
 // The kinds now allowed.
 unsigned pass_kinds(const struct pass *pass);
 bool pass_is_held(const struct pass *pass);
+// Before each change of the inode takes effect.
+void pass_forget_holes(struct pass *pass);
 // Asks the holder, if there is one, to let go. It may hold the pass again while kinds are allowed.
 void pass_recall(struct pass *pass);

@@ -23,6 +23,15 @@ static void on_forget(struct pass_holder *holder, uint64_t offset, uint64_t leng
     pthread_mutex_unlock(&routes->mutex);
 }
 
+static void on_forget_holes(struct pass_holder *holder)
+{
+    struct pass_routes *routes = (struct pass_routes *)holder;
+    pthread_mutex_lock(&routes->mutex);
+    if (routes->pass != NULL && !routes->is_recalled)
+        routes->table->forget_holes(routes->table);
+    pthread_mutex_unlock(&routes->mutex);
+}
+
 bool pass_routes_recall(struct pass_routes *routes)
 {
     pthread_mutex_lock(&routes->mutex);
@@ -71,16 +80,17 @@ void pass_routes_drained(struct pass_routes *routes)
     struct pass *pass = routes->pass;
     routes->pass = NULL;
     routes->is_recalled = false;
-    pthread_mutex_unlock(&routes->mutex);
-    if (pass != NULL)
+    if (pass != NULL) // before the core can hold it again for a hole
         pass_let_go(pass);
+    pthread_mutex_unlock(&routes->mutex);
 }
 
 void pass_routes_note(struct pass_routes *routes, bool is_write, uint64_t count, uint64_t wall_ns)
 {
-    if (count == 0 || routes->pass == NULL)
+    struct pass *pass = routes->pass;
+    if (count == 0 || pass == NULL)
         return;
-    _Atomic uint64_t *time_ns = is_write ? &routes->pass->modified_ns : &routes->pass->accessed_ns;
+    _Atomic uint64_t *time_ns = is_write ? &pass->modified_ns : &pass->accessed_ns;
     counter_add(is_write ? &routes->writes : &routes->reads, count);
     if (atomic_load(time_ns) < wall_ns)
         atomic_store(time_ns, wall_ns);
@@ -134,12 +144,24 @@ static bool may_route(const struct pass_routes *routes)
     return !routes->is_off && !routes->is_recalled && (writes == NULL || !write_log_is_on(writes));
 }
 
+// Under the mutex, between enter and leave. True: routes may be added.
+static bool hold(struct pass_routes *routes, struct pass *pass, bool may_write)
+{
+    CHECK(routes->pass == NULL || routes->pass == pass);
+    if (!may_route(routes) ||
+        !pass_hold(pass, &routes->holder, may_write ? PASS_READ | PASS_WRITE : PASS_READ))
+        return false;
+    routes->pass = pass;
+    return may_route(routes);
+}
+
 // The kernel acknowledges a write by itself, so the next worker must find the extent (rule 55).
 static void add_held(struct pass_routes *routes, uint64_t offset, bool is_write, bool may_write)
 {
+    const struct pass *pass = routes->pass;
     struct route planned[ROUTE_BATCH_MAX];
     size_t count = plan_routes(routes, offset, planned);
-    may_write &= !atomic_load(&routes->pass->is_unsettled);
+    may_write &= !atomic_load(&pass->is_unsettled);
     for (size_t i = 0; i < count; i++)
         planned[i].is_writable &= may_write;
     if (count > 0 && (may_write || !is_write))
@@ -154,12 +176,25 @@ void pass_routes_add(struct pass_routes *routes, struct pass *pass, uint64_t off
         return;
     may_write &= (pass_kinds(pass) & PASS_WRITE) != 0;
     pthread_mutex_lock(&routes->mutex);
-    CHECK(routes->pass == NULL || routes->pass == pass);
-    if (may_route(routes) && pass_translate(pass, is_write, offset, &place, &run) &&
-        pass_hold(pass, &routes->holder, may_write ? PASS_READ | PASS_WRITE : PASS_READ)) {
-        routes->pass = pass;
-        if (may_route(routes))
-            add_held(routes, offset, is_write, may_write);
+    if (pass_translate(pass, is_write, offset, &place, &run) && hold(routes, pass, may_write))
+        add_held(routes, offset, is_write, may_write);
+    pthread_mutex_unlock(&routes->mutex);
+    pass_leave(pass);
+}
+
+void pass_routes_add_hole(struct pass_routes *routes, struct pass *pass, uint64_t offset,
+                          uint64_t length, bool is_durable)
+{
+    if (!pass_enter(pass, PASS_READ))
+        return;
+    const struct route hole = {.offset = offset,
+                               .length = length / SECTOR_BYTES * SECTOR_BYTES,
+                               .is_writable = (is_durable || SABOTAGE(route_hole_uncommitted)) &&
+                                              (pass_kinds(pass) & PASS_WRITE) != 0};
+    pthread_mutex_lock(&routes->mutex);
+    if (hole.length > 0 && hold(routes, pass, hole.is_writable)) {
+        pass->has_holes = true;
+        routes->table->add_hole(routes->table, &hole);
     }
     pthread_mutex_unlock(&routes->mutex);
     pass_leave(pass);
@@ -169,7 +204,8 @@ void pass_routes_add(struct pass_routes *routes, struct pass *pass, uint64_t off
 
 void pass_routes_init(struct pass_routes *routes, const struct lane_volume *volume)
 {
-    *routes = (struct pass_routes){.holder = {on_forget, on_recall, on_barrier}, .volume = volume};
+    *routes = (struct pass_routes){.holder = {on_forget, on_forget_holes, on_recall, on_barrier},
+                                   .volume = volume};
     pthread_mutex_init(&routes->mutex, NULL);
 }
 

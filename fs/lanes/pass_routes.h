@@ -29,6 +29,9 @@ struct route_table {
     // It may leave any of them out.
     void (*add)(struct route_table *table, const struct route *routes, size_t count);
     void (*forget)(struct route_table *table, uint64_t offset, uint64_t length);
+    // Of `hole`, the members about a LUN are unused. It may be left out.
+    void (*add_hole)(struct route_table *table, const struct route *hole);
+    void (*forget_holes)(struct route_table *table);
     // Forgets all. pass_routes_drained must follow when their last transfer has ended.
     void (*recall)(struct route_table *table);
     // pass_routes_passed or pass_routes_drained must follow when the transfers that are now in
@@ -42,9 +45,11 @@ struct pass_routes {
     struct route_table *table; // set before the first pass_routes_add
     // From reading the map until the table has the routes, and around each call to the table.
     pthread_mutex_t mutex;
-    struct pass *pass; // that is held, or NULL. Only the I/O thread changes it
+    _Atomic(struct pass *) pass; // that is held, or NULL. Only the I/O thread lets go
     bool is_recalled, is_off;
     _Atomic uint64_t reads, writes; // that took a route
+    _Atomic uint64_t flushes;       // that the kernel has sent
+    _Atomic uint64_t missed_count;  // reads and writes without a route, since the last with one
 };
 
 // On the core's thread. Nothing is held at the deinit.
@@ -55,6 +60,11 @@ void pass_routes_deinit(struct pass_routes *routes);
 void pass_routes_set_off(struct pass_routes *routes, bool is_off);
 // Any thread. True if nothing is held.
 bool pass_routes_recall(struct pass_routes *routes);
+
+// On the core's thread, with the file's LOCK_INODE, while a request of the I/O thread is in flight.
+// The bytes are a hole. `is_durable`: they are one for the next worker too.
+void pass_routes_add_hole(struct pass_routes *routes, struct pass *pass, uint64_t offset,
+                          uint64_t length, bool is_durable);
 
 // --- on one I/O thread ---------------------------------------------------------------------------
 

@@ -19,7 +19,10 @@ bool receipts_add(struct receipts *receipts, const struct receipt *receipt)
     uint32_t count = atomic_load_explicit(&receipts->count, memory_order_relaxed);
     if (receipts_are_full(receipts))
         return false;
-    receipts->version = RECEIPTS_VERSION;
+    if ((receipt->flags & RECEIPT_UNCHECKED) != 0)
+        receipts->version = RECEIPTS_VERSION;
+    else if (count == 0 || receipts->version < RECEIPTS_VERSION_CHECKED)
+        receipts->version = RECEIPTS_VERSION_CHECKED;
     receipts->block_count += receipt->block_count;
     receipts->all[count] = *receipt;
     atomic_store_explicit(&receipts->count, count + 1, memory_order_release);

@@ -9,7 +9,10 @@
 #include <stdint.h>
 
 enum {
-    RECEIPTS_VERSION = 3, // version 1 has no flags and no empty records, version 2 no sizes
+    // Version 1 has no flags and no empty records, and version 2 no sizes. A table states version 4
+    // only while it has a record without a checksum.
+    RECEIPTS_VERSION = 4,
+    RECEIPTS_VERSION_CHECKED = 3,
     RECEIPTS_MAX = 4096,
     RECEIPT_BLOCKS_MAX = 512, // of one record
 };
@@ -19,6 +22,7 @@ enum {
     RECEIPT_COPY = 2,    // spare blocks that replace shared ones
     // No blocks: `file_block` is the file's size in bytes, and `volume_block` its mtime in ns.
     RECEIPT_SIZE = 4,
+    RECEIPT_UNCHECKED = 8, // no checksum, because the LUN had no cache that could lose the data
 };
 
 struct receipt {

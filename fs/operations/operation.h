@@ -17,6 +17,8 @@
 
 #include "fs/structures/attributes.h"
 
+struct data_source;
+struct pass_routes;
 struct coroutine;
 struct receipts;
 struct volume;
@@ -171,6 +173,12 @@ ssize_t operation_fill(struct volume *volume, struct open_file *file, uint64_t n
 // O_APPEND in the file's flags: `offset` is ignored and the end of file is taken under the lock.
 ssize_t operation_write(struct volume *volume, struct open_file *file, uint64_t offset,
                         const void *buffer, size_t length);
+// The same from a buffer that `source` fills on demand (fs/data/data_source.h).
+ssize_t operation_write_from(struct volume *volume, struct open_file *file, uint64_t offset,
+                             const void *buffer, struct data_source *source, size_t length);
+// Tells `routes` of the hole at `offset`, if there is one. For a disk on the direct path.
+void operation_route_hole(struct volume *volume, struct open_file *file, uint64_t offset,
+                          struct pass_routes *routes);
 // The kernel writes back pages that a process changed where they were mapped. They do not make the
 // file longer: what lies behind its end is nobody's, and counts as written.
 ssize_t operation_write_pages(struct volume *volume, struct open_file *file, uint64_t offset,

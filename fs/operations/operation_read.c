@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/block/block_device.h"
 #include "base/cleanup.h"
@@ -14,8 +15,10 @@
 #include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
+#include "fs/lanes/pass_routes.h"
 #include "fs/operations/operation_private.h"
 #include "fs/volume/volume.h"
+#include "journal/journal.h"
 
 enum { PIECES_MAX = 64 }; // on their way at once
 
@@ -157,4 +160,34 @@ ssize_t operation_read_whole(struct volume *volume, uint64_t number, void *buffe
     result = read_unopened(&inode, buffer, capacity);
     live_inode_release(&inode, &set);
     return result == -EAGAIN ? read_opened(volume, number, buffer, capacity) : result;
+}
+
+static bool is_committed(const struct open_inode *open)
+{
+    struct journal_status status = {0};
+    if (open->volume->journal != NULL)
+        journal_status_get(open->volume->journal, &status);
+    return open->ticket <= status.ticket_durable;
+}
+
+// Where other nodes write the file, its plain lock would stop them.
+void operation_route_hole(struct volume *volume, struct open_file *file, uint64_t offset,
+                          struct pass_routes *routes)
+{
+    struct open_inode *open = file->inode;
+    struct inode inode;
+    struct extent run;
+    LOCK_SET(set);
+    if (open_inode_has_rivals(open) ||
+        live_inode_acquire(&inode, &set, volume, open->number, LOCK_SHARED) != 0)
+        return;
+    uint64_t block = offset / BLOCK_BYTES,
+             size_blocks = open_inode_size(open, &inode) / BLOCK_BYTES;
+    if (block < size_blocks && file_is_inline(&inode) == 0 &&
+        file_map_lookup(&inode, open, block, &run) == 0 && run.state == EXTENT_HOLE &&
+        open_inode_publish(open, &inode, block, block) == 0)
+        pass_routes_add_hole(routes, &open->pass, block * BLOCK_BYTES,
+                             MIN(run.block_count, size_blocks - block) * BLOCK_BYTES,
+                             is_committed(open));
+    live_inode_release(&inode, &set);
 }

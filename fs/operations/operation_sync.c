@@ -98,8 +98,9 @@ int operation_sync_file(struct volume *volume, struct open_file *file, bool data
     int result = transaction_check_writable(volume);
     if (result != 0)
         return volume_check(volume);
+    bool is_for_guest = data_only && open->owner_lock != NULL && open->receipts != NULL;
     if (needs_flush(open, data_only))
-        result = open_inode_flush_unlocked(open);
+        result = is_for_guest ? open_inode_flush_for_guest(open) : open_inode_flush_unlocked(open);
     struct moment now = moment_of(open);
     if (result == 0)
         result = sync_journal(volume, open);

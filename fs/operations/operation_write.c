@@ -18,7 +18,7 @@
 #include "base/block/block_device.h"
 #include "base/check.h"
 #include "base/sabotage.h"
-#include "fs/data/data_io.h"
+#include "fs/data/data_source.h"
 #include "fs/data/file_inline.h"
 #include "fs/files/copy_on_write.h"
 #include "fs/files/file_blocks.h"
@@ -26,6 +26,7 @@
 #include "fs/files/file_size.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/intent_flag.h"
+#include "fs/files/log_stream.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/receipts.h"
@@ -55,6 +56,7 @@ struct writing {
     struct lock_set set;
     uint64_t offset;
     const uint8_t *data;
+    struct data_source *source; // of `data`, which is whole blocks of a disk then; may be NULL
     size_t length;
     uint64_t first_block, end_block;
     uint64_t size; // of the file before it
@@ -71,6 +73,7 @@ struct writing {
     bool is_unlocked;    // the lock went before the data
     struct extent runs[RUNS_MAX];
     unsigned run_count;
+    uint64_t ahead_blocks; // that a copy takes along
     uint64_t early_ticket; // of spare blocks for later writes; 0: none
     uint8_t *bounce;       // whole blocks, if the data are not
 };
@@ -368,7 +371,7 @@ static int transfer(struct writing *w)
         pieces[i] = (struct data_piece){run->volume_block, run->block_count, bytes_of(w, run)};
     }
     return w->is_impatient ? data_io_write_impatiently(w->open->volume, pieces, w->run_count)
-                           : data_io_write(w->open->volume, pieces, w->run_count);
+                           : data_source_write(w->source, w->open->volume, pieces, w->run_count);
 }
 
 // --- the lock --------------------------------------------------------------------------------
@@ -498,8 +501,12 @@ static bool is_in_place(const struct writing *w)
 
 static struct copy_patch patch_of(const struct writing *w)
 {
-    return (struct copy_patch){
-        .offset = w->offset, .length = w->length, .data = w->data, .fills_gaps = w->fills_gaps};
+    return (struct copy_patch){.offset = w->offset,
+                               .length = w->length,
+                               .data = w->data,
+                               .source = w->source,
+                               .ahead_blocks = w->defers_copy ? w->ahead_blocks : 0,
+                               .fills_gaps = w->fills_gaps};
 }
 
 static int transfer_copy(struct writing *w, struct copy *copy)
@@ -620,6 +627,10 @@ static int acquire_range(struct writing *w)
             return result;
     }
     w->defers_copy = run.is_shared;
+    if (w->defers_copy) {
+        w->ahead_blocks = log_stream_blocks_to_copy(open, &w->inode, w->first_block, w->end_block);
+        end += w->ahead_blocks;
+    }
     if (!w->defers_copy || SABOTAGE(receipt_copy_narrow)) {
         first = w->first_block;
         end = w->end_block;
@@ -727,7 +738,7 @@ static int write_in_order(struct writing *w, struct recent_write *recent)
     uint8_t *merged = NULL;
     if (w->is_page)
         merged = recent_writes_apply(writes, w->offset, w->data, w->length);
-    else
+    else if (w->source == NULL) // a disk with a claim has no writable mapping
         recent_writes_add(writes, recent, w->offset, w->data, w->length);
     w->data = merged != NULL ? merged : w->data;
     int result = write_locked(w);
@@ -738,7 +749,7 @@ static int write_in_order(struct writing *w, struct recent_write *recent)
 // Bytes written; the rest is for the next round. `recent` is the caller's to remove; NULL: these
 // are pages that the kernel writes back.
 static ssize_t write_round(struct open_file *file, struct recent_write *recent, uint64_t *offset,
-                           const uint8_t *data, size_t length)
+                           const uint8_t *data, struct data_source *source, size_t length)
 {
     bool is_page = recent == NULL;
     struct writing *w = calloc(1, sizeof(*w));
@@ -747,6 +758,7 @@ static ssize_t write_round(struct open_file *file, struct recent_write *recent, 
     w->is_whole = file->writes_whole && !is_page;
     w->open = file->inode;
     w->data = data;
+    w->source = source;
     w->is_page = is_page;
     w->set.flags = is_page ? LOCK_FOR_KERNEL_WRITE : 0;
     int result =
@@ -776,7 +788,7 @@ ssize_t operation_write_pages(struct volume *volume, struct open_file *file, uin
     file->has_allocated = true;
     while (done < length) {
         ssize_t written =
-            write_round(file, NULL, &offset, (const uint8_t *)buffer + done, length - done);
+            write_round(file, NULL, &offset, (const uint8_t *)buffer + done, NULL, length - done);
         if (written < 0)
             return written;
         if (written == 0)
@@ -788,11 +800,11 @@ ssize_t operation_write_pages(struct volume *volume, struct open_file *file, uin
 
 // One round, and the kernel keeps no older pages.
 static ssize_t write_and_tell(struct open_file *file, uint64_t *offset, const uint8_t *data,
-                              size_t length)
+                              struct data_source *source, size_t length)
 {
     struct open_inode *open = file->inode;
     struct recent_write recent = {.is_added = false};
-    ssize_t written = write_round(file, &recent, offset, data, length);
+    ssize_t written = write_round(file, &recent, offset, data, source, length);
     int result = written <= 0 ? 0
                               : page_loans_written(&open->pages, open->volume->locks, open->number,
                                                    *offset - (uint64_t)written, (uint64_t)written);
@@ -800,11 +812,30 @@ static ssize_t write_and_tell(struct open_file *file, uint64_t *offset, const ui
     return result != 0 ? result : written;
 }
 
+// Whether nothing but the transfer to the LUN looks at the data.
+static bool can_leave_data(const struct open_file *file, uint64_t offset, const void *buffer,
+                           size_t length)
+{
+    return !receipts_need_checksums(file->inode) && !file->is_impatient &&
+           (offset | length) % BLOCK_BYTES == 0 && (uintptr_t)buffer % BUFFER_ALIGNMENT == 0 &&
+           !operation_writes_together(file, offset, length);
+}
+
 ssize_t operation_write(struct volume *volume, struct open_file *file, uint64_t offset,
                         const void *buffer, size_t length)
 {
+    return operation_write_from(volume, file, offset, buffer, NULL, length);
+}
+
+ssize_t operation_write_from(struct volume *volume, struct open_file *file, uint64_t offset,
+                             const void *buffer, struct data_source *source, size_t length)
+{
     int result = transaction_check_writable(volume);
     size_t done = 0;
+    if (result == 0 && source != NULL && !can_leave_data(file, offset, buffer, length)) {
+        result = data_source_load(source);
+        source = NULL;
+    }
     if (result != 0)
         return result;
     file->has_allocated = true;
@@ -815,7 +846,7 @@ ssize_t operation_write(struct volume *volume, struct open_file *file, uint64_t 
     }
     while (done < length) {
         ssize_t written =
-            write_and_tell(file, &offset, (const uint8_t *)buffer + done, length - done);
+            write_and_tell(file, &offset, (const uint8_t *)buffer + done, source, length - done);
         // Shared blocks take several rounds. An append that has begun could not be repeated.
         bool may_be_short = !file->writes_whole || (file->flags & O_APPEND) != 0;
         if (written < 0)

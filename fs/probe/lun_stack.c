@@ -4,10 +4,12 @@
 #include <dirent.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "base/host/mount_type.h"
+#include "fs/protocol/run_lock.h"
 
 enum { VALUE_BYTES = 256 };
 
@@ -47,6 +49,25 @@ void lun_stack_path(const char *directory, const char *name, char path[PATH_MAX]
             return;
     }
     snprintf(path, PATH_MAX, "%s/%s", directory, name);
+}
+
+dev_t lun_stack_number(const char *path)
+{
+    struct stat status;
+    bool is_device = strncmp(path, "/dev/", strlen("/dev/")) == 0 && stat(path, &status) == 0 &&
+                     S_ISBLK(status.st_mode);
+    return is_device ? status.st_rdev : 0;
+}
+
+void lun_stack_follow(dev_t device, const char *known, char path[PATH_MAX])
+{
+    char name[LUN_NAME_BYTES], map[VALUE_BYTES];
+    dev_t named = device != 0 ? lun_stack_number(known) : 0;
+    if (named != device && lun_stack_name(device, name) &&
+        (named == 0 || read_attribute(name, "dm/name", map)))
+        lun_stack_path("/dev", name, path);
+    else
+        text_copy(path, PATH_MAX, known);
 }
 
 // --- what is above it ------------------------------------------------------------------------
@@ -145,11 +166,19 @@ bool lun_stack_is_unsettled(const char *name)
 
 // --- what is below it ------------------------------------------------------------------------
 
+// Other programs serve ublk devices too. Ours have a record for udev (blockdev_node.h).
+static bool is_export(const char *name)
+{
+    char record[PATH_MAX];
+    snprintf(record, sizeof(record), RUN_DIRECTORY "/%.*s.udev", (int)strcspn(name, "p"), name);
+    return strncmp(name, "lunfs", strlen("lunfs")) == 0 ||
+           (strncmp(name, "ublkb", strlen("ublkb")) == 0 && access(record, F_OK) == 0);
+}
+
 bool lun_stack_is_guest_disk(const char *name)
 {
     char file[VALUE_BYTES], path[PATH_MAX];
-    if (strncmp(name, "ublkb", strlen("ublkb")) == 0 ||
-        strncmp(name, "lunfs", strlen("lunfs")) == 0)
+    if (is_export(name))
         return true;
     if (read_attribute(name, "loop/backing_file", file) ||
         read_attribute(name, "../loop/backing_file", file))

@@ -32,7 +32,7 @@ _Static_assert(sizeof(struct finding) <= DEVICE_ROLL_FINDING_BYTES, "it fits int
 
 struct candidate {
     char name[LUN_NAME_BYTES];
-    bool is_covered;
+    bool is_excluded; // read only to explain why nothing was found
     struct finding finding;
 };
 
@@ -85,6 +85,16 @@ static void read_candidate(const struct device_roll *roll, const char *path, voi
 
 // --- reading all of them ---------------------------------------------------------------------
 
+// A guest can give its disk any label and UUID. `why` may be NULL.
+static bool is_excluded(const char *name, struct text *why)
+{
+    if (!lun_stack_is_guest_disk(name))
+        return lun_stack_is_covered(name, why);
+    if (why != NULL)
+        text_add(why, "it is a guest's disk, which can be mounted only by device");
+    return true;
+}
+
 static void list_candidates(struct search *search, const char *partitions)
 {
     char line[256];
@@ -95,7 +105,7 @@ static void list_candidates(struct search *search, const char *partitions)
     while (fgets(line, sizeof(line), list) != NULL) {
         if (sscanf(line, "%*u %*u %*u %127s", next.name) != 1)
             continue;
-        next.is_covered = lun_stack_is_covered(next.name, NULL);
+        next.is_excluded = is_excluded(next.name, NULL);
         search->candidates = reallocarray(search->candidates, search->count + 1, sizeof(next));
         CHECK(search->candidates != NULL);
         search->candidates[search->count++] = next;
@@ -112,14 +122,14 @@ static void heard(struct device_roll *roll, size_t index, const void *answer)
         finding->result = -ETIMEDOUT;
 }
 
-static void read_candidates(struct search *search, bool are_covered)
+static void read_candidates(struct search *search, bool are_excluded)
 {
     CLEANUP_PATHS struct paths devices = {.count = 0};
     CLEANUP_FREE struct candidate **chosen = memory_new((search->count + 1) * sizeof(*chosen));
     struct search_roll call = {{read_candidate, heard, SILENCE_MS}, search->what, chosen};
     char path[PATH_MAX];
     for (uint32_t i = 0; i < search->count; i++) {
-        if (search->candidates[i].is_covered != are_covered)
+        if (search->candidates[i].is_excluded != are_excluded)
             continue;
         chosen[devices.count] = &search->candidates[i];
         lun_stack_path(search->directory, search->candidates[i].name, path);
@@ -171,7 +181,7 @@ static void explain_none(const struct search *search, struct text *why)
         text_add(why, "; %s ", path);
         if (candidate->finding.is_wanted) {
             text_add(why, "matches, but ");
-            lun_stack_is_covered(candidate->name, why);
+            is_excluded(candidate->name, why);
         } else {
             text_add(why, "cannot be used: %s", volume_probe_error_text(candidate->finding.result));
         }

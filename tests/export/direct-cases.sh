@@ -96,20 +96,107 @@ reader_sees_a_copy() {
     rm "$MOUNT/template"
 }
 
-holds_a_file_system() {
-    begin 32M
-    modprobe --dirname "$MODULE_TREE" --quiet crc32c_generic || true # newer kernels have it built in
-    modprobe --dirname "$MODULE_TREE" ext4
-    mkfs.ext4 -q "$link"
-    mkdir /run/inner
-    head -c 3M /dev/urandom > /dev/shm/data
-    mount "$link" /run/inner
-    cp /dev/shm/data /run/inner
-    sync /run/inner/data
-    umount /run/inner
+# goes_on_alone COMMAND...: it ends although the daemon is stopped.
+goes_on_alone() {
+    stop_daemon
+    "$@" &
+    wait_until 10 "'$*' without the daemon" not kill -0 $! 2> /dev/null
+    kill -CONT "${daemon[@]}"
+    wait $!
+}
+
+# Rule 96
+flushes_need_no_daemon() {
+    local flusher
+    begin 8M
+    exec 7<> "$link"
+    fill 1
+    io n1 "$link" "read -P 0 4M 4k" "write -P 1 0 4k" flush
+    goes_on_alone io n1 "$link" "write -P 2 0 4k" flush "write -f -P 3 4k 4k" "read -P 0 5M 1M"
+    wait_until 10 "the flushes to be counted" shows n1 "$link" '.direct_flushes > 0'
+    dd if=/dev/urandom of="$link" bs=4k seek=1536 count=1 oflag=direct status=none
+    stop_daemon
+    sync "$link" &
+    flusher=$!
+    wait_until 10 "the flush of a first write to wait" grep -q '^State:.D' "/proc/$flusher/status"
+    kill -CONT "${daemon[@]}"
+    wait "$flusher"
+    not io n1 "$link" "read -P 0 6M 4k" > /dev/null || fail "the hole has outlived a write"
+    exec 7>&-
     finish
-    e2fsck -fn "$disk" > /dev/null
-    debugfs -R "cat data" "$disk" 2> /dev/null | cmp - /dev/shm/data
+}
+
+read_whole() { dd if="$1" bs=64k iflag=direct status=none; }
+
+standby_reads_directly() {
+    begin 4M
+    fill 1
+    finish
+    lunfs export create "$disk" --block "$link" --migratable --no-image-lock > /dev/null
+    read_whole "$link" | cmp - "$disk"
+    wait_until 10 "direct reads" shows n1 "$link" '.ownership == "standby" and .direct and .direct_reads >= 60'
+    finish
+}
+
+# A grant has one holder, so the routes of a second one would never be recalled.
+two_readers_follow_the_file() {
+    local name
+    finish 2> /dev/null || true
+    rm -f "$disk"
+    head -c 1M /dev/urandom > "$disk"
+    for name in one two; do
+        lunfs export create "$disk" --read-only --socket "/run/$name" --also-block > /dev/null
+        wait_until 10 "the device" test -b "/run/$name.block"
+    done
+    for name in one two one; do read_whole "/run/$name.block" | cmp - "$disk"; done
+    lunfs export list "$MOUNT" | grep -q 'another export of the file is on it'
+    lunfs export delete "$disk" --socket /run/two
+    lunfs clone "$disk" "$MOUNT/template" > /dev/null
+    dd if=/dev/urandom of="$disk" bs=1M count=1 iflag=fullblock conv=notrunc,fsync status=none
+    read_whole /run/one.block | cmp - "$disk"
+    finish
+    rm "$MOUNT/template"
+}
+
+# The loop device that is the LUN has 128 tags, and its back end stands still.
+sender_never_waits() {
+    local reader
+    begin 4M
+    fill 1
+    exec 7> >(exec stdbuf -oL qemu-io -r -f raw -t none -i io_uring "$link" > "$RUN_DIR/io")
+    reader=$!
+    echo "read 0 4k" >&7
+    wait_until 10 "QEMU to open it" grep -q "read 4096" "$RUN_DIR/io"
+    dmsetup suspend --nolockfs slow
+    trap 'dmsetup resume slow' EXIT
+    printf 'aio_read -q -P 1 %s 4k\n' {0..4000..16}k >&7
+    printf '%s\n' "help length" aio_flush >&7
+    exec 7>&-
+    wait_until 10 "QEMU to go on" grep -q "length --" "$RUN_DIR/io"
+    dmsetup resume slow
+    wait "$reader"
+    not grep -i fail "$RUN_DIR/io" || fail "a read has failed"
+    finish
+}
+
+follows_a_renamed_lun() {
+    lunfs_umount n1
+    dmsetup create first --table "0 $SLOW_SECTORS linear $LUN 0"
+    LUN=/dev/mapper/first mount_volume
+    begin 4M
+    churn_start n1 "$link"
+    dmsetup rename first second
+    kill_worker n1 "$link"
+    churn_is_direct
+    dmsetup rename second third
+    dmsetup create second --table "0 $SLOW_SECTORS error"
+    lunfs restart "$MOUNT"
+    churn_is_direct
+    churn_stop
+    finish
+    lunfs_umount n1
+    dmsetup remove --retry second third
+    mount_volume
 }
 
 says_why_not() {
@@ -212,7 +299,11 @@ block_case clones_read_directly "shared blocks are read directly, and a discard 
 block_case discard_keeps_other_routes "a discard waits for a slow write, and leaves the other routes"
 block_case evicts_routes_singly "beyond 2^20 routes, each new one evicts one"
 block_case reader_sees_a_copy "a read-only device follows a write through the mount"
-block_case holds_a_file_system "flushes and forced writes of a file system"
+block_case flushes_need_no_daemon "flushes, forced writes and holes need no daemon, but the flush of a first write does"
+block_case standby_reads_directly "a device in standby is read directly"
+block_case two_readers_follow_the_file "of two read-only exports, only one has routes"
+block_case sender_never_waits "io_uring goes on while the LUN's queue is full"
+block_case follows_a_renamed_lun "a kill and a restart find a map that was renamed"
 block_case says_why_not "limits and I/O control take a disk off the direct path"
 block_case survives_mishaps "a writer sees nothing of LUN errors, a clone, a kill and a restart"
 block_case survives_the_removal_of_its_lun "nor of the replacement of its LUN"

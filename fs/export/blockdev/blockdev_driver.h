@@ -25,6 +25,8 @@ struct blockdev_driver {
     // In a child of the helper: carries out the kernel's part of an order, and fills the reply.
     // -ENODEV unless the device has this label. BLOCKDEV_DO_FIND_USERS only checks that.
     int (*obey)(const struct blockdev_order *order, uint64_t label, struct blockdev_reply *reply);
+    // The same: how often the device is open. Negative, or a NULL function: the driver cannot tell.
+    int (*count_users)(uint32_t number);
     // On the export's own thread: begins to take the device's requests. The queue starts closed.
     int (*start_queue)(const struct blockdev_queue_config *config, struct blockdev_queue **out);
 };

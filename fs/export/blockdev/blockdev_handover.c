@@ -48,11 +48,17 @@ static void release(struct blockdev_handover *handover)
 
 // --- as the owner --------------------------------------------------------------------------------
 
-static enum blockdev_verdict judge(struct blockdev_handover *handover, bool is_quick)
+static void open_queue(struct blockdev_handover *handover)
+{
+    blockdev_queue_open(handover->queue,
+                        handover->writer.uses_locks ? handover->writer.process.pid : 0);
+}
+
+static enum blockdev_verdict judge(struct blockdev_handover *handover, enum blockdev_search extent)
 {
     struct blockdev_users users;
     struct blockdev_writer writer = handover->writer;
-    if (handover->find_users(handover, &writer.process, is_quick, &users) != 0)
+    if (handover->find_users(handover, &writer.process, extent, &users) != 0)
         return BLOCKDEV_KEEP;
     enum blockdev_verdict verdict = blockdev_users_judge(&users, &writer);
     set_writer(handover, &writer);
@@ -64,17 +70,47 @@ static enum blockdev_verdict judge(struct blockdev_handover *handover, bool is_q
 // migration either shows its lock, or has written nothing since. A running VM is not paused.
 static void review_as_owner(struct blockdev_handover *handover, bool is_wanted)
 {
-    if (judge(handover, true) == BLOCKDEV_KEEP)
+    enum blockdev_verdict verdict = judge(handover, BLOCKDEV_SEARCH_KNOWN);
+    if (verdict == BLOCKDEV_KEEP)
         return;
+    if (verdict == BLOCKDEV_RELEASE) // only the last close writes the cache back
+        handover->tend_cache(handover, false);
     blockdev_queue_close(handover->queue);
-    enum blockdev_verdict verdict = judge(handover, false);
+    verdict = judge(handover, BLOCKDEV_SEARCH_LOCKER);
     if (verdict == BLOCKDEV_RELEASE) {
         release(handover);
     } else if (verdict == BLOCKDEV_OFFER && is_wanted) {
         tell(handover, BLOCKDEV_OFFER_DISK, false);
         handover->is_owner = handover->can_read = false;
     } else {
-        blockdev_queue_open(handover->queue);
+        open_queue(handover);
+        return;
+    }
+    handover->tend_cache(handover, true);
+}
+
+// An open queue holds only the writes of other processes. One that is no rival may write often, or
+// share the writer's descriptor, so senders are then no longer told apart.
+static void review_other_writers(struct blockdev_handover *handover)
+{
+    const struct process_identity known = handover->writer.process;
+    struct blockdev_users users;
+    bool has_writes;
+    if (!blockdev_queue_survey(handover->queue, &has_writes))
+        return;
+    int result = handover->find_users(handover, &known, BLOCKDEV_SEARCH_ALL, &users);
+    if (result == 0 && users.rival.pid != 0) {
+        const struct blockdev_report report = {.event = BLOCKDEV_RIVAL_REFUSED,
+                                               .writer = {users.rival, true}};
+        if (!process_is_same(&users.rival, &handover->rival))
+            handover->host->handle(handover->host, &report);
+        handover->rival = users.rival;
+        blockdev_queue_admit(handover->queue, BLOCKDEV_ADMIT_NONE);
+    } else if (result == 0 && users.locker.pid != 0 && !process_is_same(&users.locker, &known)) {
+        set_writer(handover, &(struct blockdev_writer){users.locker, true});
+        open_queue(handover);
+    } else {
+        blockdev_queue_open(handover->queue, 0);
     }
 }
 
@@ -84,7 +120,8 @@ static void review_in_standby(struct blockdev_handover *handover)
 {
     struct blockdev_users users;
     if (handover->writer.process.pid == 0 ||
-        handover->find_users(handover, &handover->writer.process, true, &users) != 0 ||
+        handover->find_users(handover, &handover->writer.process, BLOCKDEV_SEARCH_KNOWN, &users) !=
+            0 ||
         users.is_open_by_known)
         return;
     blockdev_queue_close(handover->queue);
@@ -96,7 +133,9 @@ static void admit(struct blockdev_handover *handover, bool serves_reads)
     handover->pause_ms = 0;
     if (serves_reads && !handover->can_read)
         handover->can_read = tell(handover, BLOCKDEV_PREPARE_READS, false) == 0;
-    blockdev_queue_admit(handover->queue, serves_reads && handover->can_read);
+    blockdev_queue_admit(handover->queue, !serves_reads || !handover->can_read ? BLOCKDEV_ADMIT_NONE
+                                          : handover->has_no_image_lock ? BLOCKDEV_ADMIT_ALL_READS
+                                                                        : BLOCKDEV_ADMIT_READS);
 }
 
 // A new process does not inherit the history of the last one. Writes that no visible process has
@@ -122,7 +161,8 @@ static int take(struct blockdev_handover *handover, const struct blockdev_writer
     if (result == 0) {
         handover->pause_ms = 0;
         handover->is_owner = true;
-        blockdev_queue_open(handover->queue);
+        handover->tend_cache(handover, true); // what was read in standby may be stale
+        open_queue(handover);
     } else if (result == -ESTALE || is_final) {
         admit(handover, !writer->uses_locks);
     } else {
@@ -149,7 +189,7 @@ static int serve_in_standby(struct blockdev_handover *handover)
     }
     const struct process_identity *known =
         handover->writer.process.pid != 0 ? &handover->writer.process : &handover->candidate;
-    if (handover->find_users(handover, known, false, &users) != 0) {
+    if (handover->find_users(handover, known, BLOCKDEV_SEARCH_LOCKER, &users) != 0) {
         admit(handover, false);
         return -1;
     }
@@ -179,6 +219,8 @@ int blockdev_handover_step(struct blockdev_handover *handover, bool is_wanted)
         review_as_owner(handover, is_wanted);
     else if (may_have_exited)
         review_in_standby(handover);
+    if (handover->is_owner)
+        review_other_writers(handover);
     int timeout_ms = handover->is_owner ? -1 : serve_in_standby(handover);
     return handover->must_review ? 0 : timeout_ms;
 }
@@ -195,7 +237,7 @@ void blockdev_handover_init(struct blockdev_handover *handover, struct blockdev_
     handover->must_review = true;
     handover->is_owner = tell(handover, BLOCKDEV_IS_OWNER, false) == 1;
     if (handover->is_owner)
-        blockdev_queue_open(queue);
+        open_queue(handover);
 }
 
 void blockdev_handover_deinit(struct blockdev_handover *handover)

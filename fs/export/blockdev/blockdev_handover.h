@@ -13,9 +13,12 @@
 struct blockdev_queue;
 
 struct blockdev_handover {
-    // As blockdev_users_find. The caller sets it, and the context, after blockdev_handover_init.
+    // As blockdev_users_find. The caller sets both functions, and the context, after
+    // blockdev_handover_init.
     int (*find_users)(struct blockdev_handover *handover, const struct process_identity *known,
-                      bool is_quick, struct blockdev_users *users);
+                      enum blockdev_search extent, struct blockdev_users *users);
+    // Writes the device's page cache back, or drops it. Waits for a few seconds at most.
+    void (*tend_cache)(struct blockdev_handover *handover, bool drops);
     void *context;
     // Set by the caller too. Nothing shows when such a QEMU stops, but a VM manager lets the
     // destination write only afterwards. So the owner obeys a request for the disk.
@@ -24,6 +27,7 @@ struct blockdev_handover {
     struct blockdev_queue *queue;
     struct blockdev_writer writer;
     struct process_identity candidate; // probably the next writer, so it is looked at first
+    struct process_identity rival;     // the last one that was reported
     int writer_exit;                   // readable when the writer has exited; -1: none
     bool must_review;                  // the writer may have exited before it was watched
     bool is_owner;

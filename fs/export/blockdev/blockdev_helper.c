@@ -2,6 +2,8 @@
 #include "fs/export/blockdev/blockdev_helper.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -69,17 +71,29 @@ static int send_order(int helper, struct blockdev_order order)
     return result;
 }
 
-int blockdev_helper_ask(int helper, const struct blockdev_order *order,
-                        struct blockdev_reply *reply)
+static int await_reply(int socket, int timeout_ms, struct blockdev_reply *reply)
 {
     int descriptor; // a reply has none
+    struct pollfd news = {.fd = socket, .events = POLLIN};
+    if (TEMP_FAILURE_RETRY(poll(&news, 1, timeout_ms)) == 0)
+        return -ETIMEDOUT;
+    return receive_message(socket, (struct iovec){reply, sizeof(*reply)}, 0, &descriptor);
+}
+
+int blockdev_helper_ask_within(int helper, const struct blockdev_order *order, int timeout_ms,
+                               struct blockdev_reply *reply)
+{
     CLEANUP_CLOSE int socket = send_order(helper, *order);
-    int result =
-        socket < 0 ? socket
-                   : receive_message(socket, (struct iovec){reply, sizeof(*reply)}, 0, &descriptor);
+    int result = socket < 0 ? socket : await_reply(socket, timeout_ms, reply);
     if (result != 0)
         *reply = (struct blockdev_reply){.result = result};
     return reply->result;
+}
+
+int blockdev_helper_ask(int helper, const struct blockdev_order *order,
+                        struct blockdev_reply *reply)
+{
+    return blockdev_helper_ask_within(helper, order, -1, reply);
 }
 
 void blockdev_helper_tell(int helper, const struct blockdev_order *order)
@@ -145,8 +159,47 @@ static int find_users(struct job *job)
     struct stat found;
     if (stat(job->node.path, &found) != 0)
         return -errno;
-    return blockdev_users_find(S_IFBLK, found.st_rdev, &job->order->known, job->order->is_quick,
+    return blockdev_users_find(S_IFBLK, found.st_rdev, &job->order->known, job->order->search,
                                &job->reply.users);
+}
+
+// The kernel refuses this while a file system in any namespace, or another device, has claimed it.
+static bool is_claimed(const struct job *job)
+{
+    CLEANUP_CLOSE int device = open(job->node.path, O_RDONLY | O_EXCL | O_CLOEXEC);
+    return device < 0 && errno == EBUSY;
+}
+
+// A driver that counts its users also tells which writes are cached.
+static int find_use(struct job *job)
+{
+    const struct blockdev_users *users = &job->reply.users;
+    struct stat found;
+    int count =
+        job->driver->count_users != NULL ? job->driver->count_users(job->order->number) : -1;
+    job->reply.is_open = count > 0;
+    if (count >= 0)
+        return 0;
+    int result = stat(job->node.path, &found) == 0 ? find_users(job) : -errno;
+    if (result != 0)
+        return result;
+    bool is_seen = users->any.pid != 0 && job->order->search != BLOCKDEV_SEARCH_ALL;
+    bool is_held = !is_seen && (device_is_held(found.st_rdev) || is_claimed(job));
+    job->reply.is_open = users->any.pid != 0 || is_held;
+    job->reply.may_be_cached = is_held || users->has_cached_writer || users->opener.pid == 0;
+    return 0;
+}
+
+static int tend_cache(struct job *job)
+{
+    const unsigned all_the_way =
+        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+    CLEANUP_CLOSE int device = open(job->node.path, O_RDONLY | O_CLOEXEC);
+    if (device < 0)
+        return -errno;
+    if (job->order->action == BLOCKDEV_DO_DROP_CACHE)
+        return -posix_fadvise(device, 0, 0, POSIX_FADV_DONTNEED);
+    return sync_file_range(device, 0, 0, all_the_way) == 0 ? 0 : -errno;
 }
 
 // The link first: the device's number may be reused at once.
@@ -182,6 +235,9 @@ void blockdev_helper_serve(int reply_socket, const struct blockdev_order *order,
         [BLOCKDEV_DO_RESUME] = resume,
         [BLOCKDEV_DO_RESIZE] = obey,
         [BLOCKDEV_DO_FIND_USERS] = find_users,
+        [BLOCKDEV_DO_FIND_USE] = find_use,
+        [BLOCKDEV_DO_WRITE_CACHE] = tend_cache,
+        [BLOCKDEV_DO_DROP_CACHE] = tend_cache,
         [BLOCKDEV_DO_REMOVE] = remove_device,
     };
     uint32_t volume;

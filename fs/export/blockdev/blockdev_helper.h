@@ -25,6 +25,10 @@ enum blockdev_action {
     BLOCKDEV_DO_RESUME,  // once the new worker has started the queue
     BLOCKDEV_DO_RESIZE,
     BLOCKDEV_DO_FIND_USERS,
+    // These three open the device, which may wait for its requests: use blockdev_helper_ask_within.
+    BLOCKDEV_DO_FIND_USE,    // fills `is_open` and `may_be_cached`
+    BLOCKDEV_DO_WRITE_CACHE, // waits until the page cache is written back
+    BLOCKDEV_DO_DROP_CACHE,
     BLOCKDEV_DO_REMOVE,
     BLOCKDEV_ACTION_COUNT,
 };
@@ -39,7 +43,7 @@ struct blockdev_order {
     bool is_read_only;
     struct local_socket_access access;
     struct process_identity known; // for blockdev_users_find, as is the next member
-    bool is_quick;
+    enum blockdev_search search;
     char link[BLOCKDEV_LINK_BYTES];
 };
 
@@ -50,6 +54,8 @@ struct blockdev_reply {
     uint64_t features; // only the driver knows their meaning
     bool can_resize;
     struct blockdev_users users;
+    bool is_open;       // by a program, a mount or another device
+    bool may_be_cached; // writes may come from a cache or a file system
 };
 
 // --- in the worker, on any thread ----------------------------------------------------------------
@@ -57,6 +63,9 @@ struct blockdev_reply {
 // Blocks. Returns reply->result, which is -EPIPE if there is no helper.
 int blockdev_helper_ask(int helper, const struct blockdev_order *order,
                         struct blockdev_reply *reply);
+// The same, or -ETIMEDOUT. The order may then still be carried out.
+int blockdev_helper_ask_within(int helper, const struct blockdev_order *order, int timeout_ms,
+                               struct blockdev_reply *reply);
 // Does not wait for the result.
 void blockdev_helper_tell(int helper, const struct blockdev_order *order);
 

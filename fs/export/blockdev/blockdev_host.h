@@ -18,6 +18,7 @@ enum blockdev_event {
     BLOCKDEV_IS_OWNER,      // returns 1 or 0
     BLOCKDEV_PREPARE_READS, // * in standby
     BLOCKDEV_SAVE_WRITER,   // `writer`, for the next worker
+    BLOCKDEV_RIVAL_REFUSED, // `writer` has QEMU's lock through another device node
     // * 0: this node owns the disk. -ESTALE: `writer` is refused, which an `is_final` attempt makes
     // lasting if another node keeps the disk. Otherwise the owner has been asked for it.
     BLOCKDEV_TAKE_DISK,

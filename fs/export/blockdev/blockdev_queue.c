@@ -102,9 +102,11 @@ static void begin(struct blockdev_slot *slot)
     request->chain.head = blockdev_slot_tag(slot);
     request->block = slot->block;
     request->result = 0;
+    request->routes = slot->origin.routes;
+    atomic_store(&request->sender, slot->origin.sender);
     slot->vector = (struct iovec){slot->buffer != NULL ? slot->buffer : (void *)BLOCK_BYTES,
                                   slot->block.length};
-    int result = slot->has_pages && !slot->is_retried ? 0 : load(request);
+    int result = slot->origin.has_pages && !slot->is_retried ? 0 : load(request);
     if (result == 0) {
         export_request_begin(request);
         return;
@@ -147,16 +149,18 @@ static enum export_turn serve(struct export_source *source)
 }
 
 void blockdev_queue_receive(struct blockdev_slot *slot, const struct virtio_block_request *block,
-                            bool has_pages)
+                            const struct blockdev_origin *origin)
 {
     struct blockdev_queue *queue = slot->queue;
     struct export_queue *requests = queue->requests;
     slot->block = *block;
     slot->block.vectors = &slot->vector;
     slot->block.vector_count = 1;
-    slot->has_pages = has_pages;
-    slot->is_retried = false;
-    if (queue->is_failing || (queue->is_open && requests->ring.problem == NULL)) {
+    slot->origin = *origin;
+    slot->is_retried = slot->is_surveyed = false;
+    bool is_admitted =
+        queue->is_open ? !origin->is_other_writer : queue->serves_reads && !is_write(slot);
+    if (queue->is_failing || (is_admitted && requests->ring.problem == NULL)) {
         TAILQ_INSERT_TAIL(&queue->ready, slot, link);
         export_lane_activate(requests->lane, &requests->source);
     } else {
@@ -167,10 +171,23 @@ void blockdev_queue_receive(struct blockdev_slot *slot, const struct virtio_bloc
 
 // --- admission -----------------------------------------------------------------------------------
 
+struct opening {
+    struct blockdev_queue *queue;
+    pid_t writer;
+};
+
+static void expect_writer(struct blockdev_queue *queue, pid_t writer)
+{
+    if (queue->transport->expect_writer != NULL)
+        queue->transport->expect_writer(queue, writer);
+}
+
 static bool open_step(void *argument)
 {
-    struct blockdev_queue *queue = argument;
+    const struct opening *opening = argument;
+    struct blockdev_queue *queue = opening->queue;
     queue->is_open = true;
+    expect_writer(queue, opening->writer);
     if (queue->requests->ring.problem != NULL && !queue->is_failing)
         return true;
     TAILQ_CONCAT(&queue->ready, &queue->surveyed, link);
@@ -184,7 +201,8 @@ static bool close_step(void *argument)
     struct blockdev_queue *queue = argument;
     struct export_queue *requests = queue->requests;
     struct export_request *request;
-    queue->is_open = false;
+    queue->is_open = queue->serves_reads = false;
+    expect_writer(queue, 0);
     while ((request = TAILQ_FIRST(&requests->waiting)) != NULL) {
         struct blockdev_slot *slot = blockdev_slot_of(request);
         TAILQ_REMOVE(&requests->waiting, request, waiting);
@@ -209,12 +227,12 @@ static bool fail_step(void *argument)
 {
     struct blockdev_queue *queue = argument;
     queue->is_failing = true;
-    return close_step(queue) && open_step(queue);
+    return close_step(queue) && open_step(&(struct opening){queue, 0});
 }
 
-void blockdev_queue_open(struct blockdev_queue *queue)
+void blockdev_queue_open(struct blockdev_queue *queue, pid_t writer)
 {
-    export_lane_call(queue->requests->lane, open_step, queue);
+    export_lane_call(queue->requests->lane, open_step, &(struct opening){queue, writer});
 }
 
 void blockdev_queue_close(struct blockdev_queue *queue)
@@ -229,7 +247,8 @@ void blockdev_queue_fail_all(struct blockdev_queue *queue)
 
 struct admission {
     struct blockdev_queue *queue;
-    bool has_requests, has_writes, serves_reads;
+    bool has_requests, has_writes;
+    enum blockdev_admission admitted;
 };
 
 static bool survey_step(void *argument)
@@ -250,8 +269,9 @@ static bool admit_step(void *argument)
 {
     const struct admission *admission = argument;
     struct blockdev_queue *queue = admission->queue;
+    queue->serves_reads |= admission->admitted == BLOCKDEV_ADMIT_ALL_READS;
     for (struct blockdev_slot *slot; (slot = pop(&queue->surveyed)) != NULL;) {
-        if (admission->serves_reads && !is_write(slot))
+        if (admission->admitted != BLOCKDEV_ADMIT_NONE && !is_write(slot))
             TAILQ_INSERT_TAIL(&queue->ready, slot, link);
         else
             finish(slot, -EIO);
@@ -268,10 +288,62 @@ bool blockdev_queue_survey(struct blockdev_queue *queue, bool *has_writes)
     return admission.has_requests;
 }
 
-void blockdev_queue_admit(struct blockdev_queue *queue, bool serves_reads)
+void blockdev_queue_admit(struct blockdev_queue *queue, enum blockdev_admission admitted)
 {
-    struct admission admission = {.queue = queue, .serves_reads = serves_reads};
+    struct admission admission = {.queue = queue, .admitted = admitted};
     export_lane_call(queue->requests->lane, admit_step, &admission);
+}
+
+// --- writes without space (rule 97) --------------------------------------------------------------
+
+static void on_sender_unknown(struct export_request *request)
+{
+    eventfd_write(blockdev_slot_of(request)->queue->attention, 1);
+}
+
+struct space_review {
+    struct blockdev_queue *queue;
+    bool has_writes, may_be_cached;
+};
+
+// Those that the core is trying just now are left for their next wait.
+static bool survey_space_step(void *argument)
+{
+    struct space_review *review = argument;
+    const struct export_request *request;
+    TAILQ_FOREACH (request, &review->queue->requests->waiting, waiting) {
+        bool is_unknown = atomic_load(&request->sender) == EXPORT_SENDER_UNKNOWN;
+        blockdev_slot_of(request)->is_surveyed = is_unknown;
+        review->has_writes |= is_unknown;
+    }
+    return true;
+}
+
+static bool judge_space_step(void *argument)
+{
+    const struct space_review *review = argument;
+    struct export_queue *requests = review->queue->requests;
+    struct export_request *request;
+    TAILQ_FOREACH (request, &requests->waiting, waiting) {
+        if (blockdev_slot_of(request)->is_surveyed)
+            atomic_store(&request->sender,
+                         review->may_be_cached ? EXPORT_SENDER_CACHE : EXPORT_SENDER_PROGRAM);
+    }
+    export_space_try_now(requests);
+    return true;
+}
+
+bool blockdev_queue_survey_space(struct blockdev_queue *queue)
+{
+    struct space_review review = {.queue = queue};
+    export_lane_call(queue->requests->lane, survey_space_step, &review);
+    return review.has_writes;
+}
+
+void blockdev_queue_judge_space(struct blockdev_queue *queue, bool may_be_cached)
+{
+    struct space_review review = {.queue = queue, .may_be_cached = may_be_cached};
+    export_lane_call(queue->requests->lane, judge_space_step, &review);
 }
 
 // --- life ----------------------------------------------------------------------------------------
@@ -279,7 +351,11 @@ void blockdev_queue_admit(struct blockdev_queue *queue, bool serves_reads)
 void blockdev_queue_init(struct blockdev_queue *queue, const struct blockdev_transport *transport,
                          struct export_queue *requests, int attention)
 {
-    queue->front = (struct export_front){transport->submit, transport->retry, load, answer,
+    queue->front = (struct export_front){transport->submit,
+                                         transport->retry,
+                                         load,
+                                         answer,
+                                         on_sender_unknown,
                                          transport->transfer_bytes_max};
     queue->transport = transport;
     queue->requests = requests;

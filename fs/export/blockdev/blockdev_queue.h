@@ -10,14 +10,16 @@
 #pragma once
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 struct blockdev_queue;
 
 // Drains and frees the queue. What is not answered by then is left to the next worker.
 void blockdev_queue_stop(struct blockdev_queue *queue);
 
-// Serves all requests, those that were held included.
-void blockdev_queue_open(struct blockdev_queue *queue);
+// Serves all requests, those that were held included. Unless `writer` is 0, new uncached changes by
+// other processes are held, if the driver can tell them apart.
+void blockdev_queue_open(struct blockdev_queue *queue, pid_t writer);
 // Holds all requests that have not begun, and waits for the others, also for those that
 // the kernel has sent to the LUN by itself. Those that wait for space are
 // held too.
@@ -27,5 +29,17 @@ void blockdev_queue_fail_all(struct blockdev_queue *queue);
 
 // Marks the requests that are held now. False if there are none.
 bool blockdev_queue_survey(struct blockdev_queue *queue, bool *has_writes);
-// Serves the marked reads and flushes if `serves_reads`, and fails the other marked requests.
-void blockdev_queue_admit(struct blockdev_queue *queue, bool serves_reads);
+
+enum blockdev_admission {
+    BLOCKDEV_ADMIT_NONE,
+    BLOCKDEV_ADMIT_READS,     // and flushes
+    BLOCKDEV_ADMIT_ALL_READS, // also those to come, until the queue is closed
+};
+// Serves these of the marked requests, and fails the others.
+void blockdev_queue_admit(struct blockdev_queue *queue, enum blockdev_admission admitted);
+
+// Marks the writes that wait for space only because their sender is unknown. False if there are
+// none.
+bool blockdev_queue_survey_space(struct blockdev_queue *queue);
+// The marked ones go on waiting if they `may_be_cached`. Otherwise they fail.
+void blockdev_queue_judge_space(struct blockdev_queue *queue, bool may_be_cached);

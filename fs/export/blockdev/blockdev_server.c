@@ -15,6 +15,7 @@
 #include "fs/export/queue/export_queue_private.h"
 
 enum { RECOVER_MS_MIN = 5, RECOVER_MS_MAX = 320, NO_FATE = -1 };
+enum { FIND_USE_MS = 10000, WRITE_CACHE_MS = 5000, DROP_CACHE_MS = 1000 };
 
 struct blockdev_server {
     struct blockdev_server_config config;
@@ -50,6 +51,13 @@ static int order(struct blockdev_server *server, enum blockdev_action action)
     return result;
 }
 
+static int order_within(struct blockdev_server *server, enum blockdev_action action, int timeout_ms)
+{
+    server->config.device.action = action;
+    return blockdev_helper_ask_within(server->config.helper, &server->config.device, timeout_ms,
+                                      &server->reply);
+}
+
 static int report(struct blockdev_server *server, enum blockdev_event event, int result)
 {
     const struct blockdev_report news = {.event = event,
@@ -80,7 +88,7 @@ static int start_queue(struct blockdev_server *server)
     config->queue.attention = server->attention;
     int result = config->driver->start_queue(&config->queue, &server->queue);
     if (result == 0 && !config->is_migratable)
-        blockdev_queue_open(server->queue);
+        blockdev_queue_open(server->queue, 0);
     return result;
 }
 
@@ -120,14 +128,20 @@ static int recover_device(struct blockdev_server *server)
 // --- serving -------------------------------------------------------------------------------------
 
 static int find_users(struct blockdev_handover *handover, const struct process_identity *known,
-                      bool is_quick, struct blockdev_users *users)
+                      enum blockdev_search extent, struct blockdev_users *users)
 {
     struct blockdev_server *server = handover->context;
     server->config.device.known = *known;
-    server->config.device.is_quick = is_quick;
+    server->config.device.search = extent;
     int result = order(server, BLOCKDEV_DO_FIND_USERS);
     *users = server->reply.users;
     return result;
+}
+
+static void tend_cache(struct blockdev_handover *handover, bool drops)
+{
+    order_within(handover->context, drops ? BLOCKDEV_DO_DROP_CACHE : BLOCKDEV_DO_WRITE_CACHE,
+                 drops ? DROP_CACHE_MS : WRITE_CACHE_MS);
 }
 
 static void resize(struct blockdev_server *server)
@@ -135,17 +149,32 @@ static void resize(struct blockdev_server *server)
     report(server, BLOCKDEV_RESIZED, server->can_resize ? order(server, BLOCKDEV_DO_RESIZE) : 0);
 }
 
+static int find_use(struct blockdev_server *server, enum blockdev_search extent)
+{
+    server->config.device.known = server->user;
+    server->config.device.search = extent;
+    return order_within(server, BLOCKDEV_DO_FIND_USE, FIND_USE_MS);
+}
+
 // The last user first, because a look at all processes is slow. An error counts as a user.
 static bool has_user(struct blockdev_server *server)
 {
-    struct blockdev_users users;
-    if (server->user.pid != 0 && find_users(&server->handover, &server->user, true, &users) == 0 &&
-        users.is_open_by_known)
+    if (server->user.pid != 0 && find_use(server, BLOCKDEV_SEARCH_KNOWN) == 0 &&
+        server->reply.is_open)
         return true;
-    if (find_users(&server->handover, &server->user, false, &users) != 0)
+    if (find_use(server, BLOCKDEV_SEARCH_LOCKER) != 0)
         return true;
-    server->user = users.any;
-    return users.any.pid != 0;
+    server->user = server->reply.users.any;
+    return server->reply.is_open;
+}
+
+// Rule 97, for a driver that does not tell where a write comes from. After an error they wait.
+static void judge_writes_without_space(struct blockdev_server *server)
+{
+    if (atomic_load(&server->config.queue.requests->disk->space.waiting_count) > 0 &&
+        blockdev_queue_survey_space(server->queue))
+        blockdev_queue_judge_space(server->queue, find_use(server, BLOCKDEV_SEARCH_ALL) != 0 ||
+                                                      server->reply.may_be_cached);
 }
 
 // Returns the milliseconds until it must be called again.
@@ -172,6 +201,7 @@ static void serve(struct blockdev_server *server)
     struct blockdev_handover *handover = &server->handover;
     blockdev_handover_init(handover, server->config.host, server->queue, &server->config.writer);
     handover->find_users = find_users;
+    handover->tend_cache = tend_cache;
     handover->context = server;
     handover->has_no_image_lock = server->config.has_no_image_lock;
     server->idle.looked_ms = clock_now_ms(CLOCK_MONOTONIC);
@@ -182,6 +212,7 @@ static void serve(struct blockdev_server *server)
                 blockdev_handover_step(handover, atomic_exchange(&server->is_wanted, false));
         if (atomic_exchange(&server->is_resized, false))
             resize(server);
+        judge_writes_without_space(server);
         int idle_ms = server->config.is_transient ? end_if_idle(server) : -1;
         if (timeout_ms < 0 || (idle_ms >= 0 && idle_ms < timeout_ms))
             timeout_ms = idle_ms;
@@ -195,10 +226,8 @@ static void serve(struct blockdev_server *server)
 static bool is_kept(struct blockdev_server *server)
 {
     int fate = atomic_load(&server->fate);
-    if (fate != BLOCKDEV_KEEP_DEVICE_IF_OPEN)
-        return fate == BLOCKDEV_KEEP_DEVICE;
-    server->config.device.is_quick = false;
-    return order(server, BLOCKDEV_DO_FIND_USERS) != 0 || server->reply.users.any.pid != 0;
+    return fate == BLOCKDEV_KEEP_DEVICE ||
+           (fate == BLOCKDEV_KEEP_DEVICE_IF_OPEN && has_user(server));
 }
 
 // The kernel stops a device only when its requests have been answered.

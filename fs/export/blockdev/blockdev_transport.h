@@ -6,15 +6,24 @@
 
 enum { BLOCKDEV_QUEUE_DEPTH = 128, BLOCKDEV_SECTOR_BYTES = 512 };
 
+// What a driver knows of a request besides its range.
+struct blockdev_origin {
+    enum export_sender sender;
+    bool is_other_writer; // see blockdev_queue_open
+    bool has_pages; // the transport can transfer these pages, so the fast path needs no buffer
+    struct pass_routes *routes; // that want to know if it lies in a hole; may be NULL
+};
+
 // One tag of the device.
 struct blockdev_slot {
     struct blockdev_queue *queue;
     TAILQ_ENTRY(blockdev_slot) link;
     struct virtio_block_request block;
     struct iovec vector;
-    void *buffer;    // NULL: the data is only in the kernel's pages
-    bool has_pages;  // the transport can transfer these pages, so the fast path needs no buffer
-    bool is_retried; // it has begun before, and has been charged to the limits
+    void *buffer; // NULL: the data is only in the kernel's pages
+    struct blockdev_origin origin;
+    bool is_surveyed; // by blockdev_queue_survey_space
+    bool is_retried;  // it has begun before, and has been charged to the limits
 };
 
 TAILQ_HEAD(blockdev_slots, blockdev_slot);
@@ -27,6 +36,8 @@ struct blockdev_transport {
     // Between the slot's buffer and the kernel's pages: 0 or -errno.
     int (*copy)(const struct blockdev_slot *slot);
     void (*answer)(struct blockdev_slot *slot, int error);
+    // See blockdev_queue_open. May be NULL.
+    void (*expect_writer)(struct blockdev_queue *queue, pid_t writer);
     // Makes the kernel stop its own transfers, and is called until it returns true. May be NULL.
     bool (*quiesce)(struct blockdev_queue *queue);
     // The queue is closed and has no request in flight. Frees it, now or later.
@@ -40,6 +51,7 @@ struct blockdev_queue {
     struct export_queue *requests; // NULL once it is stopped
     int attention;
     bool is_open, is_failing;
+    bool serves_reads; // although it is closed
     struct blockdev_slots held, surveyed, ready;
     struct blockdev_slot slots[BLOCKDEV_QUEUE_DEPTH];
 };
@@ -50,7 +62,7 @@ void blockdev_queue_init(struct blockdev_queue *queue, const struct blockdev_tra
 // The kernel has a new request for this slot. Of `block`, only the kind, the range and `may_unmap`
 // count.
 void blockdev_queue_receive(struct blockdev_slot *slot, const struct virtio_block_request *block,
-                            bool has_pages);
+                            const struct blockdev_origin *origin);
 // For a transport's `retry`: the request begins again, with a buffer and a new lease check.
 void blockdev_queue_repeat(struct export_request *request);
 

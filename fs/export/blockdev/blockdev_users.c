@@ -6,15 +6,28 @@
 struct search {
     const struct process_identity *known;
     struct blockdev_users *users;
+    struct device_user known_lock; // its process is none until that is found
 };
+
+static bool is_rival(const struct device_user *user, const struct device_user *known)
+{
+    return known->process.pid != 0 && user->has_lock &&
+           !process_is_same(&user->process, &known->process) &&
+           (user->node_system != known->node_system || user->node_inode != known->node_inode);
+}
 
 static void note_user(void *context, const struct device_user *user)
 {
-    const struct search *search = context;
+    struct search *search = context;
     struct blockdev_users *users = search->users;
     bool is_known = process_is_same(&user->process, search->known);
     users->any = user->process;
     users->is_open_by_known |= is_known;
+    users->has_cached_writer |= user->is_writable && user->is_cached;
+    if (user->has_lock && is_known)
+        search->known_lock = *user;
+    if (is_rival(user, &search->known_lock))
+        users->rival = user->process;
     if (user->has_lock && (is_known || users->locker.pid == 0))
         users->locker = user->process;
     if (user->is_writable && (is_known || users->opener.pid == 0))
@@ -23,9 +36,9 @@ static void note_user(void *context, const struct device_user *user)
 
 // The known process first: listing all descriptors of a busy host takes a tenth of a second.
 int blockdev_users_find(mode_t type, dev_t device, const struct process_identity *known,
-                        bool is_quick, struct blockdev_users *users)
+                        enum blockdev_search extent, struct blockdev_users *users)
 {
-    struct search search = {known, users};
+    struct search search = {.known = known, .users = users};
     struct device_query query = {.type = type,
                                  .device = device,
                                  .pid = known->pid,
@@ -33,7 +46,8 @@ int blockdev_users_find(mode_t type, dev_t device, const struct process_identity
     *users = (struct blockdev_users){0};
     if (known->pid > 0)
         device_users_visit(&query, note_user, &search);
-    if (is_quick || users->locker.pid != 0)
+    if (extent == BLOCKDEV_SEARCH_KNOWN ||
+        (extent == BLOCKDEV_SEARCH_LOCKER && users->locker.pid != 0))
         return 0;
     query.pid = 0;
     return device_users_visit(&query, note_user, &search);

@@ -20,12 +20,21 @@ struct blockdev_users {
     struct process_identity locker; // has QEMU's write lock; the known writer if that has it
     struct process_identity opener; // has the device open for writing; the same preference
     struct process_identity any;    // has it open
+    // Has the lock beside the known writer, on another device node, where QEMU cannot see it.
+    struct process_identity rival;
     bool is_open_by_known;
+    bool has_cached_writer; // a descriptor for writing lacks O_DIRECT
 };
 
-// Looks only at `known` if `is_quick`. Needs root. 0 or -errno.
+enum blockdev_search {
+    BLOCKDEV_SEARCH_KNOWN,  // only that process
+    BLOCKDEV_SEARCH_LOCKER, // the others too, unless that one has the lock
+    BLOCKDEV_SEARCH_ALL,
+};
+
+// Needs root. 0 or -errno.
 int blockdev_users_find(mode_t type, dev_t device, const struct process_identity *known,
-                        bool is_quick, struct blockdev_users *users);
+                        enum blockdev_search extent, struct blockdev_users *users);
 
 // For requests that arrive in standby. False if they are only served as reads. Otherwise the disk
 // must be taken for `*writer`, whose process is none if no writer is visible.

@@ -10,6 +10,9 @@
 #define DIRECT_NAME         "lunfs-direct"
 #define DIRECT_CONTROL_PATH "/dev/" DIRECT_NAME
 #define DIRECT_IOCTL_TYPE   0xdf
+// Raised with each release that changes the module. That of 0.3.0 states none, and counts as 1. It
+// answers ENOTTY to the commands that are marked "since 2".
+#define DIRECT_VERSION      2
 
 enum {
     DIRECT_TAGS = 128,
@@ -40,6 +43,13 @@ struct direct_device {
 // Fails all requests that no session has fetched, now and later.
 #define DIRECT_REMOVE _IOWR(DIRECT_IOCTL_TYPE, 0x04, struct direct_device)
 
+// How often the device is open: by programs, mounts and other devices. ENODEV: there is none.
+struct direct_use {
+    __u32 number, open_count;
+};
+
+#define DIRECT_COUNT_USERS _IOWR(DIRECT_IOCTL_TYPE, 0x05, struct direct_use) // since 2
+
 // --- a session: one descriptor that serves one device --------------------------------------------
 //
 // Closing it removes all routes, waits for their transfers, and queues the fetched requests again.
@@ -58,8 +68,15 @@ struct direct_attachment {
 };
 
 enum { DIRECT_READ, DIRECT_WRITE, DIRECT_FLUSH, DIRECT_DISCARD, DIRECT_ZERO };
-enum { DIRECT_NO_UNMAP = 1, DIRECT_NO_ROUTE = 2 };
+enum {
+    DIRECT_NO_UNMAP = 1,
+    DIRECT_NO_ROUTE = 2,
+    // Since 2. A write from a cache or a file system, which would lose it after an error.
+    DIRECT_CACHED = 4,
+    DIRECT_OTHER_WRITER = 8, // see struct direct_settings
+};
 
+// It may stand for several adjacent requests of the device.
 struct direct_request {
     __u64 sector;
     __u32 sectors;
@@ -71,6 +88,7 @@ enum {
     DIRECT_ACTIVE = 1,  // a transfer has ended since the last DIRECT_COLLECT; reported once
     DIRECT_DRAINED = 2, // after DIRECT_RECALL, none is in flight; reported until DIRECT_RELEASE
     DIRECT_PASSED = 4,  // the transfers from before DIRECT_BARRIER have ended; reported once
+    DIRECT_SENT = 8,    // DIRECT_REAP has results
 };
 
 struct direct_news {
@@ -114,19 +132,59 @@ struct direct_counts {
     struct direct_count of[2]; // DIRECT_READ and DIRECT_WRITE
 };
 
+// A session begins with all zeroes.
+struct direct_settings {
+    // The kernel sends a forced write along a writable route. It sends a flush to the LUNs itself
+    // if the session has answered one since its last change and the last recall.
+    __u32 sends_flushes;
+    // Unless it is 0: uncached changes by other processes take no route, and get
+    // DIRECT_OTHER_WRITER.
+    __s32 writer_pid;
+};
+
+// A part of a fetched read or write, to be transferred without a copy.
+struct direct_send {
+    __u64 cookie, lun_sector;
+    __u32 tag, first_sector, sectors; // within the request
+    __s32 descriptor;                 // of the LUN
+};
+
+struct direct_results {
+    __u32 count, unused;
+    struct {
+        __u64 cookie;
+        __s64 error;
+    } each[DIRECT_BATCH_MAX];
+};
+
+// What the kernel has answered without a route since the last call.
+struct direct_other_counts {
+    struct direct_count flushes, hole_reads, hole_discards;
+};
+
 // EBUSY: the device has a session.
-#define DIRECT_ATTACH  _IOW(DIRECT_IOCTL_TYPE, 0x10, struct direct_attachment)
-#define DIRECT_FETCH   _IOR(DIRECT_IOCTL_TYPE, 0x11, struct direct_news)
-#define DIRECT_COPY    _IOW(DIRECT_IOCTL_TYPE, 0x12, struct direct_answer)
-#define DIRECT_ANSWER  _IOW(DIRECT_IOCTL_TYPE, 0x13, struct direct_answer)
+#define DIRECT_ATTACH         _IOW(DIRECT_IOCTL_TYPE, 0x10, struct direct_attachment)
+#define DIRECT_FETCH          _IOR(DIRECT_IOCTL_TYPE, 0x11, struct direct_news)
+#define DIRECT_COPY           _IOW(DIRECT_IOCTL_TYPE, 0x12, struct direct_answer)
+#define DIRECT_ANSWER         _IOW(DIRECT_IOCTL_TYPE, 0x13, struct direct_answer)
 // ENOTBLK: a LUN is no block device. EBUSY: the routes are recalled.
-#define DIRECT_ROUTE   _IOW(DIRECT_IOCTL_TYPE, 0x14, struct direct_routes)
+#define DIRECT_ROUTE          _IOW(DIRECT_IOCTL_TYPE, 0x14, struct direct_routes)
 // Both remove routes without waiting for their transfers, and cannot fail.
-#define DIRECT_FORGET  _IOW(DIRECT_IOCTL_TYPE, 0x15, struct direct_range)
-#define DIRECT_RECALL  _IO(DIRECT_IOCTL_TYPE, 0x16)
-#define DIRECT_COLLECT _IOWR(DIRECT_IOCTL_TYPE, 0x17, struct direct_counts)
+#define DIRECT_FORGET         _IOW(DIRECT_IOCTL_TYPE, 0x15, struct direct_range)
+#define DIRECT_RECALL         _IO(DIRECT_IOCTL_TYPE, 0x16)
+#define DIRECT_COLLECT        _IOWR(DIRECT_IOCTL_TYPE, 0x17, struct direct_counts)
 // After DIRECT_DRAINED: closes the LUNs, drops their counts, and allows new routes.
-#define DIRECT_RELEASE _IO(DIRECT_IOCTL_TYPE, 0x18)
+#define DIRECT_RELEASE        _IO(DIRECT_IOCTL_TYPE, 0x18)
 // Asks for DIRECT_PASSED, unless DIRECT_RELEASE comes first. Routes stay, and new transfers start.
-// EBUSY: the last one is not reported yet. ENOTTY: the module of 0.3.0.
-#define DIRECT_BARRIER _IO(DIRECT_IOCTL_TYPE, 0x19)
+// EBUSY: the last one is not reported yet. Since 2, as are all that follow.
+#define DIRECT_BARRIER        _IO(DIRECT_IOCTL_TYPE, 0x19)
+#define DIRECT_CONFIGURE      _IOW(DIRECT_IOCTL_TYPE, 0x1a, struct direct_settings)
+// It needs no route, and checks no lease. The request cannot be answered until its result is
+// reaped. EINVAL: the data is not aligned as the LUN needs it.
+#define DIRECT_SEND           _IOW(DIRECT_IOCTL_TYPE, 0x1b, struct direct_send)
+#define DIRECT_REAP           _IOR(DIRECT_IOCTL_TYPE, 0x1c, struct direct_results)
+#define DIRECT_COLLECT_OTHERS _IOR(DIRECT_IOCTL_TYPE, 0x1d, struct direct_other_counts)
+// The range reads as zeroes. If `is_writable`, discards and zeroes that may unmap end at once
+// there. The LUN's members are ignored. A recall removes holes too, but DIRECT_FORGET does not.
+#define DIRECT_ADD_HOLE       _IOW(DIRECT_IOCTL_TYPE, 0x1e, struct direct_route)
+#define DIRECT_FORGET_HOLES   _IO(DIRECT_IOCTL_TYPE, 0x1f)

@@ -62,7 +62,28 @@ static int obey(const struct blockdev_order *order, uint64_t label, struct block
     return order->action == BLOCKDEV_DO_RECOVER ? recover(control, &device) : 0;
 }
 
-const struct blockdev_driver direct_driver = {.obey = obey, .start_queue = direct_queue_start};
+static int count_users(uint32_t number)
+{
+    struct direct_use use = {.number = number};
+    CLEANUP_CLOSE int control = open(DIRECT_CONTROL_PATH, O_RDWR | O_CLOEXEC);
+    return control >= 0 && ioctl(control, DIRECT_COUNT_USERS, &use) == 0 ? (int)use.open_count
+                                                                         : -errno;
+}
+
+const struct blockdev_driver direct_driver = {
+    .obey = obey, .count_users = count_users, .start_queue = direct_queue_start};
+
+static uint32_t number_of(const char *node)
+{
+    return (uint32_t)strtoul(node + strcspn(node, "0123456789"), NULL, 10);
+}
+
+int direct_driver_count_users(const char *node)
+{
+    uint32_t number = number_of(node);
+    return strcmp(node, blockdev_node_of(BLOCKDEV_DIRECT, number).path) == 0 ? count_users(number)
+                                                                             : -ENODEV;
+}
 
 // --- devices that no daemon serves ---------------------------------------------------------------
 
@@ -71,8 +92,7 @@ static int find_orphan(int control, const char *path, struct direct_device *devi
     CLEANUP_FREE char *real = realpath(path, NULL);
     if (real == NULL || control < 0)
         return -errno;
-    *device = (struct direct_device){
-        .number = (uint32_t)strtoul(real + strcspn(real, "0123456789"), NULL, 10)};
+    *device = (struct direct_device){.number = number_of(real)};
     if (strcmp(real, blockdev_node_of(BLOCKDEV_DIRECT, device->number).path) != 0)
         return -ENODEV;
     if (ioctl(control, DIRECT_FIND, device) != 0)

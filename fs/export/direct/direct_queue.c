@@ -23,6 +23,8 @@ static_assert((int)DIRECT_LUNS_MAX >= (int)LUN_COUNT_MAX, "routes reach all LUNs
 
 // How old the counters and the file's times can be. An idle disk has no timer.
 enum { COLLECT_NS = 500 * 1000 * 1000, SECTOR = BLOCKDEV_SECTOR_BYTES };
+// Less is copied, which takes fewer calls.
+enum { SEND_BYTES_MIN = 32 << 10 };
 
 struct direct_queue {
     struct blockdev_queue common; // first
@@ -31,6 +33,10 @@ struct direct_queue {
     struct pass_routes *routes;
     int session;
     int start_result;
+    bool is_recent; // the module is of version 2 or later
+    bool is_active; // the kernel has counts that are not collected
+    pid_t writer;
+    struct export_transfer *refused; // sends that did not start, linked by their iocb's `data`
 };
 
 #define QUEUE_OF(pointer, member)                                                                  \
@@ -57,6 +63,24 @@ static void forget_routes(struct route_table *table, uint64_t offset, uint64_t l
     CHECK(ioctl(QUEUE_OF(table, table)->session, DIRECT_FORGET, &range) == 0);
 }
 
+// The file may be writable on this node although the device is not.
+static void add_hole(struct route_table *table, const struct route *hole)
+{
+    const struct direct_queue *queue = QUEUE_OF(table, table);
+    const struct export_disk *disk = queue->common.requests->disk;
+    const struct direct_route route = {.sector = hole->offset / SECTOR,
+                                       .sectors = hole->length / SECTOR,
+                                       .is_writable = hole->is_writable &&
+                                                      !disk->block.is_read_only &&
+                                                      !atomic_load(&disk->is_standby)};
+    ioctl(queue->session, DIRECT_ADD_HOLE, &route);
+}
+
+static void forget_holes(struct route_table *table)
+{
+    CHECK(ioctl(QUEUE_OF(table, table)->session, DIRECT_FORGET_HOLES) == 0);
+}
+
 static void recall_routes(struct route_table *table)
 {
     CHECK(ioctl(QUEUE_OF(table, table)->session, DIRECT_RECALL) == 0);
@@ -69,14 +93,19 @@ static bool set_barrier(struct route_table *table)
 
 // --- counting ------------------------------------------------------------------------------------
 
-static void note_count(struct direct_queue *queue, bool is_write, const struct direct_count *count,
-                       struct io_kind_meter *meter)
+static void fill_meter(struct io_kind_meter *meter, const struct direct_count *count)
 {
-    struct lane_counters *counters = &queue->common.requests->counters;
     counter_add(&meter->bytes, count->bytes);
     counter_add(&meter->latency.sum_ns, count->sum_ns);
     for (unsigned i = 0; i < HISTOGRAM_BUCKETS; i++)
         counter_add(&meter->latency.buckets[i], count->buckets[i]);
+}
+
+static void note_count(struct direct_queue *queue, bool is_write, const struct direct_count *count,
+                       struct io_kind_meter *meter)
+{
+    struct lane_counters *counters = &queue->common.requests->counters;
+    fill_meter(meter, count);
     uint64_t transfers = histogram_count(&meter->latency);
     counter_add(is_write ? &counters->writes : &counters->reads, transfers);
     counter_add(is_write ? &counters->written_bytes : &counters->read_bytes, count->bytes);
@@ -84,17 +113,31 @@ static void note_count(struct direct_queue *queue, bool is_write, const struct d
                      environment_event_wall_ns_at(count->last_ns));
 }
 
+// Each flush has gone to every LUN that has routes.
 static void collect(struct direct_queue *queue)
 {
     struct export_queue *requests = queue->common.requests;
-    for (struct direct_counts counts = {.index = 0};
-         ioctl(queue->session, DIRECT_COLLECT, &counts) == 0; counts.index++) {
+    struct direct_counts counts = {.index = 0};
+    struct direct_other_counts others = {0};
+    struct io_meter of_disk = {0};
+    bool has_lun = ioctl(queue->session, DIRECT_COLLECT, &counts) == 0;
+    queue->is_active = false;
+    if (queue->is_recent)
+        CHECK(ioctl(queue->session, DIRECT_COLLECT_OTHERS, &others) == 0);
+    note_count(queue, false, &others.hole_reads, &of_disk.of[IO_READ]);
+    fill_meter(&of_disk.of[IO_FLUSH], &others.flushes);
+    counter_add(&queue->routes->flushes, histogram_count(&of_disk.of[IO_FLUSH].latency));
+    io_meter_merge(&requests->io_meter, &of_disk);
+    while (has_lun) {
         struct io_meter meter = {0};
         note_count(queue, false, &counts.of[DIRECT_READ], &meter.of[IO_READ]);
         note_count(queue, true, &counts.of[DIRECT_WRITE], &meter.of[IO_WRITE]);
         io_meter_merge(&requests->io_meter, &meter);
+        fill_meter(&meter.of[IO_FLUSH], &others.flushes);
         if (lun_meter_is_on(requests->lun_meter))
             lun_meter_merge(requests->lun_meter, counts.descriptor, &meter);
+        counts.index++;
+        has_lun = ioctl(queue->session, DIRECT_COLLECT, &counts) == 0;
     }
 }
 
@@ -104,7 +147,74 @@ static enum export_turn serve_collector(struct export_source *source)
     return EXPORT_IDLE;
 }
 
+// --- transfers without a copy --------------------------------------------------------------------
+
+static void submit(struct export_request *request, struct export_transfer *transfer)
+{
+    const struct blockdev_slot *slot = blockdev_slot_of(request);
+    struct direct_queue *queue = QUEUE_OF(slot->queue, common);
+    const struct iocb *iocb = &transfer->iocb;
+    if (slot->buffer != NULL) {
+        export_lane_submit(request->queue->lane, transfer);
+        return;
+    }
+    const struct direct_send send = {
+        .cookie = (uintptr_t)transfer,
+        .lun_sector = (uint64_t)iocb->u.c.offset / SECTOR,
+        .tag = blockdev_slot_tag(slot),
+        .first_sector =
+            (uint32_t)(((char *)iocb->u.c.buf - (char *)slot->vector.iov_base) / SECTOR),
+        .sectors = (uint32_t)(iocb->u.c.nbytes / SECTOR),
+        .descriptor = iocb->aio_fildes};
+    if (ioctl(queue->session, DIRECT_SEND, &send) == 0)
+        return;
+    transfer->iocb.data = queue->refused;
+    queue->refused = transfer;
+    export_lane_activate(request->queue->lane, &queue->news);
+}
+
+// With a buffer, errors take their usual way.
+static bool retry(struct export_request *request, int error)
+{
+    (void)error;
+    if (blockdev_slot_of(request)->buffer != NULL)
+        return false;
+    blockdev_queue_repeat(request);
+    return true;
+}
+
+static void end_refused(struct direct_queue *queue)
+{
+    for (struct export_transfer *transfer; (transfer = queue->refused) != NULL;) {
+        queue->refused = transfer->iocb.data;
+        transfer->complete(transfer, -EINVAL);
+    }
+}
+
+// False: there may be more.
+static bool reap(struct direct_queue *queue)
+{
+    struct direct_results results;
+    CHECK(ioctl(queue->session, DIRECT_REAP, &results) == 0);
+    for (uint32_t i = 0; i < results.count; i++) {
+        // NOLINTNEXTLINE(performance-no-int-to-ptr): the kernel returns our own cookie
+        struct export_transfer *transfer = (void *)(uintptr_t)results.each[i].cookie;
+        long error = results.each[i].error;
+        transfer->complete(transfer, error != 0 ? error : (long)transfer->iocb.u.c.nbytes);
+    }
+    return results.count < DIRECT_BATCH_MAX;
+}
+
 // --- requests ------------------------------------------------------------------------------------
+
+static enum export_sender sender_of(const struct direct_queue *queue,
+                                    const struct direct_request *request)
+{
+    if ((request->flags & DIRECT_CACHED) != 0)
+        return EXPORT_SENDER_CACHE;
+    return queue->is_recent || request->operation != DIRECT_WRITE ? EXPORT_SENDER_PROGRAM
+                                                                  : EXPORT_SENDER_UNKNOWN;
+}
 
 static void receive(struct direct_queue *queue, const struct direct_request *request)
 {
@@ -121,13 +231,27 @@ static void receive(struct direct_queue *queue, const struct direct_request *req
         .length = (uint64_t)request->sectors * SECTOR,
         .may_unmap = (request->flags & DIRECT_NO_UNMAP) == 0,
     };
-    // In standby the queue is closed: the hand-over must see every request (rule 63).
-    if ((request->flags & DIRECT_NO_ROUTE) != 0 && queue->common.is_open &&
-        !queue->common.is_failing)
-        pass_routes_add(queue->routes, disk->pass, block.offset, block.kind == VIRTIO_BLOCK_WRITE,
-                        !disk->block.is_read_only);
+    const struct blockdev_queue *common = &queue->common;
+    bool is_read = block.kind == VIRTIO_BLOCK_READ, is_write = block.kind == VIRTIO_BLOCK_WRITE;
+    bool has_no_route = (request->flags & DIRECT_NO_ROUTE) != 0;
+    bool unmaps =
+        block.kind == VIRTIO_BLOCK_DISCARD || (block.kind == VIRTIO_BLOCK_ZERO && block.may_unmap);
+    // In standby the hand-over must see every write, and perhaps every read (rule 63).
+    bool may_route = !common->is_failing && (common->is_open || (common->serves_reads && is_read));
+    const struct blockdev_origin origin = {
+        .sender = sender_of(queue, request),
+        .is_other_writer = (request->flags & DIRECT_OTHER_WRITER) != 0,
+        .has_pages = queue->is_recent && block.length >= SEND_BYTES_MIN,
+        .routes = may_route && queue->is_recent && (unmaps || (is_read && has_no_route))
+                      ? queue->routes
+                      : NULL};
+    if (has_no_route && may_route)
+        pass_routes_add(queue->routes, disk->pass, block.offset, is_write,
+                        common->is_open && !disk->block.is_read_only);
+    if ((is_read || is_write) && !queue->is_active)
+        counter_add(&queue->routes->missed_count, 1);
     CHECK(request->tag < BLOCKDEV_QUEUE_DEPTH);
-    blockdev_queue_receive(&queue->common.slots[request->tag], &block, false);
+    blockdev_queue_receive(&queue->common.slots[request->tag], &block, &origin);
 }
 
 static enum export_turn serve_news(struct export_source *source)
@@ -136,6 +260,12 @@ static enum export_turn serve_news(struct export_source *source)
     struct export_lane *lane = queue->common.requests->lane;
     struct direct_news news;
     CHECK(ioctl(queue->session, DIRECT_FETCH, &news) == 0);
+    end_refused(queue);
+    bool is_reaped = (news.events & DIRECT_SENT) == 0 || reap(queue);
+    if ((news.events & DIRECT_ACTIVE) != 0) {
+        queue->is_active = true;
+        atomic_store(&queue->routes->missed_count, 0);
+    }
     if ((news.events & DIRECT_PASSED) != 0)
         pass_routes_passed(queue->routes);
     if ((news.events & DIRECT_DRAINED) != 0) {
@@ -147,7 +277,7 @@ static enum export_turn serve_news(struct export_source *source)
     }
     for (uint32_t i = 0; i < news.count; i++)
         receive(queue, &news.requests[i]);
-    return news.count == DIRECT_BATCH_MAX ? EXPORT_AGAIN : EXPORT_IDLE;
+    return news.count == DIRECT_BATCH_MAX || !is_reaped ? EXPORT_AGAIN : EXPORT_IDLE;
 }
 
 static int copy_data(const struct blockdev_slot *slot)
@@ -163,15 +293,20 @@ static void answer(struct blockdev_slot *slot, int error)
     CHECK(ioctl(QUEUE_OF(slot->queue, common)->session, DIRECT_ANSWER, &result) == 0);
 }
 
-static void submit(struct export_request *request, struct export_transfer *transfer)
+// False: the module is that of 0.3.0.
+static bool configure(const struct direct_queue *queue)
 {
-    export_lane_submit(request->queue->lane, transfer);
+    const struct direct_settings settings = {.sends_flushes = 1, .writer_pid = queue->writer};
+    return ioctl(queue->session, DIRECT_CONFIGURE, &settings) == 0;
 }
 
-static bool retry(struct export_request *request, int error)
+static void expect_writer(struct blockdev_queue *common, pid_t writer)
 {
-    (void)request, (void)error;
-    return false;
+    struct direct_queue *queue = QUEUE_OF(common, common);
+    if (queue->writer == writer)
+        return;
+    queue->writer = writer;
+    configure(queue);
 }
 
 // --- life ----------------------------------------------------------------------------------------
@@ -237,18 +372,21 @@ int direct_queue_start(const struct blockdev_queue_config *config, struct blockd
                                                         .transfer_bytes_max = UINT64_MAX,
                                                         .copy = copy_data,
                                                         .answer = answer,
+                                                        .expect_writer = expect_writer,
                                                         .quiesce = quiesce,
                                                         .stop = stop};
     int session = attach(config);
     if (session < 0)
         return session;
     struct direct_queue *queue = memory_new(sizeof(*queue));
-    queue->table = (struct route_table){add_routes, forget_routes, recall_routes, set_barrier};
+    queue->table = (struct route_table){add_routes,   forget_routes, add_hole,
+                                        forget_holes, recall_routes, set_barrier};
     queue->news.serve = serve_news;
     queue->collector.serve = serve_collector;
     queue->routes = config->routes;
     queue->routes->table = &queue->table;
     queue->session = session;
+    queue->is_recent = configure(queue);
     blockdev_queue_init(&queue->common, &transport, config->requests, config->attention);
     export_lane_call(config->requests->lane, start_step, queue);
     int result = queue->start_result;

@@ -23,11 +23,13 @@
 #include "fs/lanes/first_writes.h"
 #include "fs/lanes/lane.h"
 
+struct data_piece;
 struct export_queue;
 struct export_request;
 struct io_buffers;
 struct io_meter;
 struct pass;
+struct pass_routes;
 struct vhd_map;
 
 // What lanes know of a disk. Constant while a queue is served, but for its size, which may grow.
@@ -38,6 +40,7 @@ struct export_disk {
     const struct vhd_map *map;    // where the file has the disk's bytes; NULL: at the same offset
     atomic_bool may_write_mapped; // the image is ready for writes in place
     atomic_bool is_standby;       // another node may own the disk: no queue is started
+    atomic_bool takes_errands;    // the core can write without having the data
     struct virtio_block_disk block;
     struct export_limit limit;
     struct share_pace pace;
@@ -51,6 +54,15 @@ struct export_disk {
     void (*make_queue)(struct export_disk *disk, unsigned index);
     // The guest must be cut off, for a constant reason: nothing more of this queue is served.
     void (*broken)(struct export_disk *disk, const char *why);
+};
+
+// What the core has the lane do for a write whose buffer is not filled. It waits meanwhile.
+struct export_errand {
+    const struct data_piece *pieces; // adjacent in the buffer, to be written from the sender's
+                                     // memory; NULL: fill the buffer
+    size_t piece_count;
+    int result;
+    void (*done)(struct export_errand *errand); // on the lane's thread
 };
 
 struct export_request {
@@ -67,19 +79,23 @@ struct export_request {
     struct export_pieces *pieces;    // those of the others
     unsigned transfer_count;         // under way
     int error;
+    struct pass_routes *routes; // that want to know if it lies in a hole; may be NULL
 
-    // Of a first write on the I/O thread, whose data is in `buffer`:
+    // Of a first write on the I/O thread, whose data is in `buffer` if it has a checksum:
     struct first_write first_write;
     uint32_t checksum;
 
     // In the core's hands, a step of at most LANE_TRANSFER_BYTES_MAX at a time:
     void *buffer; // aligned, with a block around it; NULL: no data
     size_t step_bytes;
-    uint64_t done;  // bytes of earlier steps
+    bool is_unfilled;             // the buffer of a write
+    struct export_errand *errand; // NULL: none is in progress
+    uint64_t done;                // bytes of earlier steps
     int64_t result; // of this step: bytes, or a negative error; -ENOTCONN: nobody is to answer
 
     // Without space (fs/export/queue/export_space.h):
     bool is_waiting;
+    _Atomic enum export_sender sender;
     TAILQ_ENTRY(export_request) waiting;
     uint64_t refused_free_blocks, refused_until_ns; // the core's: when to try again
 
@@ -88,6 +104,8 @@ struct export_request {
 
 // The core's thread: `request->result` is set.
 void export_request_return(struct export_request *request);
+// The core's thread. `errand` stays in place until it is done.
+void export_request_send_on_errand(struct export_request *request, struct export_errand *errand);
 
 // `lane` and `disk` outlive the queue. Never NULL.
 struct export_queue *export_queue_new(struct export_disk *disk, struct export_lane *lane);

@@ -18,6 +18,8 @@ struct export_front {
     int (*load)(struct export_request *request);
     // 0, -ENOSPC or -EIO. The request has been put back. Also called when the queue is broken.
     void (*answer)(struct export_request *request, int error);
+    // A write of EXPORT_SENDER_UNKNOWN has begun a wait for space.
+    void (*ask_for_sender)(struct export_request *request);
     uint64_t transfer_bytes_max; // a longer request is cut into pieces
 };
 

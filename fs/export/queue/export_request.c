@@ -4,16 +4,21 @@
 #include <linux/virtio_blk.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/block/block_device.h"
 #include "base/block/lun_map.h"
 #include "base/crc32c.h"
 #include "base/histogram.h"
+#include "fs/data/data_io.h"
 #include "fs/export/queue/export_queue_private.h"
 #include "fs/lanes/io_buffers.h"
 #include "fs/lanes/pass.h"
 #include "fs/volume/gate.h"
 #include "vhd/map.h"
+
+// A shorter write is copied, which is cheaper than an errand.
+enum { ERRAND_BYTES_MIN = 64 << 10 };
 
 // A part of a request that lies in one extent.
 struct piece {
@@ -167,19 +172,28 @@ uint64_t export_request_data_bytes(const struct export_request *request)
     return has_data(request) ? request->block.length : 0;
 }
 
+// Before the vectors are read or written by this process.
+static int load(struct export_request *request)
+{
+    return request->queue->front != NULL ? request->queue->front->load(request) : 0;
+}
+
 static void forward_step(struct export_request *request)
 {
     struct export_disk *disk = request->queue->disk;
     uint64_t left = request->block.length - request->done;
     request->buffer = NULL;
+    request->is_unfilled = request->block.kind == VIRTIO_BLOCK_WRITE && left >= ERRAND_BYTES_MIN &&
+                           atomic_load_explicit(&disk->takes_errands, memory_order_relaxed);
     if (has_data(request)) {
         request->step_bytes = left < LANE_TRANSFER_BYTES_MAX ? left : LANE_TRANSFER_BYTES_MAX;
-        request->buffer = io_buffers_take(disk->buffers, request->step_bytes);
+        if (request->is_unfilled || load(request) == 0)
+            request->buffer = io_buffers_take(disk->buffers, request->step_bytes);
         if (request->buffer == NULL) {
             export_request_answer(request, VIRTIO_BLK_S_IOERR, 0);
             return;
         }
-        if (request->block.kind == VIRTIO_BLOCK_WRITE)
+        if (request->block.kind == VIRTIO_BLOCK_WRITE && !request->is_unfilled)
             copy(request, false);
     }
     lane_wait_set_cause(request->wait,
@@ -198,10 +212,7 @@ static void forward(struct export_request *request)
 {
     counter_add(&request->queue->counters.forwarded, 1);
     request->done = 0;
-    if (request->queue->front != NULL && request->queue->front->load(request) != 0)
-        export_request_answer(request, VIRTIO_BLK_S_IOERR, 0);
-    else
-        forward_step(request);
+    forward_step(request);
 }
 
 static void note_returned(struct export_queue *queue)
@@ -300,11 +311,31 @@ static void transferred(struct export_request *request)
                           is_read && error == 0 ? (uint32_t)request->block.length : 0);
 }
 
+static void end_errand(struct export_request *request, int result)
+{
+    struct export_errand *errand = request->errand;
+    request->errand = NULL;
+    errand->result = result;
+    errand->done(errand);
+}
+
+static void transferred_for_core(struct export_request *request)
+{
+    free(request->pieces);
+    request->pieces = NULL;
+    pass_leave(request->disk->pass);
+    end_errand(request, request->error);
+}
+
 static void note_result(struct export_request *request, long result, size_t length)
 {
     if (result != (long)length && request->error == 0)
         request->error = result < 0 ? (int)result : -EIO;
-    if (--request->transfer_count == 0)
+    if (--request->transfer_count > 0)
+        return;
+    if (request->errand != NULL)
+        transferred_for_core(request);
+    else
         transferred(request);
 }
 
@@ -364,12 +395,15 @@ static void start_transfer(struct export_request *request, struct export_transfe
         export_lane_submit(request->queue->lane, transfer);
 }
 
-// Cuts the request's vectors at the ends of extents, and of LUNs.
-static void submit_pieces(struct export_request *request, const struct run *runs, unsigned count)
+// Cuts the request's vectors at the ends of extents, and of LUNs. The runs begin after `skipped`
+// bytes.
+static void submit_pieces(struct export_request *request, const struct run *runs, unsigned count,
+                          size_t skipped)
 {
     const struct iovec *from = request->block.vectors;
     struct iovec *to = request->pieces->vectors;
-    size_t skipped = 0;
+    for (; skipped >= from->iov_len; from++)
+        skipped -= from->iov_len;
     for (unsigned i = 0; i < count; i++) {
         struct piece *piece = &request->pieces->piece[i];
         struct iovec *first = to;
@@ -465,7 +499,8 @@ static void on_first_write(struct export_transfer *transfer, long result)
     size_t length = request->block.length;
     meter_transfer(request, transfer, length, result);
     note_written(request, request->volume_offset, length);
-    io_buffers_give(disk->buffers, request->buffer, length);
+    if (request->buffer != NULL)
+        io_buffers_give(disk->buffers, request->buffer, length);
     if (result != (long)length) {
         first_write_abandon(disk->pass, &request->first_write);
     } else if (first_write_end(disk->pass, &request->first_write, request->checksum)) {
@@ -476,8 +511,40 @@ static void on_first_write(struct export_transfer *transfer, long result)
     forward(request);
 }
 
-// Into offered blocks (fs/lanes/first_writes.h). The data is copied, because a guest that changed
-// its pages during the transfer would make the checksum wrong.
+// The data is copied, because a guest that changed its pages during the transfer would make the
+// checksum wrong.
+static bool submit_checked(struct export_request *request, const struct run *run)
+{
+    size_t length = request->block.length;
+    request->buffer = load(request) == 0 ? io_buffers_take(request->disk->buffers, length) : NULL;
+    if (request->buffer == NULL)
+        return false;
+    request->done = 0;
+    request->step_bytes = length;
+    copy(request, false);
+    request->checksum = crc32c(0, request->buffer, length);
+    prepare(&request->transfer.iocb, request, &(struct iovec){request->buffer, length}, 1, run);
+    export_lane_submit(request->queue->lane, &request->transfer);
+    return true;
+}
+
+static bool submit_unchecked(struct export_request *request, const struct run *run)
+{
+    const struct export_front *front = request->queue->front;
+    bool is_too_long = front != NULL && run->length > front->transfer_bytes_max;
+    if (is_too_long && load(request) != 0)
+        return false;
+    request->buffer = NULL;
+    prepare(&request->transfer.iocb, request, request->block.vectors, request->block.vector_count,
+            run);
+    if (is_too_long)
+        export_lane_submit(request->queue->lane, &request->transfer);
+    else
+        start_transfer(request, &request->transfer);
+    return true;
+}
+
+// Into offered blocks (fs/lanes/first_writes.h).
 static bool submit_first_write(struct export_request *request)
 {
     struct export_disk *disk = request->queue->disk;
@@ -490,24 +557,15 @@ static bool submit_first_write(struct export_request *request)
                       .length = length};
     run.descriptor =
         lun_map_find(disk->volume->luns, run.volume_offset, &run.lun_offset, &run.length);
-    bool is_on_one_lun = run.descriptor >= 0 && run.length == length;
-    const struct export_front *front = request->queue->front;
-    bool is_ready = is_on_one_lun && (front == NULL || front->load(request) == 0);
-    request->buffer = is_ready ? io_buffers_take(disk->buffers, length) : NULL;
-    if (request->buffer == NULL) {
-        first_write_abandon(disk->pass, &request->first_write);
-        return false;
-    }
-    request->done = 0;
-    request->step_bytes = length;
-    copy(request, false);
-    request->checksum = crc32c(0, request->buffer, length);
     request->error = 0;
     request->volume_offset = run.volume_offset;
     request->transfer.complete = on_first_write;
-    prepare(&request->transfer.iocb, request, &(struct iovec){request->buffer, length}, 1, &run);
-    export_lane_submit(request->queue->lane, &request->transfer);
-    return true;
+    bool is_on_one_lun = run.descriptor >= 0 && run.length == length;
+    if (is_on_one_lun && (request->first_write.needs_checksum ? submit_checked(request, &run)
+                                                              : submit_unchecked(request, &run)))
+        return true;
+    first_write_abandon(disk->pass, &request->first_write);
+    return false;
 }
 
 // True: the pass is entered, and will be left by the last transfer.
@@ -532,8 +590,83 @@ static bool submit(struct export_request *request)
     if (run_count == 1)
         submit_whole(request, &runs[0]);
     else
-        submit_pieces(request, runs, run_count);
+        submit_pieces(request, runs, run_count, 0);
     return true;
+}
+
+// --- errands for the core ------------------------------------------------------------------------
+
+// Where the errand's pieces lie on the LUNs. 0: they are too many.
+static unsigned place_errand(const struct export_request *request,
+                             struct run runs[EXPORT_PIECES_MAX])
+{
+    const struct export_errand *errand = request->errand;
+    const struct export_front *front = request->queue->front;
+    uint64_t bytes_max = front != NULL ? front->transfer_bytes_max : UINT64_MAX;
+    unsigned count = 0;
+    for (const struct data_piece *piece = errand->pieces;
+         piece < errand->pieces + errand->piece_count; piece++) {
+        uint64_t at = piece->volume_block * BLOCK_BYTES,
+                 end = at + piece->block_count * BLOCK_BYTES;
+        for (; at < end; at += runs[count++].length) {
+            if (count == EXPORT_PIECES_MAX)
+                return 0;
+            struct run *run = &runs[count];
+            *run = (struct run){.volume_offset = at, .length = MIN(end - at, bytes_max)};
+            run->descriptor =
+                lun_map_find(request->disk->volume->luns, at, &run->lun_offset, &run->length);
+            if (run->descriptor < 0)
+                return 0;
+        }
+    }
+    return count;
+}
+
+// It is counted in the pass, and checks the lease, as any transfer of this thread.
+static bool submit_for_core(struct export_request *request)
+{
+    struct export_disk *disk = request->disk;
+    struct run runs[EXPORT_PIECES_MAX];
+    if (!is_aligned(request) || !lane_enter(disk->volume, disk->pass, PASS_WRITE))
+        return false;
+    unsigned count = place_errand(request, runs);
+    if (count > 0 && export_lane_has_room(request->queue->lane, count))
+        request->pieces = malloc(sizeof(*request->pieces));
+    if (request->pieces == NULL) {
+        pass_leave(disk->pass);
+        return false;
+    }
+    request->error = 0;
+    request->transfer_count = count;
+    size_t in_step =
+        (size_t)((uint8_t *)request->errand->pieces->buffer - (uint8_t *)request->buffer);
+    submit_pieces(request, runs, count, request->done + in_step);
+    return true;
+}
+
+static int fill_buffer(struct export_request *request)
+{
+    int result = load(request);
+    if (result == 0)
+        copy(request, false);
+    return result;
+}
+
+static void on_errand(struct export_post *post)
+{
+    struct export_request *request =
+        (struct export_request *)((char *)post - offsetof(struct export_request, to_lane));
+    if (request->errand->pieces == NULL)
+        end_errand(request, fill_buffer(request));
+    else if (!submit_for_core(request))
+        end_errand(request, -EAGAIN);
+}
+
+void export_request_send_on_errand(struct export_request *request, struct export_errand *errand)
+{
+    request->errand = errand;
+    request->to_lane.function = on_errand;
+    export_lane_post(request->queue->lane, &request->to_lane);
 }
 
 // --- the beginning ---------------------------------------------------------------------------

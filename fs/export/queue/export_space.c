@@ -57,19 +57,35 @@ static void note_waiting(struct export_request *request)
     tell(request->disk);
 }
 
+bool export_space_is_awaited(const struct export_request *request)
+{
+    return atomic_load(&request->disk->space.is_waited_for) ||
+           atomic_load(&request->sender) == EXPORT_SENDER_CACHE;
+}
+
 bool export_space_wait(struct export_request *request)
 {
     struct export_queue *queue = request->queue;
-    if (queue->ring.problem != NULL || !atomic_load(&queue->disk->space.is_waited_for))
+    bool is_awaited = export_space_is_awaited(request);
+    if (queue->ring.problem != NULL ||
+        (!is_awaited && atomic_load(&request->sender) != EXPORT_SENDER_UNKNOWN))
         return false;
     note_waiting(request);
     lane_wait_set_cause(request->wait, REQUEST_FOR_SPACE);
     TAILQ_INSERT_TAIL(&queue->waiting, request, waiting);
+    if (!is_awaited)
+        queue->front->ask_for_sender(request);
     // Those that come later do not put the next look off.
     if (!queue->space_source.is_resting)
         export_lane_rest(queue->lane, &queue->space_source,
                          export_lane_now_ns(queue->lane) + look_again_ns);
     return true;
+}
+
+void export_space_try_now(struct export_queue *queue)
+{
+    export_lane_forget(queue->lane, &queue->space_source); // its rest
+    export_lane_activate(queue->lane, &queue->space_source);
 }
 
 void export_space_leave(struct export_request *request)
@@ -81,8 +97,7 @@ void export_space_leave(struct export_request *request)
     queue->waiting_count--;
     if (atomic_fetch_sub(&queue->disk->space.waiting_count, 1) == 1)
         tell(queue->disk);
-    export_lane_forget(queue->lane, &queue->space_source); // its rest
-    export_lane_activate(queue->lane, &queue->space_source);
+    export_space_try_now(queue);
 }
 
 void export_space_stop(struct export_queue *queue, bool is_moved)

@@ -132,9 +132,11 @@ static void receive(struct blockdev_slot *slot)
         block.offset = description->first_sector << UBLK_SECTOR_SHIFT;
         block.length = (uint64_t)description->sectors << UBLK_SECTOR_SHIFT;
     }
-    blockdev_queue_receive(slot, &block,
-                           queue->registers_pages && !queue->avoids_ring &&
-                               (flags & UBLK_REQUEST_UNREGISTERED) == 0);
+    const struct blockdev_origin origin = {
+        .sender = block.kind == VIRTIO_BLOCK_WRITE ? EXPORT_SENDER_UNKNOWN : EXPORT_SENDER_PROGRAM,
+        .has_pages = queue->registers_pages && !queue->avoids_ring &&
+                     (flags & UBLK_REQUEST_UNREGISTERED) == 0};
+    blockdev_queue_receive(slot, &block, &origin);
 }
 
 // A command fails when the device is stopped.

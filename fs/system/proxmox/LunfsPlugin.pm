@@ -300,11 +300,11 @@ sub _find_export {
     return first { ($_->{block} // '') eq $link } @{ $list->{exports} };
 }
 
-# False if the export stays, because a program has its device open. It may end by itself meanwhile.
+# False if the export stays, because its device is in use. It may end by itself meanwhile.
 sub _delete_unused_export {
     my ($storeid, $scfg, $volname) = @_;
     my $export = _find_export($storeid, $scfg, $volname) or return 1;
-    return 0 if $export->{user_pid};
+    return 0 if $export->{connected};
     my $link = _device_link($storeid, $volname);
     return 1 if eval { _run_lunfs('export', 'delete', "--block=$link", '--', $scfg->{path}); 1 };
     chomp(my $cause = $@);
@@ -547,7 +547,7 @@ sub volume_resize {
 
     # QEMU grows a file by itself, but only takes note of a block device's new size.
     my $export = $is_running && _find_export($storeid, $scfg, $volname);
-    if ($export && $export->{user_pid}) {
+    if ($export && $export->{connected}) {
         my $path = $class->filesystem_path($scfg, $volname);
         _run_lunfs('export', 'resize', "--size=$size", '--', $path);
         return 1;

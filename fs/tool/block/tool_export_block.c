@@ -121,9 +121,14 @@ void tool_export_block_find_users(struct json_object *rows)
     CLEANUP_FREE dev_t *devices = memory_new((count + 1) * sizeof(*devices));
     bool has_device = false;
     for (size_t i = 0; i < count; i++) {
+        struct json_object *row = json_object_array_get_idx(rows, i);
+        const char *node = json_text(row, "block_device");
         struct stat found;
-        if (stat(json_text(json_object_array_get_idx(rows, i), "block_device"), &found) != 0)
+        int open_count = direct_driver_count_users(node);
+        if (open_count == 0 || stat(node, &found) != 0)
             continue;
+        if (open_count > 0 || device_is_held(found.st_rdev))
+            json_add_flag(row, "connected", true);
         devices[i] = found.st_rdev;
         has_device = true;
     }

@@ -291,6 +291,10 @@ static int delete_listed(struct request *request, struct json_object *exports)
         tool_warn("the export is deleted, but process %llu still had %s open: it has "
                   "lost its disk",
                   json_number(row, "user_pid"), json_text(row, "block_device"));
+    else if (row != NULL && json_flag(row, "connected"))
+        tool_warn("the export is deleted, but a mount or another device still had %s open: it has "
+                  "lost its disk",
+                  json_text(row, "block_device"));
     json_object_put(result);
     return TOOL_EXIT_OK;
 }

@@ -87,8 +87,9 @@ static void print_export(struct json_object *row)
            json_number(row, "lane_reads"), json_number(row, "lane_writes"),
            json_number(row, "core_requests"), json_number(row, "lane_errors"));
     if (json_flag(row, "direct"))
-        printf("  direct path: reads %llu, writes %llu\n", json_number(row, "direct_reads"),
-               json_number(row, "direct_writes"));
+        printf("  direct path: reads %llu, writes %llu, flushes %llu\n",
+               json_number(row, "direct_reads"), json_number(row, "direct_writes"),
+               json_number(row, "direct_flushes"));
     else if (*json_text(row, "not_direct_reason") != '\0')
         escape_printf("  not on the direct path: %s\n", json_text(row, "not_direct_reason"));
     print_shares(row);

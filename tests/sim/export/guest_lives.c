@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
+#include "fs/data/data_source.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
@@ -31,6 +32,8 @@ enum { LIVES = 5, VOLUME_BYTES = 136 << 20, ZONE_BYTES = ZONE_SECTORS * SECTOR, 
 
 struct sector {
     uint64_t answered, asked; // the number at its beginning; 0: zeroes
+    // Changes are numbered, also those to zeroes: the last answered, zeroing and flushed one.
+    uint64_t change, zeroing, flushed;
 };
 
 // What a snapshot held when it was made.
@@ -56,6 +59,7 @@ struct guest {
     bool is_filling; // this life begins with an empty disk, and neither discards nor shares blocks
     bool dies_early, must_die; // at an answer while an early batch of spare blocks is not durable
     bool is_served, has_lost_cache, is_dense;
+    bool is_calm;   // in this life one queue writes a log, or overwrites, and flushes often
     bool is_direct; // the disk is on the direct path
     struct kernel_routes kernel;
 };
@@ -136,21 +140,123 @@ static bool transfer_in_kernel(struct guest *guest, const struct request *reques
                                   request->offset, request->buffer, request->bytes);
 }
 
-static bool serve(struct guest *guest, const struct request *request, bool zeroes)
+// The buffer that the core is given holds other bytes until it is loaded.
+struct source {
+    struct data_source common; // first
+    struct guest *guest;
+    const struct request *request;
+    uint8_t *buffer;
+};
+
+static int load(struct data_source *common)
+{
+    const struct source *source = (struct source *)common;
+    memcpy(source->buffer, source->request->buffer, source->request->bytes);
+    return 0;
+}
+
+static bool send_pieces(struct data_source *common, const struct data_piece *pieces, size_t count)
+{
+    const struct source *source = (struct source *)common;
+    struct pass *pass = open_file_pass(source->guest->disk);
+    if (draw(source->guest, 8) == 0 || !pass_enter(pass, PASS_WRITE))
+        return false;
+    bool is_sent = true;
+    for (size_t i = 0; i < count && is_sent; i++) {
+        const struct request part = {.bytes = pieces[i].block_count * BLOCK_BYTES,
+                                     .buffer = source->request->buffer +
+                                               ((uint8_t *)pieces[i].buffer - source->buffer)};
+        is_sent = write_lun(source->guest, pieces[i].volume_block * BLOCK_BYTES, &part);
+    }
+    pass_leave(pass);
+    return is_sent;
+}
+
+static ssize_t write_in_core(struct guest *guest, const struct request *request)
+{
+    struct source source = {{load, send_pieces},
+                            guest,
+                            request,
+                            memset(block_buffer_new(ZONE_BYTES), OTHER_BYTE, ZONE_BYTES)};
+    ssize_t result = operation_write_from(guest->node.volume, guest->disk, request->offset,
+                                          source.buffer, &source.common, request->bytes);
+    free(source.buffer);
+    return result;
+}
+
+static void route_hole(struct guest *guest, uint64_t offset)
+{
+    if (guest->is_direct && !guest->kernel.is_old)
+        operation_route_hole(guest->node.volume, guest->disk, offset, &guest->kernel.routes);
+}
+
+static bool serve_in_daemon(struct guest *guest, const struct request *request, int zero_mode)
 {
     struct volume *volume = guest->node.volume;
-    int mode = draw(guest, 2) == 0 ? FALLOC_FL_PUNCH_HOLE : FALLOC_FL_ZERO_RANGE;
-    if (!zeroes && (transfer_in_kernel(guest, request, true) || write_as_lane(guest, request)))
+    if (zero_mode == 0 && write_as_lane(guest, request))
         return true;
     uint64_t write_count = guest->kernel.write_count;
-    ssize_t result = zeroes ? operation_allocate(volume, guest->disk, mode | FALLOC_FL_KEEP_SIZE,
-                                                 request->offset, request->bytes)
-                            : operation_write(volume, guest->disk, request->offset, request->buffer,
-                                              request->bytes);
-    if (zeroes && result == 0 && !guest->node.is_stopping &&
+    ssize_t result = zero_mode != 0
+                         ? operation_allocate(volume, guest->disk, zero_mode | FALLOC_FL_KEEP_SIZE,
+                                              request->offset, request->bytes)
+                         : write_in_core(guest, request);
+    if (zero_mode != 0 && result == 0 && !guest->node.is_stopping &&
         kernel_routes_has_write_before(&guest->kernel, write_count))
         snprintf(guest->failure, GUEST_LIVES_FAILURE_BYTES, "a write outlasts a discard");
     return result >= 0 && operation_settle_file(volume, guest->disk) == 0;
+}
+
+// It is answered before its commit, and leaves open what the sectors read until they are changed.
+static void discard(struct guest *guest, const struct request *request)
+{
+    uint64_t mark = kernel_routes_fetch(&guest->kernel, true);
+    if (operation_allocate(guest->node.volume, guest->disk,
+                           FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, request->offset,
+                           request->bytes) == 0)
+        route_hole(guest, request->offset);
+    kernel_routes_answer(&guest->kernel, true, mark);
+}
+
+static bool serve(struct guest *guest, const struct request *request, bool zeroes)
+{
+    int mode = draw(guest, 2) == 0 ? FALLOC_FL_PUNCH_HOLE : FALLOC_FL_ZERO_RANGE;
+    bool unmaps = zeroes && mode == FALLOC_FL_PUNCH_HOLE && guest->is_direct;
+    if (unmaps && draw(guest, 2) == 0)
+        discard(guest, request);
+    if (zeroes ? unmaps && kernel_routes_unmap(&guest->kernel, request->offset, request->bytes)
+               : transfer_in_kernel(guest, request, true))
+        return true;
+    uint64_t mark = kernel_routes_fetch(&guest->kernel, true);
+    bool is_served = serve_in_daemon(guest, request, zeroes ? mode : 0);
+    if (is_served && unmaps)
+        route_hole(guest, request->offset);
+    kernel_routes_answer(&guest->kernel, true, mark);
+    return is_served;
+}
+
+static bool serve_flush(struct guest *guest)
+{
+    if (guest->is_direct && kernel_routes_flush(&guest->kernel))
+        return true;
+    uint64_t mark = kernel_routes_fetch(&guest->kernel, false);
+    bool is_flushed = operation_sync_file(guest->node.volume, guest->disk, true) == 0;
+    if (is_flushed)
+        kernel_routes_answer(&guest->kernel, false, mark);
+    return is_flushed;
+}
+
+// What was answered before it must outlast a loss of the LUN's cache.
+static void flush(struct guest *guest)
+{
+    enum { COUNT = ZONES * ZONE_SECTORS };
+    struct sector *sectors = &guest->sectors[0][0];
+    uint64_t *before = memory_new(COUNT * sizeof(*before));
+    for (unsigned i = 0; i < COUNT; i++)
+        before[i] = sectors[i].change;
+    bool is_flushed = serve_flush(guest) && !guest->node.is_stopping;
+    for (unsigned i = 0; i < COUNT && is_flushed; i++)
+        sectors[i].flushed = before[i] > sectors[i].flushed ? before[i] : sectors[i].flushed;
+    free(before);
 }
 
 static bool awaits_early_batch(const struct guest *guest)
@@ -162,18 +268,22 @@ static bool awaits_early_batch(const struct guest *guest)
 
 static void change_sectors(struct guest *guest, unsigned zone, unsigned first, unsigned count)
 {
-    uint64_t number = !guest->is_filling && draw(guest, 8) == 0 ? 0 : ++guest->number;
+    uint64_t change = ++guest->number;
+    uint64_t number = !guest->is_filling && draw(guest, 8) == 0 ? 0 : change;
     struct sector *sectors = &guest->sectors[zone][first];
     struct request request = {zone_offset(guest, zone) + first * SECTOR, count * SECTOR,
                               block_buffer_new(ZONE_BYTES), false};
     for (unsigned i = 0; i < count; i++) {
         request.overwrites |= sectors[i].answered != 0;
         sectors[i].asked = number;
+        sectors[i].zeroing = number == 0 ? change : sectors[i].zeroing;
         memcpy(request.buffer + i * SECTOR, &number, sizeof(number));
     }
     CHECK(serve(guest, &request, number == 0) || guest->node.is_stopping);
-    for (unsigned i = 0; i < count && !guest->node.is_stopping; i++)
+    for (unsigned i = 0; i < count && !guest->node.is_stopping; i++) {
         sectors[i].answered = number;
+        sectors[i].change = change;
+    }
     if (guest->dies_early && !guest->node.is_stopping && awaits_early_batch(guest))
         guest->must_die |= draw(guest, 3) == 0;
     free(request.buffer);
@@ -198,9 +308,12 @@ static void read_back(struct guest *guest, unsigned zone)
     struct request request = {zone_offset(guest, zone) + index * SECTOR, SECTOR,
                               block_buffer_new(ZONE_BYTES), false};
     uint64_t number, answered = guest->sectors[zone][index].answered;
-    bool is_read = transfer_in_kernel(guest, &request, false) || read_as_lane(guest, &request) ||
-                   operation_read(guest->node.volume, guest->disk, request.offset, request.buffer,
-                                  SECTOR) == SECTOR;
+    bool is_read = transfer_in_kernel(guest, &request, false) || read_as_lane(guest, &request);
+    if (!is_read) {
+        is_read = operation_read(guest->node.volume, guest->disk, request.offset, request.buffer,
+                                 SECTOR) == SECTOR;
+        route_hole(guest, request.offset);
+    }
     memcpy(&number, request.buffer, sizeof(number));
     if (is_read && !guest->node.is_stopping && number != answered)
         snprintf(guest->failure, GUEST_LIVES_FAILURE_BYTES,
@@ -266,20 +379,42 @@ static void end_work(struct guest *guest)
     wait_queue_wake_all(guest->node.volume->scheduler, &guest->ended);
 }
 
+// Block after block of the first zone, with a flush after each, and then again.
+static void write_log(struct guest *guest)
+{
+    enum { STEP = BLOCK_BYTES / SECTOR };
+    for (unsigned first = 0; !guest->node.is_stopping; first = (first + STEP) % ZONE_SECTORS) {
+        change_sectors(guest, 0, first, STEP);
+        if (!guest->node.is_stopping)
+            flush(guest);
+    }
+}
+
 static void run_queue(void *argument)
 {
     struct guest *guest = argument;
     unsigned queue = guest->next_queue++ % QUEUES;
+    if (guest->is_calm && queue == 0)
+        write_log(guest);
+    if (guest->is_calm && guest->is_filling && queue != 0) { // beside the zeroes ahead of the log
+        environment_sleep(guest->node.volume->environment, draw(guest, 3000000));
+        if (!guest->node.is_stopping)
+            change_sectors(guest, queue, 0, BLOCK_BYTES / SECTOR);
+    }
     // One hole after the other uses the spare blocks up as fast as possible.
     for (unsigned zone = queue; guest->dies_early && zone < ZONES && !guest->node.is_stopping;
          zone += QUEUES)
         change_sectors(guest, zone, 0, BLOCK_BYTES / SECTOR);
     while (!guest->node.is_stopping) {
+        if (guest->is_calm) // the other queues leave the log alone most of the time
+            environment_sleep(guest->node.volume->environment, draw(guest, 8000000));
+        if (guest->node.is_stopping)
+            break;
         unsigned luck = draw(guest, 60);
         if (luck == 0 && !guest->is_filling)
             snapshot(guest);
         else if (luck < 3)
-            operation_sync_file(guest->node.volume, guest->disk, true);
+            flush(guest);
         else if (luck == 3 && !guest->is_filling)
             defragment(guest);
         else if (luck < 15)
@@ -353,13 +488,14 @@ static void verify_sector(struct guest *guest, unsigned zone, unsigned index, co
     struct sector *sector = &guest->sectors[zone][index];
     uint64_t number;
     memcpy(&number, bytes, sizeof(number));
-    bool is_good = guest->has_lost_cache ? number <= guest->number
+    bool is_recent = (number != 0 ? number : sector->zeroing) >= sector->flushed;
+    bool is_good = guest->has_lost_cache ? number <= guest->number && is_recent
                                          : number == sector->answered || number == sector->asked;
     if (!is_good)
         snprintf(guest->failure, GUEST_LIVES_FAILURE_BYTES,
                  "sector %u of zone %u has %llx, and %llx was answered", index, zone,
                  (unsigned long long)number, (unsigned long long)sector->answered);
-    *sector = (struct sector){number, number};
+    sector->answered = sector->asked = number;
 }
 
 static void verify_snapshot(struct guest *guest)
@@ -441,7 +577,8 @@ static void run_guest(struct guest *guest)
     if (draw(guest, 2) == 0)
         ring2_run(&guest->world, return_spare_blocks, guest);
     guest->dies_early = guest->is_filling && draw(guest, 3) == 0;
-    unsigned steps_max = 8u << draw(guest, guest->is_filling ? 5 : 7);
+    guest->is_calm = !guest->dies_early && draw(guest, 4) == 0;
+    unsigned steps_max = guest->is_calm ? 256 : 8u << draw(guest, guest->is_filling ? 5 : 7);
     work(guest, run_queue, QUEUES, guest->dies_early ? 100 : draw(guest, steps_max));
 }
 
@@ -478,18 +615,21 @@ static void live(struct guest *guest, struct sim_disk *lun, unsigned lives_left)
     }
     if (guest->is_served)
         run_guest(guest);
-    guest->has_lost_cache = lives_left == 1;
-    guest->node.spares_disk = !guest->has_lost_cache;
+    bool loses_host = lives_left == 1 && draw(guest, 2) == 0; // and the records in its memory
+    guest->has_lost_cache = loses_host || (lives_left == 1 && guest->node.path->has_volatile_cache);
+    guest->node.spares_disk = lives_left != 1;
     ring2_crash(&guest->node, let_go, guest);
+    if (loses_host)
+        memset(&guest->receipts, 0, sizeof(guest->receipts));
 }
 
 bool guest_lives_run(uint64_t seed, char failure[GUEST_LIVES_FAILURE_BYTES])
 {
-    static const struct sim_disk_options options = {.size_bytes = VOLUME_BYTES,
-                                                    .sector_bytes = SECTOR,
-                                                    .has_volatile_cache = true,
-                                                    .latency_ns_min = 1000,
-                                                    .latency_ns_max = 200000};
+    const struct sim_disk_options options = {.size_bytes = VOLUME_BYTES,
+                                             .sector_bytes = SECTOR,
+                                             .has_volatile_cache = seed % 3 != 0,
+                                             .latency_ns_min = 1000,
+                                             .latency_ns_max = 200000};
     static const struct ring2_geometry geometry = {
         .size_bytes = VOLUME_BYTES, .slot_count = 2, .journal_bytes = 8 << 20};
     struct scheduler *scheduler = scheduler_new();

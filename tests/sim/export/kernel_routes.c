@@ -7,11 +7,13 @@
 #include "base/check.h"
 #include "base/runtime/coroutine.h"
 #include "base/runtime/environment.h"
+#include "base/sabotage.h"
 
 static void add(struct route_table *table, const struct route *routes, size_t count)
 {
     struct kernel_routes *kernel = (struct kernel_routes *)table;
     CHECK(!kernel->is_recalled);
+    kernel->has_lun = true;
     for (const struct route *route = routes; route < routes + count; route++) {
         CHECK(route->offset + route->length <= (uint64_t)KERNEL_ROUTES_BLOCKS * BLOCK_BYTES);
         for (uint64_t done = 0; done < route->length; done += BLOCK_BYTES) {
@@ -30,6 +32,23 @@ static void forget(struct route_table *table, uint64_t offset, uint64_t length)
         kernel->blocks[block].lun_offset = 0;
 }
 
+static void add_hole(struct route_table *table, const struct route *hole)
+{
+    struct kernel_routes *kernel = (struct kernel_routes *)table;
+    CHECK(!kernel->is_recalled && !kernel->is_old);
+    for (uint64_t at = hole->offset; at < hole->offset + hole->length; at += BLOCK_BYTES) {
+        kernel->blocks[at / BLOCK_BYTES].is_hole = true;
+        kernel->blocks[at / BLOCK_BYTES].is_writable_hole = hole->is_writable;
+    }
+}
+
+static void forget_holes(struct route_table *table)
+{
+    struct kernel_routes *kernel = (struct kernel_routes *)table;
+    for (unsigned block = 0; block < KERNEL_ROUTES_BLOCKS; block++)
+        kernel->blocks[block].is_hole = kernel->blocks[block].is_writable_hole = false;
+}
+
 static void report_drain(void *argument)
 {
     struct kernel_routes *kernel = argument;
@@ -39,7 +58,8 @@ static void report_drain(void *argument)
     }
     if (!kernel->is_recalled || kernel->transfer_count > 0)
         return;
-    kernel->is_recalled = false;
+    kernel->is_recalled = kernel->has_lun = false;
+    kernel->change_count++;
     pass_routes_drained(&kernel->routes);
 }
 
@@ -48,6 +68,7 @@ static void recall(struct route_table *table)
     struct kernel_routes *kernel = (struct kernel_routes *)table;
     memset(kernel->blocks, 0, sizeof(kernel->blocks));
     kernel->is_recalled = true;
+    kernel->is_settled = false;
     coroutine_start(kernel->scheduler, "routes drain", report_drain, kernel);
 }
 
@@ -77,10 +98,31 @@ static uint64_t find(const struct kernel_routes *kernel, bool is_write, uint64_t
     return place != 0 ? place + offset % BLOCK_BYTES : 0;
 }
 
+static bool is_hole(const struct kernel_routes *kernel, bool is_write, uint64_t offset,
+                    size_t bytes)
+{
+    for (uint64_t block = offset / BLOCK_BYTES; block * BLOCK_BYTES < offset + bytes; block++) {
+        if (!(is_write ? kernel->blocks[block].is_writable_hole : kernel->blocks[block].is_hole))
+            return false;
+    }
+    return true;
+}
+
+static void leave(struct kernel_routes *kernel, unsigned epoch)
+{
+    kernel->transfer_count--;
+    kernel->earlier_count -= epoch != kernel->epoch;
+    report_drain(kernel);
+}
+
 bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, bool is_write,
                             uint64_t offset, void *buffer, size_t bytes)
 {
     uint64_t place = find(kernel, is_write, offset, bytes);
+    if (place == 0 && !is_write && is_hole(kernel, false, offset, bytes)) {
+        memset(buffer, 0, bytes);
+        return true;
+    }
     if (place == 0) {
         pass_routes_add(&kernel->routes, pass, offset, is_write, true);
         return false;
@@ -96,10 +138,39 @@ bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, boo
                           : block_device_read(kernel->lun, kernel->scheduler, place, buffer, bytes);
     if (is_write)
         LIST_REMOVE(&write, link);
-    kernel->transfer_count--;
-    kernel->earlier_count -= epoch != kernel->epoch;
-    report_drain(kernel);
+    leave(kernel, epoch);
     return result == 0;
+}
+
+bool kernel_routes_unmap(const struct kernel_routes *kernel, uint64_t offset, size_t bytes)
+{
+    return is_hole(kernel, true, offset, bytes);
+}
+
+bool kernel_routes_flush(struct kernel_routes *kernel)
+{
+    unsigned epoch = kernel->epoch;
+    if (!kernel->is_settled)
+        return false;
+    kernel->transfer_count++;
+    int result = block_device_flush(kernel->lun, kernel->scheduler);
+    leave(kernel, epoch);
+    return result == 0;
+}
+
+uint64_t kernel_routes_fetch(struct kernel_routes *kernel, bool is_change)
+{
+    kernel->is_settled &= !is_change || SABOTAGE(route_flush_unsettled);
+    kernel->changes_in_progress += is_change;
+    kernel->change_count += is_change;
+    return kernel->changes_in_progress == 0 ? kernel->change_count : UINT64_MAX;
+}
+
+void kernel_routes_answer(struct kernel_routes *kernel, bool is_change, uint64_t mark)
+{
+    kernel->changes_in_progress -= is_change;
+    kernel->is_settled |=
+        mark == kernel->change_count && !kernel->is_old && !kernel->is_recalled && kernel->has_lun;
 }
 
 bool kernel_routes_has_write_before(const struct kernel_routes *kernel, uint64_t write_count)
@@ -115,10 +186,11 @@ bool kernel_routes_has_write_before(const struct kernel_routes *kernel, uint64_t
 void kernel_routes_start(struct kernel_routes *kernel, struct block_device *lun,
                          struct scheduler *scheduler, struct environment *environment)
 {
-    *kernel = (struct kernel_routes){.table = {add, forget, recall, barrier},
-                                     .lun = lun,
-                                     .scheduler = scheduler,
-                                     .environment = environment};
+    *kernel =
+        (struct kernel_routes){.table = {add, forget, add_hole, forget_holes, recall, barrier},
+                               .lun = lun,
+                               .scheduler = scheduler,
+                               .environment = environment};
     gate_init(&kernel->gate);
     atomic_store(&kernel->gate.state, GATE_RUNNING);
     atomic_store(&kernel->gate.lease_until_ns, UINT64_MAX);

@@ -34,12 +34,16 @@ struct kernel_routes {
     struct {
         uint64_t lun_offset; // 0: no route
         bool is_writable;
+        bool is_hole, is_writable_hole;
     } blocks[KERNEL_ROUTES_BLOCKS];
     unsigned transfer_count;
     LIST_HEAD(, kernel_write) writes; // in flight
     bool is_recalled;
-    bool is_old; // it has no barriers
+    bool is_old; // it has no barriers and no holes, and sends no flush
     bool has_barrier;
+    bool has_lun, is_settled; // as in the module, and so are the next two
+    uint64_t change_count;
+    unsigned changes_in_progress;
     unsigned epoch, earlier_count; // barriers so far; transfers from before the last one
 };
 
@@ -51,5 +55,12 @@ void kernel_routes_stop(struct kernel_routes *kernel);
 // In a coroutine. False: the request goes to the daemon, which may have added routes for the next.
 bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, bool is_write,
                             uint64_t offset, void *buffer, size_t bytes);
+// A discard, or zeroes that may unmap. True: the kernel has acknowledged it.
+bool kernel_routes_unmap(const struct kernel_routes *kernel, uint64_t offset, size_t bytes);
+// In a coroutine. False: the flush goes to the daemon.
+bool kernel_routes_flush(struct kernel_routes *kernel);
+// Around each request that the daemon serves, but for reads. The first returns the second's `mark`.
+uint64_t kernel_routes_fetch(struct kernel_routes *kernel, bool is_change);
+void kernel_routes_answer(struct kernel_routes *kernel, bool is_change, uint64_t mark);
 // Whether one of the first `write_count` writes is still in flight.
 bool kernel_routes_has_write_before(const struct kernel_routes *kernel, uint64_t write_count);

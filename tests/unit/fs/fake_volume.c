@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "fs/data/data_source.h"
 #include "fs/data/file_usage.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/live_inode.h"
@@ -406,6 +407,19 @@ void operation_note_opened(struct volume *volume, struct open_file *file, bool i
 void operation_note_closed(struct volume *volume, struct open_file *file, bool is_cached)
 {
     (void)volume, (void)file, (void)is_cached;
+}
+
+ssize_t operation_write_from(struct volume *volume, struct open_file *file, uint64_t offset,
+                             const void *buffer, struct data_source *source, size_t length)
+{
+    int result = data_source_load(source);
+    return result != 0 ? result : operation_write(volume, file, offset, buffer, length);
+}
+
+void operation_route_hole(struct volume *volume, struct open_file *file, uint64_t offset,
+                          struct pass_routes *routes)
+{
+    (void)volume, (void)file, (void)offset, (void)routes;
 }
 
 ssize_t operation_write_pages(struct volume *volume, struct open_file *file, uint64_t offset,

@@ -4,10 +4,14 @@
 #include <linux/miscdevice.h>
 #include <linux/mm.h>
 #include <linux/module.h>
+#include <linux/pid.h>
 #include <linux/poll.h>
+#include <linux/stringify.h>
 #include <linux/uaccess.h>
 
 #include "lunfs_direct.h"
+
+struct workqueue_struct *direct_workqueue;
 
 // NULL until the descriptor is attached.
 static struct disk *disk_of(struct file *file)
@@ -40,6 +44,16 @@ static int pin_gate(struct disk *disk, const struct direct_attachment *wanted)
     disk->lease_ns = (const u64 *)(bytes + offset_in_page(wanted->lease_address));
     for (unsigned i = 0; i < DIRECT_CLOSED_FLAGS; i++)
         disk->closed[i] = bytes + offset_in_page(wanted->closed_addresses[i]);
+    return 0;
+}
+
+static int configure(struct disk *disk, const struct direct_settings *settings)
+{
+    struct pid *writer = settings->writer_pid > 0 ? find_get_pid(settings->writer_pid) : NULL;
+    put_pid(xchg(&disk->writer, writer));
+    WRITE_ONCE(disk->sends_flushes, settings->sends_flushes != 0);
+    if (!disk->sends_flushes)
+        WRITE_ONCE(disk->is_settled, false);
     return 0;
 }
 
@@ -85,8 +99,10 @@ static int control_release(struct inode *inode, struct file *file)
     mutex_lock(&disk->session_mutex);
     routes_recall(disk);
     mutex_unlock(&disk->session_mutex);
-    wait_event_idle(disk->news, routes_are_drained(disk));
+    wait_event_idle(disk->news, routes_are_drained(disk) && sends_have_ended(disk));
     mutex_lock(&disk->session_mutex);
+    configure(disk, &(struct direct_settings){0});
+    sends_reap(disk, NULL);
     routes_release(disk);
     requests_take_back(disk);
     unpin_user_page(disk->gate_page);
@@ -123,14 +139,31 @@ static int collect(struct disk *disk, struct direct_counts __user *argument)
     struct direct_counts counts = {0};
     if (get_user(counts.index, &argument->index) != 0)
         return -EFAULT;
-    int result = transfers_collect(disk, &counts);
+    int result = counts_collect(disk, &counts);
     return result == 0 && copy_to_user(argument, &counts, sizeof(counts)) != 0 ? -EFAULT : result;
+}
+
+static int collect_others(struct disk *disk, void __user *argument)
+{
+    struct direct_other_counts counts;
+    counts_collect_others(disk, &counts);
+    return copy_to_user(argument, &counts, sizeof(counts)) != 0 ? -EFAULT : 0;
+}
+
+static int add_hole(struct disk *disk, const void __user *argument)
+{
+    struct direct_route hole;
+    if (copy_from_user(&hole, argument, sizeof(hole)) != 0)
+        return -EFAULT;
+    int result = READ_ONCE(disk->is_removed) ? -ENODEV : route_add_hole(disk, &hole);
+    return result == -EEXIST ? 0 : result;
 }
 
 static int obey_session(struct disk *disk, unsigned command, void __user *argument)
 {
     struct direct_answer answer;
     struct direct_range range;
+    struct direct_settings settings;
     switch (command) {
     case DIRECT_FETCH:
         return requests_fetch(disk, argument);
@@ -153,6 +186,19 @@ static int obey_session(struct disk *disk, unsigned command, void __user *argume
         return routes_set_barrier(disk);
     case DIRECT_COLLECT:
         return collect(disk, argument);
+    case DIRECT_COLLECT_OTHERS:
+        return collect_others(disk, argument);
+    case DIRECT_CONFIGURE:
+        if (copy_from_user(&settings, argument, sizeof(settings)) != 0)
+            return -EFAULT;
+        return configure(disk, &settings);
+    case DIRECT_REAP:
+        return argument != NULL ? sends_reap(disk, argument) : -EFAULT;
+    case DIRECT_ADD_HOLE:
+        return add_hole(disk, argument);
+    case DIRECT_FORGET_HOLES:
+        routes_forget_holes(disk);
+        return 0;
     case DIRECT_RELEASE:
         if (!routes_are_drained(disk))
             return -EBUSY;
@@ -174,6 +220,24 @@ static int obey_device(unsigned command, void __user *argument)
     return result == 0 && copy_to_user(argument, &device, sizeof(device)) != 0 ? -EFAULT : result;
 }
 
+static int count_users(void __user *argument)
+{
+    struct direct_use use;
+    if (!capable(CAP_SYS_ADMIN))
+        return -EPERM;
+    if (copy_from_user(&use, argument, sizeof(use)) != 0)
+        return -EFAULT;
+    int result = disk_count_users(&use);
+    return result == 0 && copy_to_user(argument, &use, sizeof(use)) != 0 ? -EFAULT : result;
+}
+
+static int send(struct disk *disk, const void __user *argument)
+{
+    struct direct_send wanted;
+    return copy_from_user(&wanted, argument, sizeof(wanted)) != 0 ? -EFAULT
+                                                                  : send_start(disk, &wanted);
+}
+
 static long control_ioctl(struct file *file, unsigned command, unsigned long argument)
 {
     struct disk *disk = disk_of(file);
@@ -184,6 +248,8 @@ static long control_ioctl(struct file *file, unsigned command, unsigned long arg
     case DIRECT_RESIZE:
     case DIRECT_REMOVE:
         return obey_device(command, (void __user *)argument);
+    case DIRECT_COUNT_USERS:
+        return count_users((void __user *)argument);
     case DIRECT_ATTACH:
         return attach(file, (void __user *)argument);
     default:
@@ -191,6 +257,8 @@ static long control_ioctl(struct file *file, unsigned command, unsigned long arg
     }
     if (disk == NULL)
         return -ENOTTY;
+    if (command == DIRECT_SEND)
+        return send(disk, (void __user *)argument);
     mutex_lock(&disk->session_mutex);
     int result = obey_session(disk, command, (void __user *)argument);
     mutex_unlock(&disk->session_mutex);
@@ -226,25 +294,26 @@ static struct miscdevice control = {
 static int __init lunfs_direct_init(void)
 {
     BUILD_BUG_ON(BITS_PER_LONG != 64); // the lease is read in one piece
-    int result = routes_init();
-    if (result != 0)
-        return result;
-    result = disks_init();
+    direct_workqueue = alloc_workqueue(DIRECT_NAME, WQ_UNBOUND | WQ_MEM_RECLAIM, 0);
+    if (direct_workqueue == NULL)
+        return -ENOMEM;
+    int result = disks_init();
     if (result == 0 && (result = misc_register(&control)) != 0)
         disks_exit();
     if (result != 0)
-        routes_exit();
+        destroy_workqueue(direct_workqueue);
     return result;
 }
 
 static void __exit lunfs_direct_exit(void)
 {
     misc_deregister(&control);
+    destroy_workqueue(direct_workqueue);
     disks_exit();
-    routes_exit();
 }
 
 module_init(lunfs_direct_init);
 module_exit(lunfs_direct_exit);
 MODULE_DESCRIPTION("Block devices of lunfs that send a guest's I/O straight to the LUN");
 MODULE_LICENSE("GPL");
+MODULE_VERSION(__stringify(DIRECT_VERSION));

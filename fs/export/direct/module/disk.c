@@ -58,8 +58,25 @@ static void on_gendisk_freed(struct gendisk *gendisk)
     disk_put(gendisk->private_data);
 }
 
+// The file may have been written elsewhere. The kernel drops the cache only at the last close,
+// which a loop device on top puts off for good.
+#if LINUX_VERSION_CODE >= KERNEL_VERSION(6, 5, 0)
+static int on_opened(struct gendisk *gendisk, blk_mode_t mode)
+{
+    invalidate_bdev(gendisk->part0);
+    return 0;
+}
+#else
+static int on_opened(struct block_device *device, fmode_t mode)
+{
+    invalidate_bdev(device);
+    return 0;
+}
+#endif
+
 static const struct block_device_operations operations = {
     .owner = THIS_MODULE,
+    .open = on_opened,
     .submit_bio = transfer_submit,
     .free_disk = on_gendisk_freed,
 };
@@ -144,6 +161,7 @@ static int add(struct direct_device *device)
     mutex_init(&disk->session_mutex);
     rwlock_init(&disk->routes_lock);
     spin_lock_init(&disk->waiting_lock);
+    INIT_LIST_HEAD(&disk->sent);
     disk->label = device->label;
     disk->is_read_only = (device->flags & DIRECT_READ_ONLY) != 0;
     result = transfers_init(disk);
@@ -213,4 +231,19 @@ int disk_obey(unsigned command, struct direct_device *device)
     if (result == 0 && command == DIRECT_REMOVE)
         destroy(disk);
     return result;
+}
+
+// The last close writes the cache back with the mutex held, when it is no longer counted.
+int disk_count_users(struct direct_use *use)
+{
+    mutex_lock(&disks_mutex);
+    struct disk *disk = xa_load(&disks, use->number);
+    if (disk != NULL) {
+        bool is_changing = !mutex_trylock(&disk->gendisk->open_mutex);
+        use->open_count = max_t(u32, disk_openers(disk->gendisk), is_changing);
+        if (!is_changing)
+            mutex_unlock(&disk->gendisk->open_mutex);
+    }
+    mutex_unlock(&disks_mutex);
+    return disk != NULL ? 0 : -ENODEV;
 }

@@ -3,45 +3,81 @@
 // can begin it again.
 #include <linux/highmem.h>
 #include <linux/nospec.h>
+#include <linux/slab.h>
 #include <linux/uaccess.h>
+#include <linux/uio.h>
 
 #include "lunfs_direct.h"
 
-void request_queue(struct disk *disk, struct bio *bio)
+// --- waiting -------------------------------------------------------------------------------------
+
+static void queue_all(struct disk *disk, struct bio_list *bios)
 {
     unsigned long flags;
     spin_lock_irqsave(&disk->waiting_lock, flags);
-    bool is_removed = disk->is_removed;
-    if (!is_removed) {
-        bio_list_add(&disk->waiting, bio);
-        wake_up_all(&disk->news); // after the unlock, the bio may end and the disk go
+    if (!disk->is_removed) {
+        bio_list_merge(&disk->waiting, bios);
+        bio_list_init(bios);
+        wake_up_all(&disk->news); // after the unlock, the bios may end and the disk go
     }
     spin_unlock_irqrestore(&disk->waiting_lock, flags);
-    if (is_removed)
+    for (struct bio *bio; (bio = bio_list_pop(bios)) != NULL;)
         bio_io_error(bio);
 }
 
-static struct bio *pop(struct disk *disk)
+void request_queue(struct disk *disk, struct bio *bio)
 {
-    spin_lock_irq(&disk->waiting_lock);
-    struct bio *bio = bio_list_pop(&disk->waiting);
-    spin_unlock_irq(&disk->waiting_lock);
-    return bio;
+    struct bio_list one = BIO_EMPTY_LIST;
+    bio_list_add(&one, bio);
+    queue_all(disk, &one);
+}
+
+// The page cache writes single pages. The daemon would fetch each before the next has come.
+struct gathering {
+    struct blk_plug_cb callback; // first
+    struct bio_list bios;
+    sector_t sectors;
+};
+
+static void on_unplugged(struct blk_plug_cb *callback, bool is_from_schedule)
+{
+    struct gathering *gathering = container_of(callback, struct gathering, callback);
+    if (!bio_list_empty(&gathering->bios)) // only they keep the disk alive
+        queue_all(callback->data, &gathering->bios);
+    kfree(gathering);
+}
+
+void request_gather(struct disk *disk, struct bio *bio)
+{
+    struct blk_plug_cb *callback =
+        is_uncached(bio) ? NULL : blk_check_plugged(on_unplugged, disk, sizeof(struct gathering));
+    if (callback == NULL) {
+        request_queue(disk, bio);
+        return;
+    }
+    struct gathering *gathering = container_of(callback, struct gathering, callback);
+    bio_list_add(&gathering->bios, bio);
+    gathering->sectors += bio_sectors(bio);
+    if (gathering->sectors >= DIRECT_REQUEST_SECTORS_MAX) {
+        gathering->sectors = 0;
+        queue_all(disk, &gathering->bios);
+    }
 }
 
 void requests_fail_all(struct disk *disk)
 {
     spin_lock_irq(&disk->waiting_lock);
+    struct bio_list bios = disk->waiting;
+    bio_list_init(&disk->waiting);
     disk->is_removed = true;
     spin_unlock_irq(&disk->waiting_lock);
-    for (struct bio *bio; (bio = pop(disk)) != NULL;)
-        bio_io_error(bio);
+    queue_all(disk, &bios);
 }
 
 bool requests_have_news(struct disk *disk)
 {
     return routes_are_drained(disk) || routes_have_passed(disk) ||
-           READ_ONCE(disk->must_report_activity) ||
+           READ_ONCE(disk->must_report_activity) || !list_empty(&disk->sent) ||
            (READ_ONCE(disk->waiting.head) != NULL && !bitmap_full(disk->tags, DIRECT_TAGS));
 }
 
@@ -70,25 +106,67 @@ static bool has_data(u8 operation)
     return operation == DIRECT_READ || operation == DIRECT_WRITE;
 }
 
-static struct direct_request describe(const struct disk *disk, const struct bio *bio, unsigned tag)
+static bool can_follow(const struct bio_list *bios, const struct bio *next)
 {
+    const struct bio *first = bios->head;
+    const blk_opf_t alone = REQ_PREFLUSH | REQ_FUA | REQ_OTHER_WRITER;
+    return next != NULL && ((first->bi_opf | next->bi_opf) & alone) == 0 &&
+           bio_op(first) == REQ_OP_WRITE && bio_op(next) == REQ_OP_WRITE && !is_uncached(first) &&
+           !is_uncached(next) && next->bi_iter.bi_sector == bio_end_sector(bios->tail) &&
+           bio_end_sector(next) - first->bi_iter.bi_sector <= DIRECT_REQUEST_SECTORS_MAX;
+}
+
+// False: no bio waits.
+static bool pop_adjacent(struct disk *disk, struct bio_list *bios)
+{
+    spin_lock_irq(&disk->waiting_lock);
+    bool has_bio = !bio_list_empty(&disk->waiting);
+    while (has_bio && (bio_list_empty(bios) || can_follow(bios, disk->waiting.head)))
+        bio_list_add(bios, bio_list_pop(&disk->waiting));
+    spin_unlock_irq(&disk->waiting_lock);
+    return has_bio;
+}
+
+static struct direct_request describe(const struct disk *disk, unsigned tag)
+{
+    const struct bio_list *bios = &disk->fetched[tag].bios;
+    const struct bio *bio = bios->head;
     struct direct_request request = {.tag = (u16)tag, .operation = operation_of(bio)};
     if (request.operation == DIRECT_FLUSH)
         return request;
-    const struct route *route = route_find(disk, bio->bi_iter.bi_sector);
+    const struct route *route = route_find(&disk->routes, bio->bi_iter.bi_sector);
     request.sector = bio->bi_iter.bi_sector;
-    request.sectors = bio_sectors(bio);
+    request.sectors = (u32)(bio_end_sector(bios->tail) - request.sector);
     if (request.operation == DIRECT_ZERO && (bio->bi_opf & REQ_NOUNMAP))
         request.flags |= DIRECT_NO_UNMAP;
     if (has_data(request.operation) &&
         (route == NULL || (request.operation == DIRECT_WRITE && !route->is_writable)))
         request.flags |= DIRECT_NO_ROUTE;
+    if (!is_uncached(bio))
+        request.flags |= DIRECT_CACHED;
+    if (bio->bi_opf & REQ_OTHER_WRITER)
+        request.flags |= DIRECT_OTHER_WRITER;
     return request;
 }
 
-int requests_fetch(struct disk *disk, struct direct_news __user *news)
+// A change by the daemon may leave an extent that only the daemon's flush commits (rule 96).
+static void begin_request(struct disk *disk, unsigned tag)
 {
-    u32 events = routes_are_drained(disk) ? DIRECT_DRAINED : 0, count = 0;
+    struct fetched *request = &disk->fetched[tag];
+    struct bio *bio;
+    set_bit(tag, disk->tags);
+    bio_list_for_each(bio, &request->bios) request->began_at = bio_start_io_acct(bio);
+    if (is_change(request->bios.head)) {
+        WRITE_ONCE(disk->is_settled, false);
+        disk->changes_in_progress++;
+        disk->change_count++;
+    }
+    request->change_count = disk->changes_in_progress == 0 ? disk->change_count : U64_MAX;
+}
+
+static u32 take_events(struct disk *disk)
+{
+    u32 events = routes_are_drained(disk) ? DIRECT_DRAINED : 0;
     if (routes_have_passed(disk)) {
         WRITE_ONCE(disk->has_barrier, false);
         events |= DIRECT_PASSED;
@@ -97,15 +175,18 @@ int requests_fetch(struct disk *disk, struct direct_news __user *news)
         WRITE_ONCE(disk->must_report_activity, false);
         events |= DIRECT_ACTIVE;
     }
+    return list_empty(&disk->sent) ? events : events | DIRECT_SENT;
+}
+
+int requests_fetch(struct disk *disk, struct direct_news __user *news)
+{
+    u32 events = take_events(disk), count = 0;
     for (; count < DIRECT_BATCH_MAX; count++) {
         unsigned tag = find_first_zero_bit(disk->tags, DIRECT_TAGS);
-        struct bio *bio = tag < DIRECT_TAGS ? pop(disk) : NULL;
-        if (bio == NULL)
+        if (tag >= DIRECT_TAGS || !pop_adjacent(disk, &disk->fetched[tag].bios))
             break;
-        set_bit(tag, disk->tags);
-        disk->fetched[tag] = bio;
-        disk->fetched_at[tag] = bio_start_io_acct(bio);
-        const struct direct_request request = describe(disk, bio, tag);
+        begin_request(disk, tag);
+        const struct direct_request request = describe(disk, tag);
         if (copy_to_user(&news->requests[count], &request, sizeof(request)) != 0)
             return -EFAULT;
     }
@@ -114,69 +195,107 @@ int requests_fetch(struct disk *disk, struct direct_news __user *news)
 
 // --- answering -----------------------------------------------------------------------------------
 
-static struct bio *find_fetched(const struct disk *disk, u32 tag)
+static struct fetched *find_fetched(struct disk *disk, u32 tag)
 {
-    return tag < DIRECT_TAGS ? disk->fetched[array_index_nospec(tag, DIRECT_TAGS)] : NULL;
+    struct fetched *request =
+        tag < DIRECT_TAGS ? &disk->fetched[array_index_nospec(tag, DIRECT_TAGS)] : NULL;
+    return request != NULL && !bio_list_empty(&request->bios) ? request : NULL;
+}
+
+struct fetched *request_find_data(struct disk *disk, u32 tag)
+{
+    struct fetched *request = find_fetched(disk, tag);
+    return request != NULL && has_data(operation_of(request->bios.head)) ? request : NULL;
+}
+
+// By pages, because a file system may send slab memory, which copy_to_user refuses with a BUG.
+static bool copy_bio(struct bio *bio, struct iov_iter *buffer)
+{
+    struct bio_vec part;
+    struct bvec_iter at;
+    bio_for_each_segment (part, bio, at) {
+        bool is_read = bio_op(bio) == REQ_OP_READ;
+        size_t copied = is_read
+                            ? copy_page_from_iter(part.bv_page, part.bv_offset, part.bv_len, buffer)
+                            : copy_page_to_iter(part.bv_page, part.bv_offset, part.bv_len, buffer);
+        if (is_read)
+            flush_dcache_page(part.bv_page);
+        if (copied != part.bv_len)
+            return false;
+    }
+    return true;
 }
 
 int request_copy(struct disk *disk, const struct direct_answer *answer)
 {
-    struct bio *bio = find_fetched(disk, answer->tag);
-    char __user *buffer = u64_to_user_ptr(answer->address);
-    struct bio_vec vector;
-    struct bvec_iter at;
-    if (bio == NULL || !has_data(operation_of(bio)))
+    const struct fetched *request = request_find_data(disk, answer->tag);
+    void __user *address = u64_to_user_ptr(answer->address);
+    struct iov_iter buffer;
+    if (request == NULL)
         return -EINVAL;
-    bio_for_each_segment (vector, bio, at) {
-        void *bytes = bvec_kmap_local(&vector);
-        unsigned long left = bio_op(bio) == REQ_OP_READ
-                                 ? copy_from_user(bytes, buffer, vector.bv_len)
-                                 : copy_to_user(buffer, bytes, vector.bv_len);
-        if (bio_op(bio) == REQ_OP_READ)
-            flush_dcache_page(vector.bv_page);
-        kunmap_local(bytes);
-        if (left != 0)
+    struct bio *bio = request->bios.head;
+    size_t bytes = (bio_end_sector(request->bios.tail) - bio->bi_iter.bi_sector) << SECTOR_SHIFT;
+    if (!access_ok(address, bytes))
+        return -EFAULT;
+    iov_iter_ubuf(&buffer, bio_op(bio) == REQ_OP_READ ? WRITE : READ, address, bytes);
+    bio_list_for_each(bio, &request->bios)
+    {
+        if (!copy_bio(bio, &buffer))
             return -EFAULT;
-        buffer += vector.bv_len;
     }
     return 0;
 }
 
-static struct bio *take_fetched(struct disk *disk, unsigned tag)
+static struct bio_list end_request(struct disk *disk, struct fetched *request)
 {
-    struct bio *bio = disk->fetched[tag];
-    disk->fetched[tag] = NULL;
-    clear_bit(tag, disk->tags);
-    bio_end_io_acct(bio, disk->fetched_at[tag]);
-    return bio;
+    struct bio_list bios = request->bios;
+    struct bio *bio;
+    bio_list_init(&request->bios);
+    clear_bit(request - disk->fetched, disk->tags);
+    disk->changes_in_progress -= is_change(bios.head);
+    bio_list_for_each(bio, &bios) bio_end_io_acct(bio, request->began_at);
+    return bios;
 }
 
 // The daemon sees a flush before a write, and a forced write, as separate steps.
-static bool has_next_step(struct bio *bio)
+static void end_step(struct disk *disk, struct bio *bio)
 {
-    if (bio->bi_opf & REQ_PREFLUSH) {
+    if ((bio->bi_opf & REQ_PREFLUSH) && bio_sectors(bio) > 0) {
         bio->bi_opf &= ~REQ_PREFLUSH;
-        return bio_sectors(bio) > 0;
+        transfer_defer(disk, bio);
+    } else if ((bio->bi_opf & (REQ_PREFLUSH | REQ_FUA)) == REQ_FUA) {
+        bio_advance(bio, bio->bi_iter.bi_size);
+        bio->bi_opf = (bio->bi_opf & ~REQ_FUA) | REQ_PREFLUSH;
+        request_queue(disk, bio);
+    } else {
+        bio_endio(bio);
     }
-    if (!(bio->bi_opf & REQ_FUA))
-        return false;
-    bio_advance(bio, bio->bi_iter.bi_size);
-    bio->bi_opf = (bio->bi_opf & ~REQ_FUA) | REQ_PREFLUSH;
-    return true;
+}
+
+// Without a LUN the session holds no routes, and may need to see each request.
+static void note_flushed(struct disk *disk, const struct fetched *request)
+{
+    if (disk->sends_flushes && request->change_count == disk->change_count && !disk->is_recalled &&
+        disk->lun_count > 0)
+        WRITE_ONCE(disk->is_settled, true);
 }
 
 int request_answer(struct disk *disk, const struct direct_answer *answer)
 {
-    if (find_fetched(disk, answer->tag) == NULL)
+    struct fetched *request = find_fetched(disk, answer->tag);
+    if (request == NULL || request->send_count > 0)
         return -EINVAL;
-    struct bio *bio = take_fetched(disk, answer->tag);
-    if (answer->error == 0 && has_next_step(bio)) {
-        request_queue(disk, bio);
-        return 0;
-    }
-    if (answer->error != 0)
+    if (answer->error == 0 && operation_of(request->bios.head) == DIRECT_FLUSH)
+        note_flushed(disk, request);
+    struct bio_list bios = end_request(disk, request);
+    for (struct bio *bio; (bio = bio_list_pop(&bios)) != NULL;) {
+        if (answer->error == 0) {
+            end_step(disk, bio);
+            continue;
+        }
         bio->bi_status = answer->error == -ENOSPC ? BLK_STS_NOSPC : BLK_STS_IOERR;
-    bio_endio(bio);
+        bio_endio(bio);
+    }
     if (requests_have_news(disk))
         wake_up_all(&disk->news);
     return 0;
@@ -185,6 +304,8 @@ int request_answer(struct disk *disk, const struct direct_answer *answer)
 void requests_take_back(struct disk *disk)
 {
     unsigned tag;
-    for_each_set_bit (tag, disk->tags, DIRECT_TAGS)
-        request_queue(disk, take_fetched(disk, tag));
+    for_each_set_bit (tag, disk->tags, DIRECT_TAGS) {
+        struct bio_list bios = end_request(disk, &disk->fetched[tag]);
+        queue_all(disk, &bios);
+    }
 }

@@ -2,7 +2,6 @@
 // The routes of a disk: ranges that do not overlap, in a tree.
 #include <linux/file.h>
 #include <linux/slab.h>
-#include <linux/workqueue.h>
 
 #include "lunfs_direct.h"
 
@@ -15,29 +14,16 @@ struct garbage {
     struct rb_root routes;
 };
 
-static struct workqueue_struct *sweeper;
-
-int routes_init(void)
-{
-    sweeper = alloc_workqueue(DIRECT_NAME, WQ_UNBOUND, 0);
-    return sweeper != NULL ? 0 : -ENOMEM;
-}
-
-void routes_exit(void)
-{
-    destroy_workqueue(sweeper);
-}
-
 static struct route *route_of(const struct rb_node *node)
 {
     return rb_entry_safe(node, struct route, node);
 }
 
 // The first route that ends after `sector`.
-static struct route *find_from(const struct disk *disk, sector_t sector)
+static struct route *find_from(const struct route_set *set, sector_t sector)
 {
     struct route *found = NULL;
-    for (struct rb_node *node = disk->routes.rb_node; node != NULL;) {
+    for (struct rb_node *node = set->tree.rb_node; node != NULL;) {
         struct route *route = route_of(node);
         if (sector >= route->end) {
             node = node->rb_right;
@@ -49,9 +35,9 @@ static struct route *find_from(const struct disk *disk, sector_t sector)
     return found;
 }
 
-const struct route *route_find(const struct disk *disk, sector_t sector)
+const struct route *route_find(const struct route_set *set, sector_t sector)
 {
-    const struct route *route = find_from(disk, sector);
+    const struct route *route = find_from(set, sector);
     return route != NULL && route->sector <= sector ? route : NULL;
 }
 
@@ -69,49 +55,55 @@ static void cut_front(struct route *route, sector_t sector)
 }
 
 // Without memory, the part after the range is lost too, which only costs a request to the daemon.
-static void cut_out(struct disk *disk, struct route *route, sector_t sector, sector_t end)
+static void cut_out(struct disk *disk, struct route_set *set, struct route *route, sector_t sector,
+                    sector_t end)
 {
-    bool keeps_rest = route->end > end && disk->route_count < ROUTES_MAX;
+    bool keeps_rest = route->end > end && set->count < ROUTES_MAX;
     struct route *rest = keeps_rest ? kmemdup(route, sizeof(*route), GFP_NOIO) : NULL;
     write_lock(&disk->routes_lock);
     route->end = sector;
     if (rest != NULL) {
         cut_front(rest, end);
-        rb_add(&rest->node, &disk->routes, is_before);
-        disk->route_count++;
+        rb_add(&rest->node, &set->tree, is_before);
+        set->count++;
     }
     write_unlock(&disk->routes_lock);
 }
 
-void routes_forget(struct disk *disk, sector_t sector, sector_t end)
+static void forget(struct disk *disk, struct route_set *set, sector_t sector, sector_t end)
 {
     struct route *route;
-    while (sector < end && (route = find_from(disk, sector)) != NULL && route->sector < end) {
+    while (sector < end && (route = find_from(set, sector)) != NULL && route->sector < end) {
         bool is_gone = route->end <= end;
         if (route->sector < sector) {
-            cut_out(disk, route, sector, end);
+            cut_out(disk, set, route, sector, end);
             continue;
         }
         write_lock(&disk->routes_lock);
         if (is_gone)
-            rb_erase(&route->node, &disk->routes);
+            rb_erase(&route->node, &set->tree);
         else
             cut_front(route, end);
         write_unlock(&disk->routes_lock);
-        disk->route_count -= is_gone;
+        set->count -= is_gone;
         if (is_gone)
             kfree(route);
         cond_resched();
     }
 }
 
-static void evict_one(struct disk *disk)
+void routes_forget(struct disk *disk, sector_t sector, sector_t end)
 {
-    const struct route *route = find_from(disk, disk->eviction_sector);
+    forget(disk, &disk->routes, sector, end);
+}
+
+static void evict_one(struct disk *disk, struct route_set *set)
+{
+    const struct route *route = find_from(set, set->eviction_sector);
     if (route == NULL)
-        route = find_from(disk, 0);
-    disk->eviction_sector = route->end;
-    routes_forget(disk, route->sector, route->end);
+        route = find_from(set, 0);
+    set->eviction_sector = route->end;
+    forget(disk, set, route->sector, route->end);
 }
 
 static void free_routes(struct rb_root *routes)
@@ -130,13 +122,15 @@ static void sweep(struct work_struct *work)
     kfree(garbage);
 }
 
-static void forget_all(struct disk *disk)
+static void forget_all(struct disk *disk, struct route_set *set)
 {
+    if (set->count == 0)
+        return;
     write_lock(&disk->routes_lock);
-    struct rb_root old = disk->routes;
-    disk->routes = RB_ROOT;
+    struct rb_root old = set->tree;
+    set->tree = RB_ROOT;
     write_unlock(&disk->routes_lock);
-    disk->route_count = 0;
+    set->count = 0;
     struct garbage *garbage = kmalloc(sizeof(*garbage), GFP_NOIO);
     if (garbage == NULL) {
         free_routes(&old);
@@ -144,12 +138,21 @@ static void forget_all(struct disk *disk)
     }
     garbage->routes = old;
     INIT_WORK(&garbage->work, sweep);
-    queue_work(sweeper, &garbage->work);
+    queue_work(direct_workqueue, &garbage->work);
+}
+
+void routes_forget_holes(struct disk *disk)
+{
+    forget_all(disk, &disk->holes);
 }
 
 void routes_recall(struct disk *disk)
 {
-    forget_all(disk);
+    write_lock(&disk->routes_lock);
+    WRITE_ONCE(disk->is_settled, false);
+    write_unlock(&disk->routes_lock);
+    forget_all(disk, &disk->routes);
+    forget_all(disk, &disk->holes);
     WRITE_ONCE(disk->is_recalled, true);
     smp_mb(); // either the last transfer sees the flag, or whoever is woken here sees the count
     wake_up_all(&disk->news);
@@ -182,6 +185,7 @@ bool routes_have_passed(const struct disk *disk)
 
 void routes_release(struct disk *disk)
 {
+    disk->change_count++; // a flush that has begun may have missed the last writes to these LUNs
     while (disk->lun_count > 0) {
         struct lun *lun = disk->luns[--disk->lun_count];
         fput(lun->file);
@@ -194,9 +198,9 @@ void routes_release(struct disk *disk)
 
 // --- adding --------------------------------------------------------------------------------------
 
-static int add_lun(struct disk *disk, struct file *file, int descriptor)
+static int add_lun(struct disk *disk, struct file *file, struct block_device *device,
+                   int descriptor)
 {
-    struct block_device *device = I_BDEV(file->f_mapping->host);
     if (disk->lun_count == DIRECT_LUNS_MAX)
         return -ENOSPC;
     struct lun *lun = kzalloc(sizeof(*lun), GFP_NOIO);
@@ -210,27 +214,34 @@ static int add_lun(struct disk *disk, struct file *file, int descriptor)
     lun->file = get_file(file);
     lun->device = device;
     lun->descriptor = descriptor;
-    lun->alignment_mask = (bdev_logical_block_size(device) - 1) | bdev_dma_alignment(device);
+    lun->alignment_mask = alignment_mask_of(device);
     disk->luns[disk->lun_count] = lun;
-    return (int)disk->lun_count++;
+    smp_store_release(&disk->lun_count, disk->lun_count + 1); // flushes read it without the mutex
+    return (int)disk->lun_count - 1;
 }
 
 // A route gives the disk's users no more access than the session has to the LUN.
-static int find_lun(struct disk *disk, struct file *file, int descriptor)
+struct block_device *lun_check(const struct disk *disk, const struct file *file)
 {
     fmode_t needed = FMODE_READ | (disk->is_read_only ? 0 : FMODE_WRITE);
     if (!S_ISBLK(file_inode(file)->i_mode))
-        return -ENOTBLK;
+        return ERR_PTR(-ENOTBLK);
     if ((file->f_mode & needed) != needed)
-        return -EBADF;
+        return ERR_PTR(-EBADF);
     struct block_device *device = I_BDEV(file->f_mapping->host);
-    if (device->bd_disk->private_data == disk)
-        return -ELOOP;
+    return device->bd_disk->private_data == disk ? ERR_PTR(-ELOOP) : device;
+}
+
+static int find_lun(struct disk *disk, struct file *file, int descriptor)
+{
+    struct block_device *device = lun_check(disk, file);
+    if (IS_ERR(device))
+        return (int)PTR_ERR(device);
     for (unsigned i = 0; i < disk->lun_count; i++) {
         if (disk->luns[i]->device == device)
             return (int)i;
     }
-    return add_lun(disk, file, descriptor);
+    return add_lun(disk, file, device, descriptor);
 }
 
 static bool covers(const struct route *old, const struct route *wanted)
@@ -240,7 +251,7 @@ static bool covers(const struct route *old, const struct route *wanted)
            old->is_writable == wanted->is_writable;
 }
 
-int route_add(struct disk *disk, const struct direct_route *wanted)
+static int check_wanted(const struct disk *disk, const struct direct_route *wanted)
 {
     if (disk->is_recalled)
         return -EBUSY;
@@ -248,29 +259,47 @@ int route_add(struct disk *disk, const struct direct_route *wanted)
         (wanted->sector | wanted->sectors | wanted->lun_sector) >> 55 != 0 ||
         (wanted->is_writable && disk->is_read_only))
         return -EINVAL;
+    return 0;
+}
+
+static int insert(struct disk *disk, struct route_set *set, const struct direct_route *wanted,
+                  u8 lun, sector_t lun_sector)
+{
+    const struct route planned = {.sector = wanted->sector,
+                                  .end = wanted->sector + wanted->sectors,
+                                  .lun_sector = lun_sector,
+                                  .lun = lun,
+                                  .is_writable = wanted->is_writable != 0};
+    if (covers(route_find(set, planned.sector), &planned))
+        return -EEXIST;
+    struct route *route = kmemdup(&planned, sizeof(planned), GFP_NOIO);
+    if (route == NULL)
+        return -ENOMEM;
+    forget(disk, set, route->sector, route->end);
+    if (set->count >= ROUTES_MAX)
+        evict_one(disk, set);
+    write_lock(&disk->routes_lock);
+    rb_add(&route->node, &set->tree, is_before);
+    write_unlock(&disk->routes_lock);
+    set->count++;
+    return 0;
+}
+
+int route_add(struct disk *disk, const struct direct_route *wanted)
+{
+    int result = check_wanted(disk, wanted);
+    if (result != 0)
+        return result;
     struct file *file = fget(wanted->descriptor);
     if (file == NULL)
         return -EBADF;
     int lun = find_lun(disk, file, wanted->descriptor);
     fput(file);
-    if (lun < 0)
-        return lun;
-    const struct route planned = {.sector = wanted->sector,
-                                  .end = wanted->sector + wanted->sectors,
-                                  .lun_sector = wanted->lun_sector,
-                                  .lun = (u8)lun,
-                                  .is_writable = wanted->is_writable != 0};
-    if (covers(route_find(disk, planned.sector), &planned))
-        return -EEXIST;
-    struct route *route = kmemdup(&planned, sizeof(planned), GFP_NOIO);
-    if (route == NULL)
-        return -ENOMEM;
-    routes_forget(disk, route->sector, route->end);
-    if (disk->route_count >= ROUTES_MAX)
-        evict_one(disk);
-    write_lock(&disk->routes_lock);
-    rb_add(&route->node, &disk->routes, is_before);
-    write_unlock(&disk->routes_lock);
-    disk->route_count++;
-    return 0;
+    return lun < 0 ? lun : insert(disk, &disk->routes, wanted, (u8)lun, wanted->lun_sector);
+}
+
+int route_add_hole(struct disk *disk, const struct direct_route *wanted)
+{
+    int result = check_wanted(disk, wanted);
+    return result != 0 ? result : insert(disk, &disk->holes, wanted, 0, wanted->sector);
 }

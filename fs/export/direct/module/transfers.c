@@ -2,6 +2,7 @@
 // A bio's way along a route to the LUN, and back.
 #include <linux/blk-cgroup.h>
 #include <linux/ktime.h>
+#include <linux/sched/signal.h>
 
 #include "lunfs_direct.h"
 
@@ -9,7 +10,7 @@ enum { RESERVED_BIOS = 16 };
 
 struct transfer {
     struct disk *disk;
-    struct lun *lun;
+    struct direct_count __percpu *counts;
     struct bio *original;
     bool epoch;
     u64 began_ns;
@@ -17,9 +18,57 @@ struct transfer {
     struct bio clone;       // last
 };
 
+// What became of a bio that had a route.
+enum outcome { OUTCOME_TAKEN, OUTCOME_FOR_DAEMON, OUTCOME_MUST_WAIT };
+
+// --- senders that must not wait ------------------------------------------------------------------
+
+// The bios keep the disk alive only until the last one has ended.
+static void resubmit(struct work_struct *work)
+{
+    struct disk *disk = container_of(work, struct disk, resubmit);
+    struct bio_list bios;
+    struct blk_plug plug;
+    spin_lock_irq(&disk->waiting_lock);
+    bios = disk->deferred;
+    bio_list_init(&disk->deferred);
+    spin_unlock_irq(&disk->waiting_lock);
+    blk_start_plug(&plug);
+    for (struct bio *bio; (bio = bio_list_pop(&bios)) != NULL;)
+        submit_bio_noacct(bio);
+    blk_finish_plug(&plug);
+    disk_put(disk);
+}
+
+// A sender would get EAGAIN for a part of a request whose other parts are in flight, and not every
+// sender repeats that.
+void transfer_defer(struct disk *disk, struct bio *bio)
+{
+    unsigned long flags;
+    bio->bi_opf &= ~REQ_NOWAIT;
+    spin_lock_irqsave(&disk->waiting_lock, flags);
+    bool is_first = bio_list_empty(&disk->deferred);
+    bio_list_add(&disk->deferred, bio);
+    if (is_first) {
+        kref_get(&disk->references);
+        queue_work(direct_workqueue, &disk->resubmit);
+    }
+    spin_unlock_irqrestore(&disk->waiting_lock, flags);
+}
+
+static gfp_t memory_for(const struct bio *bio)
+{
+    return bio->bi_opf & REQ_NOWAIT ? GFP_NOWAIT | __GFP_NOWARN : GFP_NOIO;
+}
+
 int transfers_init(struct disk *disk)
 {
-    int result = bioset_init(&disk->splits, RESERVED_BIOS, 0, 0);
+    INIT_WORK(&disk->resubmit, resubmit);
+    disk->other_counts =
+        __alloc_percpu(sizeof(disk->others_collected), __alignof__(struct direct_count));
+    int result = disk->other_counts != NULL ? 0 : -ENOMEM;
+    if (result == 0)
+        result = bioset_init(&disk->splits, RESERVED_BIOS, 0, 0);
     if (result == 0)
         result = bioset_init(&disk->clones, RESERVED_BIOS, offsetof(struct transfer, clone), 0);
     return result;
@@ -29,7 +78,10 @@ void transfers_exit(struct disk *disk)
 {
     bioset_exit(&disk->splits);
     bioset_exit(&disk->clones);
+    free_percpu(disk->other_counts);
 }
+
+// --- being counted -------------------------------------------------------------------------------
 
 // The daemon's own lease check, on the daemon's own memory (rule 10).
 static bool is_gate_open(const struct disk *disk, u64 now_ns)
@@ -41,6 +93,30 @@ static bool is_gate_open(const struct disk *disk, u64 now_ns)
     return now_ns < READ_ONCE(*disk->lease_ns);
 }
 
+// Under routes_lock.
+static bool count_in(struct disk *disk)
+{
+    atomic_inc(&disk->transfer_counts[disk->epoch]);
+    smp_mb__after_atomic(); // whoever closes the gate and then finds no transfer is seen by this
+                            // one
+    return disk->epoch;
+}
+
+// True: the caller is counted in `*epoch`, and `found` is a copy of the route.
+static bool enter(struct disk *disk, const struct route_set *set, const struct bio *bio,
+                  struct route *found, bool *epoch)
+{
+    read_lock(&disk->routes_lock);
+    const struct route *route = route_find(set, bio->bi_iter.bi_sector);
+    bool is_entered = route != NULL && (route->is_writable || bio_op(bio) == REQ_OP_READ);
+    if (is_entered) {
+        *found = *route;
+        *epoch = count_in(disk);
+    }
+    read_unlock(&disk->routes_lock);
+    return is_entered;
+}
+
 // Before the bio is ended or queued: until then its sender keeps the disk alive.
 static void leave(struct disk *disk, bool epoch)
 {
@@ -49,69 +125,18 @@ static void leave(struct disk *disk, bool epoch)
         wake_up_all(&disk->news);
 }
 
-// --- counting ------------------------------------------------------------------------------------
-
-static void report_activity(struct disk *disk)
-{
-    WRITE_ONCE(disk->is_active, true);
-    WRITE_ONCE(disk->must_report_activity, true);
-    wake_up_all(&disk->news);
-}
-
-static void count(const struct transfer *transfer, u64 now_ns)
-{
-    struct disk *disk = transfer->disk;
-    struct direct_count __percpu *counts =
-        transfer->lun->counts + (bio_op(transfer->original) == REQ_OP_WRITE);
-    u64 latency_ns = now_ns - transfer->began_ns;
-    unsigned bucket = 0;
-    while (bucket < DIRECT_BOUNDS && latency_ns > disk->bounds_ns[bucket])
-        bucket++;
-    this_cpu_add(counts->bytes, transfer->original->bi_iter.bi_size);
-    this_cpu_add(counts->sum_ns, latency_ns);
-    this_cpu_inc(counts->buckets[bucket]);
-    this_cpu_write(counts->last_ns, now_ns);
-    if (!READ_ONCE(disk->is_active))
-        report_activity(disk);
-}
-
-static void collect(const struct direct_count __percpu *counts, struct direct_count *collected,
-                    struct direct_count *news)
-{
-    int cpu;
-    *news = (struct direct_count){0};
-    for_each_possible_cpu (cpu) {
-        const struct direct_count *own = per_cpu_ptr(counts, cpu);
-        news->bytes += READ_ONCE(own->bytes);
-        news->sum_ns += READ_ONCE(own->sum_ns);
-        news->last_ns = max_t(u64, news->last_ns, READ_ONCE(own->last_ns));
-        for (unsigned i = 0; i <= DIRECT_BOUNDS; i++)
-            news->buckets[i] += READ_ONCE(own->buckets[i]);
-    }
-    const struct direct_count before = *collected;
-    *collected = *news;
-    news->bytes -= before.bytes;
-    news->sum_ns -= before.sum_ns;
-    for (unsigned i = 0; i <= DIRECT_BOUNDS; i++)
-        news->buckets[i] -= before.buckets[i];
-}
-
-// A transfer that ends at this very moment may be found only by the next call, at the latest by the
-// one after the drain.
-int transfers_collect(struct disk *disk, struct direct_counts *counts)
-{
-    if (counts->index == 0)
-        smp_store_mb(disk->is_active, false);
-    if (counts->index >= disk->lun_count)
-        return -ENOENT;
-    struct lun *lun = disk->luns[counts->index];
-    counts->descriptor = lun->descriptor;
-    for (unsigned i = 0; i < 2; i++)
-        collect(lun->counts + i, &lun->collected[i], &counts->of[i]);
-    return 0;
-}
-
 // --- to the LUN ----------------------------------------------------------------------------------
+
+// The data that follows a flush is a step of its own.
+static void finish(struct disk *disk, struct bio *bio)
+{
+    if ((bio->bi_opf & REQ_PREFLUSH) && bio_sectors(bio) > 0) {
+        bio->bi_opf &= ~REQ_PREFLUSH;
+        transfer_defer(disk, bio);
+    } else {
+        bio_endio(bio);
+    }
+}
 
 // No error of the LUN reaches the sender: the daemon decides whether to wait, to repeat or to fail
 // (rule 49). A read counts only under a valid lease (rule 47).
@@ -122,20 +147,25 @@ static void on_transferred(struct bio *clone)
     struct bio *bio = transfer->original;
     bool epoch = transfer->epoch;
     u64 now_ns = ktime_get_boottime_ns();
+    bool must_wait = clone->bi_status == BLK_STS_AGAIN && (bio->bi_opf & REQ_NOWAIT);
     bool is_done = clone->bi_status == BLK_STS_OK &&
                    (bio_op(bio) == REQ_OP_WRITE || is_gate_open(disk, now_ns));
     if (is_done)
-        count(transfer, now_ns);
+        count_transfer(disk, transfer->counts,
+                       bio->bi_opf & REQ_PREFLUSH ? 0 : bio->bi_iter.bi_size, transfer->began_ns,
+                       now_ns);
     bio_end_io_acct(bio, transfer->began_at);
     bio_put(clone);
     leave(disk, epoch);
     if (is_done)
-        bio_endio(bio);
+        finish(disk, bio);
+    else if (must_wait)
+        transfer_defer(disk, bio);
     else
         request_queue(disk, bio);
 }
 
-static bool is_aligned(struct bio *bio, unsigned mask)
+bool transfer_is_aligned(struct bio *bio, unsigned mask)
 {
     struct bio_vec vector;
     struct bvec_iter at;
@@ -145,24 +175,22 @@ static bool is_aligned(struct bio *bio, unsigned mask)
     return (bits & mask) == 0;
 }
 
-// The lease is checked last, because the allocation may wait. The clone belongs to the root cgroup
-// and has the usual priority, so that nothing of the sender's can hold it back after that check.
-static bool send(struct disk *disk, struct bio *bio, struct lun *lun, sector_t lun_sector,
-                 bool epoch)
+// Nothing of the sender's may hold it back after the lease was checked.
+void transfer_detach(struct bio *clone)
 {
-    if (!is_aligned(bio, lun->alignment_mask))
-        return false;
-    struct bio *clone = bio_alloc_clone(lun->device, bio, GFP_NOIO, &disk->clones);
-    if (clone == NULL)
-        return false;
-    struct transfer *transfer = container_of(clone, struct transfer, clone);
     bio_associate_blkg_from_css(clone, NULL);
     clone->bi_ioprio = 0;
-    clone->bi_opf &= REQ_OP_MASK | REQ_SYNC | REQ_IDLE;
-    clone->bi_iter.bi_sector = lun_sector;
+}
+
+// The lease is checked last, because an allocation may wait. False: the clone is freed.
+static bool begin(struct disk *disk, struct bio *bio, struct bio *clone,
+                  struct direct_count __percpu *counts, bool epoch)
+{
+    struct transfer *transfer = container_of(clone, struct transfer, clone);
+    transfer_detach(clone);
     clone->bi_end_io = on_transferred;
     transfer->disk = disk;
-    transfer->lun = lun;
+    transfer->counts = counts;
     transfer->original = bio;
     transfer->epoch = epoch;
     transfer->began_ns = ktime_get_boottime_ns();
@@ -171,16 +199,114 @@ static bool send(struct disk *disk, struct bio *bio, struct lun *lun, sector_t l
         return false;
     }
     transfer->began_at = bio_start_io_acct(bio);
-    submit_bio_noacct(clone);
     return true;
 }
 
-// Returns the first `sectors` of the bio, and submits the rest again. NULL: the bio has failed.
+static enum outcome send(struct disk *disk, struct bio *bio, const struct route *route, bool epoch)
+{
+    struct lun *lun = disk->luns[route->lun];
+    if (!transfer_is_aligned(bio, lun->alignment_mask))
+        return OUTCOME_FOR_DAEMON;
+    if ((bio->bi_opf & REQ_NOWAIT) && !bdev_nowait(lun->device))
+        return OUTCOME_MUST_WAIT;
+    struct bio *clone = bio_alloc_clone(lun->device, bio, memory_for(bio), &disk->clones);
+    if (clone == NULL)
+        return bio->bi_opf & REQ_NOWAIT ? OUTCOME_MUST_WAIT : OUTCOME_FOR_DAEMON;
+    clone->bi_opf &= REQ_OP_MASK | REQ_SYNC | REQ_IDLE | REQ_FUA | REQ_NOWAIT;
+    clone->bi_iter.bi_sector = route->lun_sector + (bio->bi_iter.bi_sector - route->sector);
+    if (!begin(disk, bio, clone, lun->counts + (bio_op(bio) == REQ_OP_WRITE), epoch))
+        return OUTCOME_FOR_DAEMON;
+    submit_bio_noacct(clone);
+    return OUTCOME_TAKEN;
+}
+
+// For a bio that needs no LUN.
+static enum outcome answer(struct disk *disk, struct bio *bio, unsigned kind, bool epoch)
+{
+    u64 now_ns = ktime_get_boottime_ns();
+    if (!is_gate_open(disk, now_ns))
+        return OUTCOME_FOR_DAEMON;
+    if (kind == OTHER_HOLE_READS)
+        zero_fill_bio(bio);
+    count_transfer(disk, disk->other_counts + kind,
+                   kind == OTHER_FLUSHES ? 0 : bio->bi_iter.bi_size, now_ns, now_ns);
+    bio_end_io_acct(bio, bio_start_io_acct(bio));
+    leave(disk, epoch);
+    finish(disk, bio);
+    return OUTCOME_TAKEN;
+}
+
+static void follow_outcome(struct disk *disk, struct bio *bio, enum outcome outcome, bool epoch)
+{
+    if (outcome == OUTCOME_TAKEN)
+        return;
+    leave(disk, epoch);
+    if (outcome == OUTCOME_MUST_WAIT)
+        transfer_defer(disk, bio);
+    else
+        request_gather(disk, bio);
+}
+
+// --- flushes -------------------------------------------------------------------------------------
+
+static struct bio *new_flush(struct disk *disk, unsigned lun, gfp_t memory)
+{
+    return bio_alloc_bioset(disk->luns[lun]->device, 0, REQ_OP_WRITE | REQ_PREFLUSH | REQ_SYNC,
+                            memory, &disk->clones);
+}
+
+static unsigned find_cache(const struct disk *disk, unsigned lun, unsigned lun_count)
+{
+    while (lun < lun_count && !bdev_write_cache(disk->luns[lun]->device))
+        lun++;
+    return lun;
+}
+
+// Only the first allocation may wait, because the pool could not give back what is not submitted.
+static enum outcome flush_luns(struct disk *disk, struct bio *bio, bool epoch)
+{
+    unsigned count = smp_load_acquire(&disk->lun_count), lun = find_cache(disk, 0, count);
+    if (lun == count)
+        return answer(disk, bio, OTHER_FLUSHES, epoch);
+    if (bio->bi_opf & REQ_NOWAIT)
+        return OUTCOME_MUST_WAIT;
+    struct bio *first = new_flush(disk, lun, GFP_NOIO);
+    if (!begin(disk, bio, first, disk->other_counts + OTHER_FLUSHES, epoch))
+        return OUTCOME_FOR_DAEMON;
+    while ((lun = find_cache(disk, lun + 1, count)) < count) {
+        struct bio *next = new_flush(disk, lun, GFP_NOWAIT | __GFP_NOWARN);
+        if (next == NULL) {
+            bio_io_error(first);
+            return OUTCOME_TAKEN;
+        }
+        transfer_detach(next);
+        bio_chain(next, first);
+        submit_bio_noacct(next);
+    }
+    submit_bio_noacct(first);
+    return OUTCOME_TAKEN;
+}
+
+static void submit_flush(struct disk *disk, struct bio *bio)
+{
+    read_lock(&disk->routes_lock);
+    bool is_settled = READ_ONCE(disk->is_settled);
+    bool epoch = is_settled && count_in(disk);
+    read_unlock(&disk->routes_lock);
+    if (is_settled)
+        follow_outcome(disk, bio, flush_luns(disk, bio, epoch), epoch);
+    else
+        request_queue(disk, bio);
+}
+
+// --- a new bio -----------------------------------------------------------------------------------
+
+// Returns the first `sectors` of the bio, and submits the rest again. NULL: that is not possible.
 static struct bio *take_front(struct disk *disk, struct bio *bio, sector_t sectors)
 {
     if (bio_sectors(bio) <= sectors)
         return bio;
-    struct bio *front = bio_split(bio, (int)sectors, GFP_NOIO, &disk->splits);
+    struct bio *front = bio_split(bio, (int)sectors, memory_for(bio), &disk->splits);
     if (IS_ERR_OR_NULL(front))
         return NULL;
     bio_chain(front, bio);
@@ -188,44 +314,74 @@ static struct bio *take_front(struct disk *disk, struct bio *bio, sector_t secto
     return front;
 }
 
-// True: the caller is counted in `*epoch`, and `found` is a copy of the route.
-static bool enter(struct disk *disk, const struct bio *bio, struct route *found, bool *epoch)
+static bool may_take_route(const struct disk *disk, const struct bio *bio)
 {
-    read_lock(&disk->routes_lock);
-    const struct route *route = route_find(disk, bio->bi_iter.bi_sector);
-    bool is_entered = route != NULL && (route->is_writable || bio_op(bio) == REQ_OP_READ);
-    if (is_entered) {
-        *found = *route;
-        *epoch = disk->epoch;
-        atomic_inc(&disk->transfer_counts[*epoch]);
-    }
-    read_unlock(&disk->routes_lock);
-    if (is_entered)
-        smp_mb(); // whoever closes the gate and then finds no transfer is seen by this one
-    return is_entered;
+    return !(bio->bi_opf & REQ_OTHER_WRITER) &&
+           (!(bio->bi_opf & REQ_FUA) || READ_ONCE(disk->sends_flushes));
 }
 
-// Flushes and forced writes go to the daemon, because they also commit the file's extents.
-void transfer_submit(struct bio *bio)
+static void submit_data(struct disk *disk, struct bio *bio)
 {
-    struct disk *disk = bio->bi_bdev->bd_disk->private_data;
-    sector_t sector = bio->bi_iter.bi_sector, sectors = DIRECT_REQUEST_SECTORS_MAX;
+    sector_t sectors = DIRECT_REQUEST_SECTORS_MAX;
     struct route route;
     bool epoch = false;
-    if (!bio_has_data(bio)) {
+    bool has_route = may_take_route(disk, bio) && enter(disk, &disk->routes, bio, &route, &epoch);
+    bool is_hole =
+        !has_route && bio_op(bio) == REQ_OP_READ && enter(disk, &disk->holes, bio, &route, &epoch);
+    if (has_route || is_hole)
+        sectors = min(sectors, route.end - bio->bi_iter.bi_sector);
+    struct bio *front = take_front(disk, bio, sectors);
+    if (front == NULL && (has_route || is_hole))
+        leave(disk, epoch);
+    if (front == NULL && (bio->bi_opf & REQ_NOWAIT))
+        transfer_defer(disk, bio);
+    else if (front == NULL)
+        bio_io_error(bio);
+    else if (has_route)
+        follow_outcome(disk, front, send(disk, front, &route, epoch), epoch);
+    else if (is_hole)
+        follow_outcome(disk, front, answer(disk, front, OTHER_HOLE_READS, epoch), epoch);
+    else
+        request_gather(disk, front);
+}
+
+static void submit_without_data(struct disk *disk, struct bio *bio)
+{
+    struct route hole;
+    bool epoch;
+    bool unmaps = bio_op(bio) == REQ_OP_DISCARD ||
+                  (bio_op(bio) == REQ_OP_WRITE_ZEROES && !(bio->bi_opf & REQ_NOUNMAP));
+    if (!unmaps || (bio->bi_opf & (REQ_OTHER_WRITER | REQ_FUA)) ||
+        !enter(disk, &disk->holes, bio, &hole, &epoch)) {
         request_queue(disk, bio);
         return;
     }
-    bool is_entered = !op_is_flush(bio->bi_opf) && enter(disk, bio, &route, &epoch);
-    struct bio *front =
-        take_front(disk, bio, is_entered ? min(sectors, route.end - sector) : sectors);
-    if (is_entered && front != NULL &&
-        send(disk, front, disk->luns[route.lun], route.lun_sector + (sector - route.sector), epoch))
-        return;
-    if (is_entered)
-        leave(disk, epoch);
-    if (front != NULL)
-        request_queue(disk, front);
+    follow_outcome(disk, bio,
+                   bio_end_sector(bio) <= hole.end ? answer(disk, bio, OTHER_HOLE_DISCARDS, epoch)
+                                                   : OUTCOME_FOR_DAEMON,
+                   epoch);
+}
+
+// A kernel thread, such as that of a loop device, writes for a sender that cannot be seen.
+static void note_sender(const struct disk *disk, struct bio *bio)
+{
+    const struct pid *writer = READ_ONCE(disk->writer);
+    bio->bi_opf &= ~REQ_OTHER_WRITER;
+    if (current->flags & PF_KTHREAD)
+        bio->bi_opf &= ~REQ_IDLE;
+    else if (writer != NULL && writer != task_tgid(current) && is_change(bio) && is_uncached(bio))
+        bio->bi_opf |= REQ_OTHER_WRITER;
+}
+
+void transfer_submit(struct bio *bio)
+{
+    struct disk *disk = bio->bi_bdev->bd_disk->private_data;
+    if (!(current->flags & PF_WQ_WORKER) || current_work() != &disk->resubmit)
+        note_sender(disk, bio);
+    if (bio->bi_opf & REQ_PREFLUSH)
+        submit_flush(disk, bio);
+    else if (bio_has_data(bio))
+        submit_data(disk, bio);
     else
-        bio_io_error(bio);
+        submit_without_data(disk, bio);
 }

@@ -24,13 +24,16 @@ static struct {
     bool has_requests, has_writes;
     bool resumes_at_close; // QEMU takes its lock again at that moment
     int take_result;
+    pid_t expected_writer;
+    bool traces_cache;
     char trace_bytes[256];
     struct text trace;
 } world;
 
-void blockdev_queue_open(struct blockdev_queue *queue)
+void blockdev_queue_open(struct blockdev_queue *queue, pid_t writer)
 {
     (void)queue;
+    world.expected_writer = writer;
     world.has_requests = false;
     text_add(&world.trace, "open ");
 }
@@ -50,11 +53,21 @@ bool blockdev_queue_survey(struct blockdev_queue *queue, bool *has_writes)
     return world.has_requests;
 }
 
-void blockdev_queue_admit(struct blockdev_queue *queue, bool serves_reads)
+void blockdev_queue_admit(struct blockdev_queue *queue, enum blockdev_admission admitted)
 {
+    static const char *const words[] = {[BLOCKDEV_ADMIT_NONE] = "fail",
+                                        [BLOCKDEV_ADMIT_READS] = "reads",
+                                        [BLOCKDEV_ADMIT_ALL_READS] = "all-reads"};
     (void)queue;
     world.has_requests = false;
-    text_add(&world.trace, "%s ", serves_reads ? "reads" : "fail");
+    text_add(&world.trace, "%s ", words[admitted]);
+}
+
+static void tend_cache(struct blockdev_handover *handover, bool drops)
+{
+    (void)handover;
+    if (world.traces_cache)
+        text_add(&world.trace, "%s ", drops ? "drop" : "write-back");
 }
 
 static int handle(struct blockdev_host *host, const struct blockdev_report *report)
@@ -69,9 +82,9 @@ static int handle(struct blockdev_host *host, const struct blockdev_report *repo
 }
 
 static int find_users(struct blockdev_handover *handover, const struct process_identity *known,
-                      bool is_quick, struct blockdev_users *users)
+                      enum blockdev_search extent, struct blockdev_users *users)
 {
-    (void)handover, (void)is_quick;
+    (void)handover, (void)extent;
     *users = world.users;
     users->is_open_by_known = known->pid != 0 && process_is_same(known, &users->any);
     return 0;
@@ -108,6 +121,7 @@ static int setup(void **state)
     world.other = (struct process_identity){getpid(), 2};
     blockdev_handover_init(&world.handover, &world.host, NULL, &(struct blockdev_writer){0});
     world.handover.find_users = find_users;
+    world.handover.tend_cache = tend_cache;
     return 0;
 }
 
@@ -137,12 +151,12 @@ static void test_qemu_without_a_lock_yields_when_asked(void **state)
 {
     (void)state;
     world.handover.has_no_image_lock = true;
-    assert_string_equal(request(false), "reads ");
+    assert_string_equal(request(false), "all-reads ");
     become_owner(false);
     assert_string_equal(step(false), "");
     assert_string_equal(step(true), "close offer ");
     world.take_result = -ESTALE;
-    assert_string_equal(request(true), "close take reads ");
+    assert_string_equal(request(true), "close take all-reads ");
 }
 
 static void test_a_lock_counts_even_if_none_is_expected(void **state)
@@ -212,6 +226,32 @@ static void test_refusal_ends_with_its_process(void **state)
     assert_string_equal(request(true), "close release take open ");
 }
 
+static void test_cache_does_not_outlast_a_hand_over(void **state)
+{
+    (void)state;
+    world.traces_cache = true;
+    open_by(world.qemu, true);
+    assert_string_equal(request(true), "close release take drop open ");
+    open_by(world.qemu, false);
+    assert_string_equal(step(true), "close offer drop ");
+    assert_string_equal(request(true), "close take drop open ");
+    world.users = (struct blockdev_users){0};
+    assert_string_equal(step(true), "write-back close release drop ");
+}
+
+static void test_second_locker_on_this_host_is_refused(void **state)
+{
+    (void)state;
+    become_owner(true);
+    assert_int_equal(world.expected_writer, world.qemu.pid);
+    world.users.rival = world.other;
+    assert_string_equal(request(true), "fail ");
+    assert_int_equal(world.expected_writer, world.qemu.pid);
+    world.users.rival = (struct process_identity){0};
+    assert_string_equal(request(true), "open ");
+    assert_int_equal(world.expected_writer, 0);
+}
+
 static void test_finds_the_write_lock_in_proc(void **state)
 {
     (void)state;
@@ -222,7 +262,8 @@ static void test_finds_the_write_lock_in_proc(void **state)
     int device = open("/dev/full", O_RDONLY | O_CLOEXEC);
     assert_int_equal(fstat(device, &found), 0);
     assert_int_equal(fcntl(device, F_OFD_SETLK, &lock), 0);
-    assert_int_equal(blockdev_users_find(S_IFCHR, found.st_rdev, &self, true, &users), 0);
+    assert_int_equal(
+        blockdev_users_find(S_IFCHR, found.st_rdev, &self, BLOCKDEV_SEARCH_KNOWN, &users), 0);
     assert_int_equal(users.any.pid, getpid());
     assert_false(users.is_open_by_known); // its start time differs
     assert_int_equal(users.locker.pid + users.opener.pid, 0);
@@ -230,12 +271,15 @@ static void test_finds_the_write_lock_in_proc(void **state)
     const struct process_identity known = users.any;
     lock.l_start = 101;
     assert_int_equal(fcntl(device, F_OFD_SETLK, &lock), 0);
-    assert_int_equal(blockdev_users_find(S_IFCHR, found.st_rdev, &known, true, &users), 0);
+    assert_int_equal(
+        blockdev_users_find(S_IFCHR, found.st_rdev, &known, BLOCKDEV_SEARCH_KNOWN, &users), 0);
     assert_true(users.is_open_by_known && process_is_same(&users.locker, &known));
-    blockdev_users_find(S_IFCHR, found.st_rdev, &(struct process_identity){0}, false, &users);
+    blockdev_users_find(S_IFCHR, found.st_rdev, &(struct process_identity){0},
+                        BLOCKDEV_SEARCH_LOCKER, &users);
     assert_int_not_equal(users.locker.pid, 0);
     close(device);
-    assert_int_equal(blockdev_users_find(S_IFCHR, found.st_rdev, &known, true, &users), 0);
+    assert_int_equal(
+        blockdev_users_find(S_IFCHR, found.st_rdev, &known, BLOCKDEV_SEARCH_KNOWN, &users), 0);
     assert_int_equal(users.any.pid, 0);
 }
 
@@ -253,6 +297,8 @@ int main(void)
         TEST(test_writer_without_locks_keeps_its_disk_until_it_closes),
         TEST(test_second_qemu_reads_nothing),
         TEST(test_refusal_ends_with_its_process),
+        TEST(test_cache_does_not_outlast_a_hand_over),
+        TEST(test_second_locker_on_this_host_is_refused),
         TEST(test_finds_the_write_lock_in_proc),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -72,6 +72,7 @@ static bool describe(const struct device_query *query, const char *descriptor,
     user->is_writable = (flags & O_ACCMODE) != O_RDONLY;
     user->is_cached = (flags & O_DIRECT) == 0;
     user->has_lock = has_lock_on(text, query->lock_byte);
+    user->has_second_lock = has_lock_on(text, query->second_lock_byte);
     return (flags & O_PATH) == 0 && read_start(&user->process);
 }
 

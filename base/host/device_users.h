@@ -23,13 +23,14 @@ struct device_user {
     ino_t node_inode;
     bool is_writable, is_cached; // the latter: without O_DIRECT
     bool has_lock;               // an OFD lock covers the query's `lock_byte`
+    bool has_second_lock;        // and its `second_lock_byte`
 };
 
 struct device_query {
     mode_t type;  // S_IFBLK or S_IFCHR
     dev_t device; // 0: any
     pid_t pid;    // 0: any
-    uint64_t lock_byte;
+    uint64_t lock_byte, second_lock_byte;
 };
 
 typedef void device_user_visit(void *context, const struct device_user *user);

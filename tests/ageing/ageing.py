@@ -11,7 +11,7 @@ SPARSE = range(DENSE.stop, DENSE.stop + 64 * MIB // BLOCK)  # written here and t
 BUSY = range(0, SPARSE.stop)
 SCATTERED_COUNT = 4000  # the reference tree of a filled group once ended at about 2,400 ranges
 REQUESTS_PER_ROUND = 300
-HISTORY_BYTES_MAX = GIB  # of three VMs with a dozen snapshots each
+HISTORY_BYTES_MAX = 1536 * MIB  # of the template, and of three VMs with a dozen snapshots each
 
 
 def install(volume: Volume, size_gib: str) -> None:
@@ -76,17 +76,17 @@ def _verify_share(volume: Volume, node: Node) -> None:
     volume.verify(node, list(volume.images)[volume.nodes.index(node)::len(volume.nodes)])
 
 
-def rounds(volume: Volume, count: str, kept_count: str) -> None:
+def rounds(volume: Volume, count: str, kept_count: str, free_at_first: str) -> None:
     """Verifies every image at the end. In a long run also the disks, and the snapshots that go next, in between."""
     volume.on_all_nodes(lambda view, node: view.clone(node, snapshot_of(TEMPLATE, "after"),
                                                       f"vm{view.nodes.index(node)}"))
-    began, free = volume.cost(), volume.nodes[0].free_bytes()
+    began = volume.cost()
     for number in range(1, int(count) + 1):
         volume.on_all_nodes(lambda view, node: _round(view, node, number, int(kept_count)))
         if number % 25 == 0:
             print(f"rounds {number - 24} to {number}: {volume.cost() - began}", flush=True)
             # The rounds delete several snapshots a second, which is more than a busy host frees.
-            volume.wait_for_free_blocks(volume.nodes[0], free - HISTORY_BYTES_MAX, f"round {number}")
+            volume.wait_for_free_blocks(volume.nodes[0], int(free_at_first) - HISTORY_BYTES_MAX, f"round {number}")
             for index, node in enumerate(volume.nodes):
                 disk = f"vm{index}/disk.raw"
                 volume.verify(node, [disk, snapshot_of(disk, volume.snapshots(disk)[0])])

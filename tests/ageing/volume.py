@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable
 import model
 from model import BLOCK, GIB, MIB, Content, Failure, Guest
 
-FREEING_SECONDS_MAX = 60  # blocks are freed in the background
+FREEING_SECONDS_MAX = 60  # without progress; blocks are freed in the background
 
 
 @dataclasses.dataclass(frozen=True)
@@ -179,8 +179,10 @@ class Volume:
                 count += 1
 
     def wait(self, node: Node, is_done: Callable[[], bool], complaint: str) -> None:
-        deadline = time.monotonic() + FREEING_SECONDS_MAX
+        deadline, most = time.monotonic() + FREEING_SECONDS_MAX, node.free_bytes()
         while not is_done():
+            if node.free_bytes() > most:
+                deadline, most = time.monotonic() + FREEING_SECONDS_MAX, node.free_bytes()
             if time.monotonic() > deadline:
                 raise Failure(f"{node.name}: {complaint}; {node.free_bytes() >> 10} KiB are free, and "
                               f"{node.available_bytes() >> 10} KiB available")

@@ -126,6 +126,21 @@ flushes_need_no_daemon() {
     finish
 }
 
+# Each 32nd block is dirty, so write-back has more requests than the device has tags.
+waiting_cache_leaves_tags() {
+    local writer
+    begin 300M
+    io n1 "$link" "write -P 1 0 8M" flush
+    fill_volume
+    fio --name=dirty --filename="$link" --rw=write:1020k --bs=4k --offset=8M --number_ios=280 --end_fsync=1 > /dev/null &
+    writer=$!
+    wait_until 100 "writes to wait" shows n1 "$link" '.waiting_for_space >= 96'
+    timeout 60 dd if="$link" of=/dev/null bs=4k skip=76799 count=1 iflag=direct status=none
+    rm "$MOUNT/filler"
+    wait "$writer"
+    finish
+}
+
 read_whole() { dd if="$1" bs=64k iflag=direct status=none; }
 
 standby_reads_directly() {
@@ -300,6 +315,7 @@ block_case discard_keeps_other_routes "a discard waits for a slow write, and lea
 block_case evicts_routes_singly "beyond 2^20 routes, each new one evicts one"
 block_case reader_sees_a_copy "a read-only device follows a write through the mount"
 block_case flushes_need_no_daemon "flushes, forced writes and holes need no daemon, but the flush of a first write does"
+block_case waiting_cache_leaves_tags "reads go on while many cached writes wait for space"
 block_case standby_reads_directly "a device in standby is read directly"
 block_case two_readers_follow_the_file "of two read-only exports, only one has routes"
 block_case sender_never_waits "io_uring goes on while the LUN's queue is full"

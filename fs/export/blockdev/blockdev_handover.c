@@ -13,6 +13,8 @@
 // the owner's fast path.
 enum { WAIT_MS_MAX = 20000, PAUSE_MS_MIN = 10, PAUSE_MS_MAX = 1280 };
 
+enum { OTHER_COUNT_MAX = 8 };
+
 static int tell(struct blockdev_handover *handover, enum blockdev_event event, bool is_final)
 {
     const struct blockdev_report report = {
@@ -34,6 +36,7 @@ static void set_writer(struct blockdev_handover *handover, const struct blockdev
         writer->uses_locks == handover->writer.uses_locks)
         return;
     handover->writer = *writer;
+    handover->other_count = 0;
     watch_writer(handover);
     tell(handover, BLOCKDEV_SAVE_WRITER, false);
 }
@@ -50,8 +53,8 @@ static void release(struct blockdev_handover *handover)
 
 static void open_queue(struct blockdev_handover *handover)
 {
-    blockdev_queue_open(handover->queue,
-                        handover->writer.uses_locks ? handover->writer.process.pid : 0);
+    bool is_alone = handover->writer.uses_locks && handover->other_count < OTHER_COUNT_MAX;
+    blockdev_queue_open(handover->queue, is_alone ? handover->writer.process.pid : 0);
 }
 
 static enum blockdev_verdict judge(struct blockdev_handover *handover, enum blockdev_search extent)
@@ -73,8 +76,11 @@ static void review_as_owner(struct blockdev_handover *handover, bool is_wanted)
     enum blockdev_verdict verdict = judge(handover, BLOCKDEV_SEARCH_KNOWN);
     if (verdict == BLOCKDEV_KEEP)
         return;
-    if (verdict == BLOCKDEV_RELEASE) // only the last close writes the cache back
-        handover->tend_cache(handover, false);
+    // Only the last close writes the cache back. A page that came later would take the disk again.
+    if (verdict == BLOCKDEV_RELEASE && !handover->tend_cache(handover, false)) {
+        handover->must_review = true;
+        return;
+    }
     blockdev_queue_close(handover->queue);
     verdict = judge(handover, BLOCKDEV_SEARCH_LOCKER);
     if (verdict == BLOCKDEV_RELEASE) {
@@ -90,7 +96,7 @@ static void review_as_owner(struct blockdev_handover *handover, bool is_wanted)
 }
 
 // An open queue holds only the writes of other processes. One that is no rival may write often, or
-// share the writer's descriptor, so senders are then no longer told apart.
+// share the writer's descriptor, so after a few of them senders are no longer told apart.
 static void review_other_writers(struct blockdev_handover *handover)
 {
     const struct process_identity known = handover->writer.process;
@@ -110,7 +116,8 @@ static void review_other_writers(struct blockdev_handover *handover)
         set_writer(handover, &(struct blockdev_writer){users.locker, true});
         open_queue(handover);
     } else {
-        blockdev_queue_open(handover->queue, 0);
+        handover->other_count += result == 0;
+        open_queue(handover);
     }
 }
 

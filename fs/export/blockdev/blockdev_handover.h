@@ -17,8 +17,9 @@ struct blockdev_handover {
     // blockdev_handover_init.
     int (*find_users)(struct blockdev_handover *handover, const struct process_identity *known,
                       enum blockdev_search extent, struct blockdev_users *users);
-    // Writes the device's page cache back, or drops it. Waits for a few seconds at most.
-    void (*tend_cache)(struct blockdev_handover *handover, bool drops);
+    // Writes the device's page cache back, or drops it. False: that has not ended within a
+    // second, and goes on.
+    bool (*tend_cache)(struct blockdev_handover *handover, bool drops);
     void *context;
     // Set by the caller too. Nothing shows when such a QEMU stops, but a VM manager lets the
     // destination write only afterwards. So the owner obeys a request for the disk.
@@ -28,8 +29,9 @@ struct blockdev_handover {
     struct blockdev_writer writer;
     struct process_identity candidate; // probably the next writer, so it is looked at first
     struct process_identity rival;     // the last one that was reported
-    int writer_exit;                   // readable when the writer has exited; -1: none
-    bool must_review;                  // the writer may have exited before it was watched
+    unsigned other_count; // of the reviews that found the writes of a process that is no rival
+    int writer_exit;      // readable when the writer has exited; -1: none
+    bool must_review;     // the writer may have exited before it was watched
     bool is_owner;
     bool can_read; // in standby: the file is ready for reads
     // While requests wait for the disk:

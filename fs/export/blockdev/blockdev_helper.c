@@ -71,29 +71,30 @@ static int send_order(int helper, struct blockdev_order order)
     return result;
 }
 
-static int await_reply(int socket, int timeout_ms, struct blockdev_reply *reply)
+int blockdev_helper_await(int socket, int timeout_ms, struct blockdev_reply *reply)
 {
     int descriptor; // a reply has none
     struct pollfd news = {.fd = socket, .events = POLLIN};
-    if (TEMP_FAILURE_RETRY(poll(&news, 1, timeout_ms)) == 0)
-        return -ETIMEDOUT;
-    return receive_message(socket, (struct iovec){reply, sizeof(*reply)}, 0, &descriptor);
-}
-
-int blockdev_helper_ask_within(int helper, const struct blockdev_order *order, int timeout_ms,
-                               struct blockdev_reply *reply)
-{
-    CLEANUP_CLOSE int socket = send_order(helper, *order);
-    int result = socket < 0 ? socket : await_reply(socket, timeout_ms, reply);
+    int result = socket < 0 ? socket : 0;
+    if (result == 0 && TEMP_FAILURE_RETRY(poll(&news, 1, timeout_ms)) == 0)
+        result = -ETIMEDOUT;
+    if (result == 0)
+        result = receive_message(socket, (struct iovec){reply, sizeof(*reply)}, 0, &descriptor);
     if (result != 0)
         *reply = (struct blockdev_reply){.result = result};
     return reply->result;
 }
 
+int blockdev_helper_send(int helper, const struct blockdev_order *order)
+{
+    return send_order(helper, *order);
+}
+
 int blockdev_helper_ask(int helper, const struct blockdev_order *order,
                         struct blockdev_reply *reply)
 {
-    return blockdev_helper_ask_within(helper, order, -1, reply);
+    CLEANUP_CLOSE int socket = send_order(helper, *order);
+    return blockdev_helper_await(socket, -1, reply);
 }
 
 void blockdev_helper_tell(int helper, const struct blockdev_order *order)

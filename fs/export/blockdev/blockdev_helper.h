@@ -25,7 +25,7 @@ enum blockdev_action {
     BLOCKDEV_DO_RESUME,  // once the new worker has started the queue
     BLOCKDEV_DO_RESIZE,
     BLOCKDEV_DO_FIND_USERS,
-    // These three open the device, which may wait for its requests: use blockdev_helper_ask_within.
+    // These three open the device, which may wait for its requests: await them with a limit.
     BLOCKDEV_DO_FIND_USE,    // fills `is_open` and `may_be_cached`
     BLOCKDEV_DO_WRITE_CACHE, // waits until the page cache is written back
     BLOCKDEV_DO_DROP_CACHE,
@@ -63,9 +63,10 @@ struct blockdev_reply {
 // Blocks. Returns reply->result, which is -EPIPE if there is no helper.
 int blockdev_helper_ask(int helper, const struct blockdev_order *order,
                         struct blockdev_reply *reply);
-// The same, or -ETIMEDOUT. The order may then still be carried out.
-int blockdev_helper_ask_within(int helper, const struct blockdev_order *order, int timeout_ms,
-                               struct blockdev_reply *reply);
+// The same in two steps. The first returns a socket for the caller to close, or an error. The
+// second takes either, and can be repeated after -ETIMEDOUT.
+int blockdev_helper_send(int helper, const struct blockdev_order *order);
+int blockdev_helper_await(int socket, int timeout_ms, struct blockdev_reply *reply);
 // Does not wait for the result.
 void blockdev_helper_tell(int helper, const struct blockdev_order *order);
 

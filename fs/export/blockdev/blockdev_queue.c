@@ -176,22 +176,25 @@ struct opening {
     pid_t writer;
 };
 
-static void expect_writer(struct blockdev_queue *queue, pid_t writer)
-{
-    if (queue->transport->expect_writer != NULL)
-        queue->transport->expect_writer(queue, writer);
-}
-
 static bool open_step(void *argument)
 {
     const struct opening *opening = argument;
     struct blockdev_queue *queue = opening->queue;
     queue->is_open = true;
-    expect_writer(queue, opening->writer);
+    if (queue->transport->expect_writer != NULL)
+        queue->transport->expect_writer(queue, opening->writer);
     if (queue->requests->ring.problem != NULL && !queue->is_failing)
         return true;
     TAILQ_CONCAT(&queue->ready, &queue->surveyed, link);
-    TAILQ_CONCAT(&queue->ready, &queue->held, link);
+    struct blockdev_slots others = TAILQ_HEAD_INITIALIZER(others);
+    for (struct blockdev_slot *slot; (slot = pop(&queue->held)) != NULL;) {
+        struct blockdev_slots *list =
+            opening->writer != 0 && slot->origin.is_other_writer ? &others : &queue->ready;
+        TAILQ_INSERT_TAIL(list, slot, link);
+    }
+    TAILQ_CONCAT(&queue->held, &others, link);
+    if (!TAILQ_EMPTY(&queue->held))
+        eventfd_write(queue->attention, 1);
     export_lane_activate(queue->requests->lane, &queue->requests->source);
     return true;
 }
@@ -202,7 +205,6 @@ static bool close_step(void *argument)
     struct export_queue *requests = queue->requests;
     struct export_request *request;
     queue->is_open = queue->serves_reads = false;
-    expect_writer(queue, 0);
     while ((request = TAILQ_FIRST(&requests->waiting)) != NULL) {
         struct blockdev_slot *slot = blockdev_slot_of(request);
         TAILQ_REMOVE(&requests->waiting, request, waiting);

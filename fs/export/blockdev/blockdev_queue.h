@@ -17,8 +17,9 @@ struct blockdev_queue;
 // Drains and frees the queue. What is not answered by then is left to the next worker.
 void blockdev_queue_stop(struct blockdev_queue *queue);
 
-// Serves all requests, those that were held included. Unless `writer` is 0, new uncached changes by
-// other processes are held, if the driver can tell them apart.
+// Serves all requests, those that were held included. Unless `writer` is 0, uncached changes by
+// other processes are held until they are marked, if the driver can tell them apart. It goes on
+// telling them apart until the next call, also without a worker.
 void blockdev_queue_open(struct blockdev_queue *queue, pid_t writer);
 // Holds all requests that have not begun, and waits for the others, also for those that
 // the kernel has sent to the LUN by itself. Those that wait for space are

@@ -8,6 +8,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/memory.h"
 #include "fs/export/blockdev/blockdev_idle.h"
@@ -15,10 +16,11 @@
 #include "fs/export/queue/export_queue_private.h"
 
 enum { RECOVER_MS_MIN = 5, RECOVER_MS_MAX = 320, NO_FATE = -1 };
-enum { FIND_USE_MS = 10000, WRITE_CACHE_MS = 5000, DROP_CACHE_MS = 1000 };
+enum { FIND_USE_MS = 10000, WRITE_CACHE_MS = 1000, DROP_CACHE_MS = 1000 };
 
 struct blockdev_server {
     struct blockdev_server_config config;
+    int write_back; // gets the reply to one that is in progress; negative: none
     pthread_t thread;
     int attention; // eventfd
     atomic_int fate;
@@ -51,11 +53,16 @@ static int order(struct blockdev_server *server, enum blockdev_action action)
     return result;
 }
 
-static int order_within(struct blockdev_server *server, enum blockdev_action action, int timeout_ms)
+static int send_order(struct blockdev_server *server, enum blockdev_action action)
 {
     server->config.device.action = action;
-    return blockdev_helper_ask_within(server->config.helper, &server->config.device, timeout_ms,
-                                      &server->reply);
+    return blockdev_helper_send(server->config.helper, &server->config.device);
+}
+
+static int order_within(struct blockdev_server *server, enum blockdev_action action, int timeout_ms)
+{
+    CLEANUP_CLOSE int socket = send_order(server, action);
+    return blockdev_helper_await(socket, timeout_ms, &server->reply);
 }
 
 static int report(struct blockdev_server *server, enum blockdev_event event, int result)
@@ -138,10 +145,28 @@ static int find_users(struct blockdev_handover *handover, const struct process_i
     return result;
 }
 
-static void tend_cache(struct blockdev_handover *handover, bool drops)
+// True: none is in progress any more.
+static bool await_write_back(struct blockdev_server *server)
 {
-    order_within(handover->context, drops ? BLOCKDEV_DO_DROP_CACHE : BLOCKDEV_DO_WRITE_CACHE,
-                 drops ? DROP_CACHE_MS : WRITE_CACHE_MS);
+    if (server->write_back < 0)
+        return true;
+    if (blockdev_helper_await(server->write_back, WRITE_CACHE_MS, &server->reply) == -ETIMEDOUT)
+        return false;
+    cleanup_close_descriptor(&server->write_back);
+    server->write_back = -1;
+    return true;
+}
+
+// One write-back at a time, because each keeps a process. An earlier one may have missed pages.
+static bool tend_cache(struct blockdev_handover *handover, bool drops)
+{
+    struct blockdev_server *server = handover->context;
+    if (drops)
+        return order_within(server, BLOCKDEV_DO_DROP_CACHE, DROP_CACHE_MS) != -ETIMEDOUT;
+    if (!await_write_back(server))
+        return false;
+    server->write_back = send_order(server, BLOCKDEV_DO_WRITE_CACHE);
+    return await_write_back(server);
 }
 
 static void resize(struct blockdev_server *server)
@@ -219,6 +244,7 @@ static void serve(struct blockdev_server *server)
         wait_for_news(server, handover->writer_exit, timeout_ms);
     }
     blockdev_handover_deinit(handover);
+    cleanup_close_descriptor(&server->write_back);
 }
 
 // --- ending --------------------------------------------------------------------------------------
@@ -270,6 +296,7 @@ int blockdev_server_start(const struct blockdev_server_config *config, struct bl
     struct blockdev_server *server = memory_new(sizeof(*server));
     server->config = *config;
     server->attention = attention;
+    server->write_back = -1;
     atomic_store(&server->fate, NO_FATE);
     int result = -pthread_create(&server->thread, NULL, run, server);
     if (result != 0) {

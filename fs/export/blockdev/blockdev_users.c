@@ -9,9 +9,11 @@ struct search {
     struct device_user known_lock; // its process is none until that is found
 };
 
+// Two QEMUs with share-rw allow other writers.
 static bool is_rival(const struct device_user *user, const struct device_user *known)
 {
     return known->process.pid != 0 && user->has_lock &&
+           (user->has_second_lock || known->has_second_lock) &&
            !process_is_same(&user->process, &known->process) &&
            (user->node_system != known->node_system || user->node_inode != known->node_inode);
 }
@@ -42,7 +44,8 @@ int blockdev_users_find(mode_t type, dev_t device, const struct process_identity
     struct device_query query = {.type = type,
                                  .device = device,
                                  .pid = known->pid,
-                                 .lock_byte = VHD_LOCK_DOES + VHD_LOCK_WRITE};
+                                 .lock_byte = VHD_LOCK_DOES + VHD_LOCK_WRITE,
+                                 .second_lock_byte = VHD_LOCK_FORBIDS + VHD_LOCK_WRITE};
     *users = (struct blockdev_users){0};
     if (known->pid > 0)
         device_users_visit(&query, note_user, &search);

@@ -132,7 +132,9 @@ struct direct_counts {
     struct direct_count of[2]; // DIRECT_READ and DIRECT_WRITE
 };
 
-// A session begins with all zeroes.
+enum { DIRECT_SAME_WRITER = -1 };
+
+// A session begins with zeroes, but keeps the writer of the one before.
 struct direct_settings {
     // The kernel sends a forced write along a writable route. It sends a flush to the LUNs itself
     // if the session has answered one since its last change and the last recall.

@@ -386,6 +386,7 @@ int direct_queue_start(const struct blockdev_queue_config *config, struct blockd
     queue->routes = config->routes;
     queue->routes->table = &queue->table;
     queue->session = session;
+    queue->writer = DIRECT_SAME_WRITER;
     queue->is_recent = configure(queue);
     blockdev_queue_init(&queue->common, &transport, config->requests, config->attention);
     export_lane_call(config->requests->lane, start_step, queue);

@@ -50,7 +50,8 @@ static int pin_gate(struct disk *disk, const struct direct_attachment *wanted)
 static int configure(struct disk *disk, const struct direct_settings *settings)
 {
     struct pid *writer = settings->writer_pid > 0 ? find_get_pid(settings->writer_pid) : NULL;
-    put_pid(xchg(&disk->writer, writer));
+    if (settings->writer_pid != DIRECT_SAME_WRITER)
+        put_pid(xchg(&disk->writer, writer));
     WRITE_ONCE(disk->sends_flushes, settings->sends_flushes != 0);
     if (!disk->sends_flushes)
         WRITE_ONCE(disk->is_settled, false);
@@ -101,7 +102,7 @@ static int control_release(struct inode *inode, struct file *file)
     mutex_unlock(&disk->session_mutex);
     wait_event_idle(disk->news, routes_are_drained(disk) && sends_have_ended(disk));
     mutex_lock(&disk->session_mutex);
-    configure(disk, &(struct direct_settings){0});
+    configure(disk, &(struct direct_settings){.writer_pid = DIRECT_SAME_WRITER});
     sends_reap(disk, NULL);
     routes_release(disk);
     requests_take_back(disk);

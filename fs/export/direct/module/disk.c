@@ -32,6 +32,7 @@ static void free_disk(struct kref *references)
     struct disk *disk = container_of(references, struct disk, references);
     xa_erase(&disks, disk->number);
     transfers_exit(disk);
+    put_pid(disk->writer);
     kfree(disk);
     module_put(THIS_MODULE);
 }

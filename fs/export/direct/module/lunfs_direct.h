@@ -50,6 +50,8 @@ struct fetched {
 
 enum { OTHER_FLUSHES, OTHER_HOLE_READS, OTHER_HOLE_DISCARDS, OTHER_KINDS };
 
+enum { WAITING_UNCACHED, WAITING_CACHED, WAITING_KINDS };
+
 // Marks a change by another process than the session's writer.
 #define REQ_OTHER_WRITER REQ_DRV
 
@@ -77,6 +79,7 @@ struct disk {
     struct pid *writer; // transfers only compare it
     u64 change_count;   // raised whenever a flush that has begun stops being the last one needed
     unsigned changes_in_progress;
+    unsigned cached_count; // of the fetched requests
     struct fetched fetched[DIRECT_TAGS];
     DECLARE_BITMAP(tags, DIRECT_TAGS);
 
@@ -90,7 +93,7 @@ struct disk {
     bool is_settled; // a flush of `luns` makes all completed writes durable
 
     spinlock_t waiting_lock; // also taken when a transfer ends, in any context
-    struct bio_list waiting;
+    struct bio_list waiting[WAITING_KINDS];
     struct bio_list deferred; // for `resubmit`, which may wait
     struct work_struct resubmit;
     struct list_head sent; // results of DIRECT_SEND

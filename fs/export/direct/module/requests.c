@@ -9,14 +9,25 @@
 
 #include "lunfs_direct.h"
 
+// Cached writes keep their tags while they wait for space (rule 97). The other tags are for reads,
+// and for the discards that free space.
+enum { CACHED_TAGS_MAX = DIRECT_TAGS * 3 / 4 };
+
+static bool is_cached_write(const struct bio *bio)
+{
+    return is_change(bio) && !is_uncached(bio);
+}
+
 // --- waiting -------------------------------------------------------------------------------------
 
+// The bios are of one kind.
 static void queue_all(struct disk *disk, struct bio_list *bios)
 {
     unsigned long flags;
     spin_lock_irqsave(&disk->waiting_lock, flags);
     if (!disk->is_removed) {
-        bio_list_merge(&disk->waiting, bios);
+        bio_list_merge(
+            &disk->waiting[is_cached_write(bios->head) ? WAITING_CACHED : WAITING_UNCACHED], bios);
         bio_list_init(bios);
         wake_up_all(&disk->news); // after the unlock, the bios may end and the disk go
     }
@@ -50,7 +61,8 @@ static void on_unplugged(struct blk_plug_cb *callback, bool is_from_schedule)
 void request_gather(struct disk *disk, struct bio *bio)
 {
     struct blk_plug_cb *callback =
-        is_uncached(bio) ? NULL : blk_check_plugged(on_unplugged, disk, sizeof(struct gathering));
+        !is_cached_write(bio) ? NULL
+                              : blk_check_plugged(on_unplugged, disk, sizeof(struct gathering));
     if (callback == NULL) {
         request_queue(disk, bio);
         return;
@@ -66,19 +78,29 @@ void request_gather(struct disk *disk, struct bio *bio)
 
 void requests_fail_all(struct disk *disk)
 {
+    struct bio_list bios = BIO_EMPTY_LIST;
     spin_lock_irq(&disk->waiting_lock);
-    struct bio_list bios = disk->waiting;
-    bio_list_init(&disk->waiting);
+    for (unsigned kind = 0; kind < WAITING_KINDS; kind++) {
+        bio_list_merge(&bios, &disk->waiting[kind]);
+        bio_list_init(&disk->waiting[kind]);
+    }
     disk->is_removed = true;
     spin_unlock_irq(&disk->waiting_lock);
     queue_all(disk, &bios);
+}
+
+static bool can_fetch(const struct disk *disk, unsigned kind)
+{
+    return READ_ONCE(disk->waiting[kind].head) != NULL &&
+           (kind != WAITING_CACHED || READ_ONCE(disk->cached_count) < CACHED_TAGS_MAX);
 }
 
 bool requests_have_news(struct disk *disk)
 {
     return routes_are_drained(disk) || routes_have_passed(disk) ||
            READ_ONCE(disk->must_report_activity) || !list_empty(&disk->sent) ||
-           (READ_ONCE(disk->waiting.head) != NULL && !bitmap_full(disk->tags, DIRECT_TAGS));
+           ((can_fetch(disk, WAITING_UNCACHED) || can_fetch(disk, WAITING_CACHED)) &&
+            !bitmap_full(disk->tags, DIRECT_TAGS));
 }
 
 // --- fetching ------------------------------------------------------------------------------------
@@ -116,13 +138,15 @@ static bool can_follow(const struct bio_list *bios, const struct bio *next)
            bio_end_sector(next) - first->bi_iter.bi_sector <= DIRECT_REQUEST_SECTORS_MAX;
 }
 
-// False: no bio waits.
+// False: no bio can be fetched. Cached writes come first, because their limit lets the others in.
 static bool pop_adjacent(struct disk *disk, struct bio_list *bios)
 {
     spin_lock_irq(&disk->waiting_lock);
-    bool has_bio = !bio_list_empty(&disk->waiting);
-    while (has_bio && (bio_list_empty(bios) || can_follow(bios, disk->waiting.head)))
-        bio_list_add(bios, bio_list_pop(&disk->waiting));
+    struct bio_list *waiting =
+        &disk->waiting[can_fetch(disk, WAITING_CACHED) ? WAITING_CACHED : WAITING_UNCACHED];
+    bool has_bio = !bio_list_empty(waiting);
+    while (has_bio && (bio_list_empty(bios) || can_follow(bios, waiting->head)))
+        bio_list_add(bios, bio_list_pop(waiting));
     spin_unlock_irq(&disk->waiting_lock);
     return has_bio;
 }
@@ -155,6 +179,7 @@ static void begin_request(struct disk *disk, unsigned tag)
     struct fetched *request = &disk->fetched[tag];
     struct bio *bio;
     set_bit(tag, disk->tags);
+    WRITE_ONCE(disk->cached_count, disk->cached_count + is_cached_write(request->bios.head));
     bio_list_for_each(bio, &request->bios) request->began_at = bio_start_io_acct(bio);
     if (is_change(request->bios.head)) {
         WRITE_ONCE(disk->is_settled, false);
@@ -253,6 +278,7 @@ static struct bio_list end_request(struct disk *disk, struct fetched *request)
     bio_list_init(&request->bios);
     clear_bit(request - disk->fetched, disk->tags);
     disk->changes_in_progress -= is_change(bios.head);
+    WRITE_ONCE(disk->cached_count, disk->cached_count - is_cached_write(bios.head));
     bio_list_for_each(bio, &bios) bio_end_io_acct(bio, request->began_at);
     return bios;
 }

@@ -34,8 +34,10 @@ static void resubmit(struct work_struct *work)
     bio_list_init(&disk->deferred);
     spin_unlock_irq(&disk->waiting_lock);
     blk_start_plug(&plug);
-    for (struct bio *bio; (bio = bio_list_pop(&bios)) != NULL;)
+    for (struct bio *bio; (bio = bio_list_pop(&bios)) != NULL;) {
+        transfer_detach(bio); // its cgroup has been charged
         submit_bio_noacct(bio);
+    }
     blk_finish_plug(&plug);
     disk_put(disk);
 }

@@ -25,7 +25,7 @@ static struct {
     bool resumes_at_close; // QEMU takes its lock again at that moment
     int take_result;
     pid_t expected_writer;
-    bool traces_cache;
+    bool traces_cache, is_writing_back;
     char trace_bytes[256];
     struct text trace;
 } world;
@@ -63,11 +63,12 @@ void blockdev_queue_admit(struct blockdev_queue *queue, enum blockdev_admission 
     text_add(&world.trace, "%s ", words[admitted]);
 }
 
-static void tend_cache(struct blockdev_handover *handover, bool drops)
+static bool tend_cache(struct blockdev_handover *handover, bool drops)
 {
     (void)handover;
     if (world.traces_cache)
         text_add(&world.trace, "%s ", drops ? "drop" : "write-back");
+    return drops || !world.is_writing_back;
 }
 
 static int handle(struct blockdev_host *host, const struct blockdev_report *report)
@@ -236,7 +237,11 @@ static void test_cache_does_not_outlast_a_hand_over(void **state)
     assert_string_equal(step(true), "close offer drop ");
     assert_string_equal(request(true), "close take drop open ");
     world.users = (struct blockdev_users){0};
-    assert_string_equal(step(true), "write-back close release drop ");
+    world.is_writing_back = true;
+    assert_string_equal(step(true), "write-back ");
+    assert_string_equal(step(false), "write-back ");
+    world.is_writing_back = false;
+    assert_string_equal(step(false), "write-back close release drop ");
 }
 
 static void test_second_locker_on_this_host_is_refused(void **state)
@@ -249,6 +254,9 @@ static void test_second_locker_on_this_host_is_refused(void **state)
     assert_int_equal(world.expected_writer, world.qemu.pid);
     world.users.rival = (struct process_identity){0};
     assert_string_equal(request(true), "open ");
+    assert_int_equal(world.expected_writer, world.qemu.pid);
+    for (unsigned i = 0; i < 7; i++)
+        assert_string_equal(request(true), "open ");
     assert_int_equal(world.expected_writer, 0);
 }
 

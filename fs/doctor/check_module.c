@@ -94,9 +94,9 @@ static void check_loadable(const struct host_facts *host, const struct volume_fa
         check_finding(CHECK_WARNING, "the module lunfs_direct is not built for Linux %s",
                       system.release);
         advise_build(system.release);
-    } else {
+    } else if (access("/etc/pve", F_OK) == 0 || access("/etc/libvirt", F_OK) == 0) {
         check_finding(CHECK_NOTE, "the module lunfs_direct is not installed");
-        check_remedy("Install lunfs-dkms if this host gives disks to QEMU.");
+        check_remedy("Install lunfs-dkms, which makes the disks of QEMU much faster.");
     }
 }
 

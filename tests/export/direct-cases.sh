@@ -126,13 +126,13 @@ flushes_need_no_daemon() {
     finish
 }
 
-# Each 32nd block is dirty, so write-back has more requests than the device has tags.
+# The dirty ranges lie apart, so write-back has more requests than the device has tags.
 waiting_cache_leaves_tags() {
     local writer
     begin 300M
     io n1 "$link" "write -P 1 0 8M" flush
     fill_volume
-    fio --name=dirty --filename="$link" --rw=write:1020k --bs=4k --offset=8M --number_ios=280 --end_fsync=1 > /dev/null &
+    fio --name=dirty --filename="$link" --rw=write:896k --bs=128k --offset=8M --number_ios=280 --end_fsync=1 > /dev/null &
     writer=$!
     wait_until 100 "writes to wait" shows n1 "$link" '.waiting_for_space >= 96'
     timeout 60 dd if="$link" of=/dev/null bs=4k skip=76799 count=1 iflag=direct status=none

@@ -11,7 +11,7 @@ SPARSE = range(DENSE.stop, DENSE.stop + 64 * MIB // BLOCK)  # written here and t
 BUSY = range(0, SPARSE.stop)
 SCATTERED_COUNT = 4000  # the reference tree of a filled group once ended at about 2,400 ranges
 REQUESTS_PER_ROUND = 300
-HISTORY_BYTES_MAX = 1536 * MIB  # of the template, and of three VMs with a dozen snapshots each
+HISTORY_BYTES_MAX = 2560 * MIB  # the template and three VMs take 1 GiB, and each of 36 snapshots 40 MiB at most
 
 
 def install(volume: Volume, size_gib: str) -> None:

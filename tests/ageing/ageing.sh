@@ -124,7 +124,8 @@ run_cases() {
     for name; do [ -n "${sentences[$name]:-}" ] || fail "'$name' is not a case; use one of: ${names[*]}"; done
     [ $# -gt 0 ] || set -- "${names[@]}"
     mkdir "$RUN_DIR/memory"
-    mount -t tmpfs -o size=6G lunfs-test "$RUN_DIR/memory"
+    # Nodes drop their discards when a group changes hands, so the LUN of a long run grows by some MiB in each round.
+    mount -t tmpfs -o "size=$((6144 + 8 * ${ROUNDS:-0}))M" lunfs-test "$RUN_DIR/memory"
     cluster_start main "${ALL_NODES[@]}"
     for name; do
         test_case "$name: ${sentences[$name]}" "${name//-/_}"

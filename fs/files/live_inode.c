@@ -22,7 +22,7 @@ static int peek_on_device(struct volume *volume, const struct cache_identity *id
 {
     struct inode_disk *buffer = block_buffer_new(BLOCK_BYTES);
     int result = cache_read_unlocked(volume->cache, identity, buffer);
-    if (result == 0)
+    if (result == 0 || result == -ERROR_BLOCK_CHECKSUM)
         *disk = *buffer;
     if (result == 0 && le32_get(disk->link_count) > 0)
         cache_offer(volume->cache, identity, buffer);
@@ -69,14 +69,21 @@ static int load_meant(struct inode *inode, struct volume *volume, uint64_t numbe
     return -ESTALE;
 }
 
+// Nothing repairs a free block in which a crash has left a part of a write or a discard. Its first
+// sector then still shows the dead inode.
+static bool is_freed(const struct inode_disk *disk)
+{
+    return le32_get(disk->link_count) == 0 && (le32_get(disk->flags) & INODE_FLAG_ORPHAN) != 0;
+}
+
 int live_inode_load(struct inode *inode, struct volume *volume, uint64_t number)
 {
     struct inode_disk disk;
     if (open_inode_find(volume, number) != NULL)
         return load_meant(inode, volume, number);
     int result = peek(volume, number, &disk);
-    if (result == -ERROR_BLOCK_CHECKSUM)
-        return load_meant(inode, volume, number); // which says so
+    if (result == -ERROR_BLOCK_CHECKSUM) // loading reports the damage
+        return is_freed(&disk) ? -ESTALE : load_meant(inode, volume, number);
     if (result != 0)
         return result;
     return le32_get(disk.link_count) > 0 ? load_meant(inode, volume, number) : -ESTALE;

@@ -74,7 +74,8 @@ def judge(part, log, status, allowed_skips):
 def excerpt(log):
     """The lines around each failure and after the last result, without those of the tests that passed."""
     lines = log.splitlines()
-    ends = [-1, *(number for number, line in enumerate(lines) if line.startswith(("ok ", "not ok ", "skip "))), len(lines)]
+    verdicts = [number for number, line in enumerate(lines) if line.startswith(("ok ", "not ok ", "skip "))]
+    ends = [-1, *verdicts, len(lines)]
     wanted = sorted({number for before, at, after in zip(ends, ends[1:], ends[2:]) if lines[at].startswith("not ok ")
                      for number in range(max(before + 1, at - 15), min(after, at + 3))})[:120]
     wanted = sorted({*wanted, *range(ends[-2] + 1, len(lines))[-15:]})

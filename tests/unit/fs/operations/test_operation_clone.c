@@ -11,6 +11,7 @@
 #include "fs/cache/cache.h"
 #include "fs/operations/clone_group.h"
 #include "fs/volume/volume.h"
+#include "journal/journal.h"
 #include "tests/unit/fs/operation_world.h"
 
 enum { PAIRS = 640 };
@@ -62,6 +63,8 @@ static void cloning_many(void *argument)
     struct clone_pair *pairs = calloc(PAIRS, sizeof(*pairs));
     make_pairs(w, pairs, PAIRS);
     assert_int_equal(operation_clone_group(w->volume, pairs, 1), 0); // enables the feature
+    // The observer sleeps through a wait for a checkpoint, and simulated time then stands still.
+    assert_int_equal(journal_checkpoint(w->volume->journal), 0);
     coroutine_start(w->scheduler, "observer", observe, &observer);
     assert_int_equal(operation_clone_group(w->volume, pairs, PAIRS), 0);
     observer.must_end = true;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/files/inode_locks.h"
+#include "fs/locks/inode_locks.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -360,6 +360,29 @@ static int trim(struct inode *inode, struct journal_handle *handle, const struct
     return result;
 }
 
+// The usual change of a random write, with one way down the tree: [from, to) is cut out of the
+// middle of the extent at the cursor, and stays as a written one if `is_kept`. False: it takes
+// `trim` and `put`.
+static bool divide(struct tree_cursor *cursor, struct journal_handle *handle,
+                   const struct extent *extent, uint64_t from, uint64_t to, bool is_kept)
+{
+    struct extent parts[] = {part_of(extent, extent->file_block, from), part_of(extent, from, to),
+                             part_of(extent, to, extent_end(extent))};
+    struct extent_disk disks[3];
+    struct tree_item items[3];
+    unsigned count = 0;
+    if (from <= extent->file_block || to >= extent_end(extent))
+        return false;
+    parts[1].state = EXTENT_WRITTEN_RUN;
+    for (unsigned i = 0; i < 3; i++) {
+        disks[i] = encode(&parts[i]);
+        if (i != 1 || is_kept)
+            items[count++] =
+                (struct tree_item){key_of(parts[i].file_block), &disks[i], sizeof(disks[i])};
+    }
+    return tree_cursor_divide(cursor, handle, items, count);
+}
+
 static bool continues(const struct extent *a, const struct extent *b)
 {
     return a->block_count > 0 && b->block_count > 0 && a->state == b->state &&
@@ -513,6 +536,22 @@ int extent_map_set_shared(struct inode *inode, struct journal_handle *handle, ui
     return write_part(inode, handle, &extent, file_block, file_block + count, is_shared);
 }
 
+// Finds the extent as find_before does. `*is_done`: its part of [at, end) needs no further change.
+static int find_to_mark(struct inode *inode, struct journal_handle *handle, uint64_t at,
+                        uint64_t end, struct extent *extent, bool *is_done)
+{
+    TREE_CURSOR(cursor, tree_of(inode, at));
+    int result = seek(inode, &cursor, at, extent);
+    if (result == 0)
+        result = pass_hidden(inode, &cursor, end, extent);
+    *is_done = result != 0 || extent->state != EXTENT_UNWRITTEN_RUN;
+    if (!*is_done && !extent->is_shared && divide(&cursor, handle, extent, at, end, true)) {
+        map_tree_note_unwritten(inode, at, end - at, -1);
+        *is_done = true;
+    }
+    return result;
+}
+
 int extent_map_mark_written(struct inode *inode, struct journal_handle *handle, uint64_t file_block,
                             uint64_t count, uint64_t *done)
 {
@@ -521,7 +560,8 @@ int extent_map_mark_written(struct inode *inode, struct journal_handle *handle, 
     uint64_t at = file_block;
     for (int looked = 0; at < end && looked < EXTENT_MAP_STEP_MAX; looked++) {
         struct extent extent;
-        int result = find_before(inode, at, end, &extent);
+        bool is_done;
+        int result = find_to_mark(inode, handle, at, end, &extent, &is_done);
         if (result == -ENOENT || (result == 0 && extent.file_block >= end)) {
             at = end;
             break;
@@ -530,7 +570,7 @@ int extent_map_mark_written(struct inode *inode, struct journal_handle *handle, 
             return result;
         uint64_t from = extent.file_block > at ? extent.file_block : at;
         uint64_t to = extent_end(&extent) < end ? extent_end(&extent) : end;
-        if (extent.state == EXTENT_UNWRITTEN_RUN)
+        if (!is_done)
             result = write_part(inode, handle, &extent, from, to, false);
         if (result != 0)
             return result;
@@ -587,11 +627,15 @@ int extent_map_plan_removal(struct inode *inode, uint64_t file_block, uint64_t c
 static int remove_run(struct inode *inode, struct journal_handle *handle, const struct extent *run)
 {
     struct extent extent;
-    int result = extent_map_find(inode, run->file_block, &extent);
+    TREE_CURSOR(cursor, tree_of(inode, run->file_block));
+    int result = seek(inode, &cursor, run->file_block, &extent);
     if (result != 0 && result != -ENOENT)
         return result;
     if (result != 0 || extent.file_block > run->file_block || extent_end(&extent) < extent_end(run))
         return corrupt(inode, run->file_block, "extents overlap");
+    if (divide(&cursor, handle, &extent, run->file_block, extent_end(run), false))
+        return 0;
+    tree_cursor_deinit(&cursor);
     return trim(inode, handle, &extent, run->file_block, extent_end(run));
 }
 

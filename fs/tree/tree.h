@@ -126,6 +126,18 @@ int tree_cursor_seek(struct tree_cursor *cursor, struct tree_key key, enum tree_
 int tree_cursor_next(struct tree_cursor *cursor);
 int tree_cursor_previous(struct tree_cursor *cursor);
 
+struct tree_item {
+    struct tree_key key;
+    const void *value;
+    unsigned length;
+};
+
+// A short cut for a replace and inserts: the item at the cursor becomes `count` items, of which the
+// first has its key and length. False, with nothing changed, unless they all belong in its leaf,
+// which has room and is not shared. Does not wait.
+bool tree_cursor_divide(struct tree_cursor *cursor, struct journal_handle *handle,
+                        const struct tree_item *items, unsigned count);
+
 // --- worst cases -----------------------------------------------------------------------------
 
 // Blocks that `change_count` inserts, replaces and deletes may change and revoke (journal credits,

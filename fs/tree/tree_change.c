@@ -58,12 +58,6 @@ static int node_release(struct tree *tree, struct journal_handle *handle, uint64
 
 // --- inserting -------------------------------------------------------------------------------
 
-struct new_item {
-    struct tree_key key;
-    const void *value;
-    unsigned length;
-};
-
 // The root's items go into a new child, which takes the root's place in the path.
 static int push_down_root(struct tree_cursor *path, struct journal_handle *handle)
 {
@@ -91,7 +85,7 @@ static int push_down_root(struct tree_cursor *path, struct journal_handle *handl
 }
 
 static int insert_at(struct tree_cursor *path, struct journal_handle *handle, unsigned depth,
-                     unsigned index, const struct new_item *item);
+                     unsigned index, const struct tree_item *item);
 
 static bool is_rightmost(struct tree_cursor *path, unsigned depth)
 {
@@ -104,7 +98,7 @@ static bool is_rightmost(struct tree_cursor *path, unsigned depth)
 
 // Moves the upper items of the node at `depth` into a new right neighbour and inserts the item.
 static int split(struct tree_cursor *path, struct journal_handle *handle, unsigned depth,
-                 unsigned index, const struct new_item *item)
+                 unsigned index, const struct tree_item *item)
 {
     struct tree *tree = path->tree;
     struct tree_node left = tree_path_node(path, depth);
@@ -123,14 +117,14 @@ static int split(struct tree_cursor *path, struct journal_handle *handle, unsign
     else
         tree_node_insert(left, index, item->key, item->value, item->length);
     le64_t address = le64_make(block->address);
-    struct new_item separator = {tree_node_key(right, 0), &address, sizeof(address)};
+    struct tree_item separator = {tree_node_key(right, 0), &address, sizeof(address)};
     cache_put(block);
     return insert_at(path, handle, depth - 1, path->path[depth - 1].index + 1, &separator);
 }
 
 // Inserts the item in the node at `depth`, at `index`.
 static int insert_at(struct tree_cursor *path, struct journal_handle *handle, unsigned depth,
-                     unsigned index, const struct new_item *item)
+                     unsigned index, const struct tree_item *item)
 {
     change(path, depth, handle);
     struct tree_node node = tree_path_node(path, depth);
@@ -159,7 +153,7 @@ static void lower_first_keys(struct tree_cursor *path, struct journal_handle *ha
 }
 
 static int insert_here(struct tree_cursor *path, struct journal_handle *handle, bool is_before,
-                       const struct new_item *item)
+                       const struct tree_item *item)
 {
     unsigned leaf = path->depth - 1;
     unsigned index = path->path[leaf].index;
@@ -184,7 +178,7 @@ int tree_insert(struct tree *tree, struct journal_handle *handle, struct tree_ke
         result = tree_path_own(&path, handle, key, &is_before);
     if (result != 0)
         return result;
-    struct new_item item = {key, value, (unsigned)length};
+    struct tree_item item = {key, value, (unsigned)length};
     return insert_here(&path, handle, is_before, &item);
 }
 
@@ -344,7 +338,7 @@ int tree_replace(struct tree *tree, struct journal_handle *handle, struct tree_k
         return length < path.length ? shrink(&path, handle, leaf) : 0;
     }
     tree_node_remove(node, index);
-    struct new_item item = {key, value, (unsigned)length};
+    struct tree_item item = {key, value, (unsigned)length};
     return insert_at(&path, handle, leaf, index, &item);
 }
 
@@ -386,6 +380,28 @@ int tree_move(struct tree *tree, struct journal_handle *handle, struct tree_key 
     tree_node_remove(node, path.path[leaf].index);
     result = shrink(&path, handle, leaf);
     return result != 0 ? result : tree_insert(tree, handle, new_key, value, length);
+}
+
+bool tree_cursor_divide(struct tree_cursor *cursor, struct journal_handle *handle,
+                        const struct tree_item *items, unsigned count)
+{
+    unsigned leaf = cursor->depth - 1, index = cursor->path[leaf].index, bytes = 0;
+    struct tree_node node = tree_path_node(cursor, leaf);
+    struct tree_key last = items[count - 1].key;
+    CHECK(tree_key_compare(items[0].key, cursor->key) == 0 && items[0].length == cursor->length);
+    for (unsigned i = 1; i < count; i++)
+        bytes += tree_item_bytes(items[i].length);
+    bool belongs = index + 1 < tree_node_count(node)
+                       ? tree_key_compare(last, tree_node_key(node, index + 1)) < 0
+                       : tree_path_covers(cursor, last);
+    if (!belongs || tree_cursor_marks(cursor) != 0 ||
+        tree_node_used(node) + bytes > tree_node_capacity(node))
+        return false;
+    change(cursor, leaf, handle);
+    tree_node_set_value(node, index, items[0].value, items[0].length);
+    for (unsigned i = 1; i < count; i++)
+        tree_node_insert(node, index + i, items[i].key, items[i].value, items[i].length);
+    return true;
 }
 
 // --- worst cases -----------------------------------------------------------------------------

@@ -209,17 +209,29 @@ static void append_part(struct list *list, const struct pass_extent *extent, uin
         list->entries[list->count++].extent = part;
 }
 
-// `leaf` may be NULL.
+static void append_entries(struct list *list, const struct pass_node *node, unsigned from,
+                           unsigned to)
+{
+    memcpy(list->entries + list->count, node->entries + from, (to - from) * sizeof(union entry));
+    list->count += to - from;
+}
+
+// `leaf` may be NULL. Only the extents at the two ends of the change can be cut or joined.
 static void change_extents(const struct pass_node *leaf, const struct pass_change *change,
                            struct list *list)
 {
-    unsigned count = leaf != NULL ? leaf->count : 0;
-    for (unsigned i = 0; i < count; i++)
-        append_part(list, &leaf->entries[i].extent, 0, change->first);
+    if (leaf != NULL) {
+        unsigned first = index_of(leaf, change->first);
+        append_entries(list, leaf, 0, first);
+        append_part(list, &leaf->entries[first].extent, 0, change->first);
+    }
     for (size_t i = 0; i < change->count; i++)
         append_part(list, &change->extents[i], change->first, change->end);
-    for (unsigned i = 0; i < count; i++)
-        append_part(list, &leaf->entries[i].extent, change->end, UINT64_MAX);
+    if (leaf != NULL) {
+        unsigned last = index_of(leaf, change->end);
+        append_part(list, &leaf->entries[last].extent, change->end, UINT64_MAX);
+        append_entries(list, leaf, last + 1, leaf->count);
+    }
 }
 
 // Drops the node, and lists the entries that it has after the change.
@@ -234,11 +246,10 @@ static void change_node(struct pass_map *old, struct pass_node *node,
     }
     const struct pass_change removal = {.first = change->first, .end = change->end};
     unsigned first = index_of(node, change->first), last = index_of(node, change->end - 1);
-    for (unsigned i = 0; i < node->count; i++) {
+    append_entries(list, node, 0, first);
+    for (unsigned i = first; i <= last; i++) {
         struct pass_node *child = node->entries[i].child.node;
-        if (i < first || i > last) {
-            list->entries[list->count++] = node->entries[i];
-        } else if (i > first && i < last) {
+        if (i > first && i < last) {
             drop(old, child, true);
         } else {
             struct list below = list_new(change);
@@ -247,6 +258,7 @@ static void change_node(struct pass_map *old, struct pass_node *node,
             free(below.entries);
         }
     }
+    append_entries(list, node, last + 1, node->count);
 }
 
 static struct pass_node *change_root(struct pass_map *old, struct pass_node *root,

@@ -14,8 +14,18 @@ void written_ranges_init(struct written_ranges *written)
 
 void written_ranges_deinit(struct written_ranges *written)
 {
-    free(written->ranges);
+    if (written->ranges != NULL)
+        free(written->ranges - written->skipped);
     written_ranges_init(written);
+}
+
+void written_ranges_copy(struct written_ranges *copy, const struct written_ranges *written)
+{
+    *copy = (struct written_ranges){.count = written->count, .capacity = written->count};
+    if (written->count == 0)
+        return;
+    copy->ranges = memory_resize(NULL, written->count, sizeof(written->ranges[0]));
+    memcpy(copy->ranges, written->ranges, written->count * sizeof(written->ranges[0]));
 }
 
 static uint64_t range_end(const struct written_range *range)
@@ -41,7 +51,11 @@ static void make_room(struct written_ranges *written)
 {
     if (written->count < written->capacity)
         return;
-    written->capacity = written->capacity == 0 ? 8 : written->capacity * 2;
+    if (written->skipped > 0)
+        written->ranges = memmove(written->ranges - written->skipped, written->ranges,
+                                  written->count * sizeof(written->ranges[0]));
+    written->skipped = 0;
+    written->capacity = written->count < 4 ? 8 : written->count * 2;
     written->ranges = memory_resize(written->ranges, written->capacity, sizeof(written->ranges[0]));
 }
 
@@ -51,6 +65,13 @@ static void splice(struct written_ranges *written, size_t at, size_t removed,
 {
     if (inserted_count > removed)
         make_room(written);
+    if (at == 0 && inserted_count == 0) {
+        written->ranges += removed;
+        written->skipped += removed;
+        written->capacity -= removed;
+        written->count -= removed;
+        return;
+    }
     memmove(written->ranges + at + inserted_count, written->ranges + at + removed,
             (written->count - at - removed) * sizeof(written->ranges[0]));
     memcpy(written->ranges + at, inserted, inserted_count * sizeof(inserted[0]));

@@ -16,10 +16,13 @@ struct written_range {
 struct written_ranges {
     struct written_range *ranges; // ascending; no two touch
     size_t count, capacity;
+    size_t skipped; // unused ranges in front of `ranges`: a flush removes them from the first on
 };
 
 void written_ranges_init(struct written_ranges *written);
 void written_ranges_deinit(struct written_ranges *written);
+// Initializes `copy`.
+void written_ranges_copy(struct written_ranges *copy, const struct written_ranges *written);
 
 static inline bool written_ranges_is_empty(const struct written_ranges *written)
 {

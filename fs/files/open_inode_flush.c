@@ -21,6 +21,7 @@
 #include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
 #include "fs/files/receipts.h"
+#include "fs/files/shown_extents.h"
 #include "fs/files/write_offers.h"
 #include "fs/lanes/first_writes.h"
 #include "fs/locks/cluster_lock.h"
@@ -343,22 +344,6 @@ static int flush_all(struct open_inode *open, struct inode *inode)
     return result;
 }
 
-// As far as the map says that it is written.
-static int show_lanes(struct open_inode *open, struct inode *inode, struct written_range range)
-{
-    struct extent run;
-    for (uint64_t done = 0; done < range.block_count; done += run.block_count) {
-        int result = file_map_lookup(inode, NULL, range.file_block + done, &run);
-        if (result != 0)
-            return result;
-        struct pass_extent extent = {run.file_block, run.volume_block, run.block_count,
-                                     run.is_shared};
-        if (run.state == EXTENT_WRITTEN_RUN)
-            pass_fill(&open->pass, &extent, 1);
-    }
-    return 0;
-}
-
 // Receipts end with the commit, and only then may their blocks change (rule 43). What a flush that
 // fails has got into the map is committed, too: lanes may be shown that at any time.
 static int flush_receipts(struct open_inode *open, struct inode *inode)
@@ -366,10 +351,7 @@ static int flush_receipts(struct open_inode *open, struct inode *inode)
     uint32_t receipt_count = write_offers_collect_counting(open);
     bool commits = open->written.count > 0 || receipt_count > 0;
     struct written_ranges hidden;
-    written_ranges_init(&hidden);
-    for (size_t i = 0; i < open->written.count; i++)
-        written_ranges_add(&hidden, open->written.ranges[i].file_block,
-                           open->written.ranges[i].block_count);
+    written_ranges_copy(&hidden, &open->written);
     int flushed = flush_all(open, inode), result = 0;
     if (commits && !SABOTAGE(receipt_cleared_early))
         result = journal_commit_ticket(open->volume->journal, open->ticket);
@@ -384,8 +366,8 @@ static int flush_receipts(struct open_inode *open, struct inode *inode)
         open->lacks_receipts = false;
         open->recorded_size = open->tail_size = 0;
     }
-    for (size_t i = 0; i < hidden.count && result == 0; i++)
-        result = show_lanes(open, inode, hidden.ranges[i]);
+    if (result == 0)
+        result = shown_extents_renew(open, inode, &hidden);
     written_ranges_deinit(&hidden);
     write_leaves_behind(open, inode);
     return flushed != 0 ? flushed : result;

@@ -15,6 +15,7 @@ enum {
     SMALL_LEAVES = 80,    // hold SHOWN_EXTENTS_MAX even if they are half full
     MEDIUM_LEAVES = 400,  // random requests soon need all of so few
     AHEAD_EXTENTS = 1000, // of a sequential request, or in such a map
+    GAP_EXTENTS = 8,      // between two ranges that one change of the grant renews
 };
 
 struct collection {
@@ -145,5 +146,51 @@ int shown_extents_add(struct open_inode *open, struct inode *inode, uint64_t blo
             has_shown = true;
         }
     }
+    return result;
+}
+
+// A collection that follows the ranges for as long as they lie near each other.
+struct renewal {
+    struct collection collection; // first
+    const struct written_ranges *ranges;
+    size_t next;       // the first range that is not collected to its end
+    size_t kept_count; // of the extents, up to the last one that touches a range
+    unsigned gap;
+};
+
+static bool renew_run(void *context, const struct extent *run)
+{
+    struct renewal *renewal = context;
+    const struct written_range *ranges = renewal->ranges->ranges;
+    bool has_room = collect_run(&renewal->collection, run);
+    bool touches = extent_end(run) > ranges[renewal->next].file_block;
+    renewal->gap = touches ? 0 : renewal->gap + extent_weight(run);
+    if (touches)
+        renewal->kept_count = renewal->collection.shown->count;
+    while (renewal->next < renewal->ranges->count &&
+           ranges[renewal->next].file_block + ranges[renewal->next].block_count <= extent_end(run))
+        renewal->next++;
+    return has_room && renewal->gap <= GAP_EXTENTS && renewal->next < renewal->ranges->count;
+}
+
+// No write is under way, because the flush has waited for them.
+int shown_extents_renew(struct open_inode *open, struct inode *inode,
+                        const struct written_ranges *ranges)
+{
+    struct shown_extents shown = {0};
+    struct renewal renewal = {
+        {.shown = &shown, .copies = &open->copies, .end = UINT64_MAX, .seen_max = AHEAD_EXTENTS},
+        .ranges = ranges};
+    int result = 0;
+    while (result == 0 && renewal.next < ranges->count) {
+        uint64_t first = MAX(ranges->ranges[renewal.next].file_block, renewal.collection.reached);
+        shown.count = renewal.collection.seen = renewal.kept_count = renewal.gap = 0;
+        result = file_map_iterate(inode, NULL, first, renew_run, &renewal);
+        if (result == 0 && renewal.kept_count > 0)
+            pass_fill(&open->pass, shown.extents, renewal.kept_count);
+        if (renewal.collection.reached <= first) // the map has ended
+            break;
+    }
+    free(shown.extents);
     return result;
 }

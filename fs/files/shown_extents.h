@@ -13,6 +13,7 @@
 struct inode;
 struct open_inode;
 struct pass_extent;
+struct written_ranges;
 
 enum { SHOWN_EXTENTS_MAX = 4096 }; // at once
 
@@ -30,3 +31,6 @@ int shown_extents_collect(struct open_inode *open, struct inode *inode,
                           struct shown_extents *shown);
 // Adds what the published grant lacks of [block, end).
 int shown_extents_add(struct open_inode *open, struct inode *inode, uint64_t block, uint64_t end);
+// Shows what the map now has in the ranges, which a flush has just put there.
+int shown_extents_renew(struct open_inode *open, struct inode *inode,
+                        const struct written_ranges *ranges);

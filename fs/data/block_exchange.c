@@ -13,24 +13,33 @@ struct exchange_change {
     uint64_t past_block; // where the old ones go
 };
 
-static int exchange_part(struct transaction *t, const struct exchange_change *change,
-                         const struct extent *old)
+static enum extent_state state_after(const struct block_exchange *exchange, unsigned index)
+{
+    enum extent_state state = exchange->old[index].state;
+    return exchange->is_written || state == EXTENT_HOLE ? EXTENT_WRITTEN_RUN : state;
+}
+
+// The parts from `*index` on that get the same state.
+static int exchange_run(struct transaction *t, const struct exchange_change *change,
+                        unsigned *index)
 {
     const struct block_exchange *exchange = change->exchange;
-    uint64_t skipped = old->file_block - exchange->old[0].file_block;
+    enum extent_state state = state_after(exchange, *index);
+    uint64_t base = exchange->old[0].file_block, first = exchange->old[*index].file_block;
     struct extent spare = exchange->spare;
-    spare.file_block += skipped;
-    spare.volume_block += skipped;
-    spare.block_count = old->block_count;
-    if (old->state == EXTENT_HOLE)
-        return extent_map_move(exchange->inode, t->handle, &spare, old->file_block,
-                               EXTENT_WRITTEN_RUN);
-    int result = extent_map_move(exchange->inode, t->handle, old, change->past_block + skipped,
-                                 EXTENT_WRITTEN_RUN);
-    if (result != 0)
-        return result;
-    return extent_map_move(exchange->inode, t->handle, &spare, old->file_block,
-                           exchange->is_written ? EXTENT_WRITTEN_RUN : old->state);
+    int result = 0;
+    spare.file_block += first - base;
+    spare.volume_block += first - base;
+    for (; result == 0 && *index < exchange->count && state_after(exchange, *index) == state;
+         ++*index) {
+        const struct extent *old = &exchange->old[*index];
+        spare.block_count = extent_end(old) - first;
+        if (old->state != EXTENT_HOLE)
+            result =
+                extent_map_move(exchange->inode, t->handle, old,
+                                change->past_block + (old->file_block - base), EXTENT_WRITTEN_RUN);
+    }
+    return result != 0 ? result : extent_map_move(exchange->inode, t->handle, &spare, first, state);
 }
 
 static int exchange_all(struct transaction *t, void *context)
@@ -39,8 +48,8 @@ static int exchange_all(struct transaction *t, void *context)
     const struct block_exchange *exchange = change->exchange;
     int result = 0;
     transaction_change_inode(t, exchange->inode);
-    for (unsigned i = 0; i < exchange->count && result == 0; i++)
-        result = exchange_part(t, change, &exchange->old[i]);
+    for (unsigned i = 0; i < exchange->count && result == 0;)
+        result = exchange_run(t, change, &i);
     if (inode_has_map_tree(exchange->inode))
         t->volume->upcalls->past_blocks_note(t->volume, exchange->inode->number);
     if (!SABOTAGE(copy_skip_data_flush))

@@ -35,7 +35,8 @@ enum {
     // Gaps are filled by one copy in so many at most, over so many copies.
     COPIES_OF_A_FILLING = 16,
     FILLING_COST_MAX = 256,
-    FRAGMENTS_MAX = 3, // spare runs that one copy passes over
+    LOCKED_PARTS_MAX = 6, // of a copy that is not pending, and so must fit one transaction
+    FRAGMENTS_MAX = 3,    // spare runs that one copy passes over
 };
 
 static uint64_t unit_of(uint64_t block)
@@ -359,7 +360,7 @@ int copy_on_write(struct inode *inode, struct open_inode *open, const struct cop
     if (result == 0)
         result = end_pending(open, inode);
     if (result == 0)
-        result = run_copy(&copy, COPY_PARTS_MAX, size, end);
+        result = run_copy(&copy, LOCKED_PARTS_MAX, size, end);
     if (result == -ERROR_JOURNAL_FULL && copy.part_count > 1 && !patch->fills_gaps)
         result = run_copy(&copy, 1, size, end);
     if (result != 0)
@@ -475,23 +476,44 @@ int copy_on_write_transfer(struct open_inode *open, struct copy *copy, uint64_t 
     return result;
 }
 
+// The shared extents that follow each other from `block` on, up to `end`. `*count` 0: `parts[0]` is
+// not shared.
+static int find_shared(struct inode *inode, uint64_t block, uint64_t end,
+                       struct extent parts[COPY_PARTS_MAX], unsigned *count)
+{
+    for (*count = 0; *count < COPY_PARTS_MAX && block < end; ++*count) {
+        struct extent *part = &parts[*count];
+        int result = file_map_lookup(inode, NULL, block, part);
+        if (result != 0)
+            return result;
+        part->block_count = MIN(part->block_count, end - block);
+        if (!part->is_shared)
+            break;
+        block = extent_end(part);
+    }
+    return 0;
+}
+
 // Parts that are no longer shared were exchanged by a flush that failed later.
 static int map_pending(struct inode *inode, const struct pending_copy *copy)
 {
-    struct extent old;
-    for (uint64_t done = 0; done < copy->spare.block_count; done += old.block_count) {
-        uint64_t left = copy->spare.block_count - done;
-        int result = file_map_lookup(inode, NULL, copy->file_block + done, &old);
+    struct extent old[COPY_PARTS_MAX];
+    uint64_t block = copy->file_block, end = block + copy->spare.block_count;
+    while (block < end) {
+        struct block_exchange exchange = {inode, old, 0, copy->spare, .is_owed = true};
+        exchange.spare.file_block += block - copy->file_block;
+        exchange.spare.volume_block += block - copy->file_block;
+        int result = find_shared(inode, block, end, old, &exchange.count);
+        while (result == 0 && exchange.count > 0) {
+            result = block_exchange_run(&exchange);
+            if (exchange.count == 1 || (result != -ERROR_JOURNAL_FULL && result != -ENOSPC))
+                break;
+            exchange.count /= 2;
+            result = 0;
+        }
         if (result != 0)
             return result;
-        old.block_count = old.block_count < left ? old.block_count : left;
-        struct block_exchange exchange = {inode, &old, 1, copy->spare, .is_owed = true};
-        exchange.spare.file_block += done;
-        exchange.spare.volume_block += done;
-        exchange.spare.block_count = old.block_count;
-        result = old.is_shared ? block_exchange_run(&exchange) : 0;
-        if (result != 0)
-            return result;
+        block = extent_end(&old[MAX(exchange.count, 1) - 1]);
     }
     return 0;
 }

@@ -21,7 +21,7 @@ struct open_inode;
 struct volume;
 
 enum { COPY_UNIT_BLOCKS = ALLOCATOR_UNIT_BLOCKS };
-enum { COPY_PARTS_MAX = 6 }; // extents that one copy replaces
+enum { COPY_PARTS_MAX = 16 }; // extents that one copy replaces
 
 // How many of the first blocks of a shared run certainly have no other owner. Unless `may_wait`, it
 // waits for no other node, no commit and no debt, and so may miss some.

@@ -103,11 +103,15 @@ int block_device_unmap(struct block_device *device, struct scheduler *scheduler,
     return submit_and_wait(device, scheduler, &request);
 }
 
-void *block_buffer_new(size_t bytes)
+void *block_buffer_new_unfilled(size_t bytes)
 {
     void *buffer = NULL;
     int failed = posix_memalign(&buffer, BUFFER_ALIGNMENT, bytes);
     CHECK(failed == 0);
-    memset(buffer, 0, bytes);
     return buffer;
+}
+
+void *block_buffer_new(size_t bytes)
+{
+    return memset(block_buffer_new_unfilled(bytes), 0, bytes);
 }

@@ -81,3 +81,5 @@ int block_device_unmap(struct block_device *device, struct scheduler *scheduler,
 
 // A zeroed buffer aligned for I/O, never NULL; release it with free().
 void *block_buffer_new(size_t bytes);
+// The same without zeroes, for a caller that fills all of it.
+void *block_buffer_new_unfilled(size_t bytes);

@@ -35,8 +35,9 @@ enum {
     // Gaps are filled by one copy in so many at most, over so many copies.
     COPIES_OF_A_FILLING = 16,
     FILLING_COST_MAX = 256,
-    LOCKED_PARTS_MAX = 6, // of a copy that is not pending, and so must fit one transaction
-    FRAGMENTS_MAX = 3,    // spare runs that one copy passes over
+    SKIPPED_BLOCKS_MIN = 8, // that are worth two reads around them
+    LOCKED_PARTS_MAX = 6,   // of a copy that is not pending, and so must fit one transaction
+    FRAGMENTS_MAX = 3,      // spare runs that one copy passes over
 };
 
 static uint64_t unit_of(uint64_t block)
@@ -247,29 +248,34 @@ static int take_spare(struct copy *copy, struct open_inode *batched)
 
 // --- the data ------------------------------------------------------------------------------------
 
-// Adds the old blocks of [first, end) to the `count` pieces so far.
+// Adds the old blocks of [first, end) to the `count` pieces so far, and zeroes the gaps.
 static size_t add_pieces(const struct copy *copy, uint64_t first, uint64_t end,
                          struct data_piece *pieces, size_t count)
 {
     for (const struct extent *part = copy->parts; part < copy->parts + copy->part_count; part++) {
         uint64_t from = MAX(first, part->file_block), to = MIN(end, extent_end(part));
-        if (from < to && part->state == EXTENT_WRITTEN_RUN)
-            pieces[count++] =
-                (struct data_piece){part->volume_block + (from - part->file_block), to - from,
-                                    copy->buffer + (from - copy->first_block) * BLOCK_BYTES};
+        if (from >= to)
+            continue;
+        uint8_t *bytes = copy->buffer + (from - copy->first_block) * BLOCK_BYTES;
+        if (part->state == EXTENT_WRITTEN_RUN)
+            pieces[count++] = (struct data_piece){part->volume_block + (from - part->file_block),
+                                                  to - from, bytes};
+        else
+            memset(bytes, 0, (to - from) * BLOCK_BYTES);
     }
     return count;
 }
 
-// What the patch does not cover is read; blocks that it covers wholly are not.
+// What the patch does not cover is read. So is a short patch in the middle, which saves a request.
 static int read_old(struct copy *copy)
 {
     const struct copy_patch *patch = copy->patch;
     uint64_t first = (patch->offset + BLOCK_BYTES - 1) / BLOCK_BYTES;
     uint64_t last = (patch->offset + patch->length) / BLOCK_BYTES;
     struct data_piece pieces[COPY_PARTS_MAX + 1];
-    if (last <= first)
-        first = last = copy->end_block; // not one block is covered: all are read
+    bool is_inside = first > copy->first_block && last < copy->end_block;
+    if (last <= first || (is_inside && last - first < SKIPPED_BLOCKS_MIN))
+        first = last = copy->end_block;
     size_t count = add_pieces(copy, copy->first_block, first, pieces, 0);
     count = add_pieces(copy, last, copy->end_block, pieces, count);
     return count > 0 ? data_io_read(copy->volume, pieces, count) : 0;
@@ -326,7 +332,7 @@ static int run_copy(struct copy *copy, unsigned part_count_max, uint64_t size, u
         result = take_spare(copy, NULL);
     if (result != 0)
         return result;
-    copy->buffer = block_buffer_new(copy->spare.block_count * BLOCK_BYTES);
+    copy->buffer = block_buffer_new_unfilled(copy->spare.block_count * BLOCK_BYTES);
     result = write_copy(copy, size, end);
     free(copy->buffer);
     return result != 0 ? result : run_exchange(copy);
@@ -467,7 +473,8 @@ int copy_on_write_transfer(struct open_inode *open, struct copy *copy, uint64_t 
         *end = copy->end_block * BLOCK_BYTES;
         result = data_source_write(copy->patch->source, copy->volume, &piece, 1);
     } else {
-        piece.buffer = copy->buffer = block_buffer_new(copy->spare.block_count * BLOCK_BYTES);
+        piece.buffer = copy->buffer =
+            block_buffer_new_unfilled(copy->spare.block_count * BLOCK_BYTES);
         result = write_copy(copy, FORMAT_FILE_BYTES_MAX, end);
     }
     if (result == 0)

@@ -74,7 +74,8 @@ static int change_claim(struct transaction *t, void *context)
 // Lanes read and write there from now on.
 static void let_lanes_in(struct open_inode *open, const struct extent *run)
 {
-    struct pass_extent extent = {run->file_block, run->volume_block, run->block_count, false};
+    struct pass_extent extent = {run->file_block, run->volume_block, run->block_count, false,
+                                 false};
     if (open != NULL)
         pass_replace(&open->pass, &extent);
 }

@@ -414,7 +414,8 @@ void open_inode_open_range(struct open_inode *open)
 
 void open_inode_add_written(struct open_inode *open, const struct extent *run, const void *data)
 {
-    struct pass_extent extent = {run->file_block, run->volume_block, run->block_count, false};
+    struct pass_extent extent = {run->file_block, run->volume_block, run->block_count, false,
+                                 false};
     written_ranges_add(&open->written, run->file_block, run->block_count);
     open->written_changes++;
     if (shown_extents_include_written(open))
@@ -428,15 +429,19 @@ void open_inode_add_copy(struct open_inode *open, const struct pending_copy *cop
 {
     struct extent run = copy->spare;
     run.file_block = copy->file_block;
-    struct pass_extent extent = {run.file_block, run.volume_block, run.block_count,
-                                 !SABOTAGE(receipt_copy_writable)};
     pending_copies_add(&open->copies, copy);
     written_ranges_add(&open->written, run.file_block, run.block_count);
     open->written_changes++;
+    bool is_recorded =
+        open->receipts != NULL && data != NULL && receipts_note(open, &run, data, RECEIPT_COPY);
+    open->lacks_receipts |= open->receipts != NULL && !is_recorded;
+    bool is_writable =
+        is_recorded && (receipts_allow_overwrites(open) || SABOTAGE(receipt_copy_writable)) &&
+        (receipts_have_owned_blocks(open) || SABOTAGE(receipt_copy_writable_unowned));
+    const struct pass_extent extent = {run.file_block, run.volume_block, run.block_count,
+                                       !is_writable, true};
     if (!SABOTAGE(receipt_copy_hidden))
         pass_fill(&open->pass, &extent, 1);
-    if (open->receipts != NULL && (data == NULL || !receipts_note(open, &run, data, RECEIPT_COPY)))
-        open->lacks_receipts = true;
     open_inode_note_aside(open);
 }
 

@@ -80,6 +80,7 @@ struct open_inode {
     // Of a file that is written (fs/files/receipts.h), or NULL. Lanes are not shown `written` then.
     struct receipts *receipts;
     bool lacks_receipts;    // for some of `written`
+    bool has_had_checksums; // in its records or offers, since it is open
     uint64_t receipt_round; // how often they were cleared
     uint64_t owed_ticket;   // as `ticket`, but of those that receipts cannot repeat
     uint64_t recorded_size; // the newest size that has a record; 0: none

@@ -15,11 +15,24 @@
 #include "fs/files/write_offers.h"
 #include "fs/lanes/first_writes.h"
 #include "fs/volume/volume.h"
+#include "journal/journal.h"
 
 bool receipts_need_checksums(const struct open_inode *open)
 {
     return open->owner_lock == NULL ||
            (open->volume->device->has_volatile_cache && !SABOTAGE(receipt_unchecked_in_cache));
+}
+
+bool receipts_allow_overwrites(const struct open_inode *open)
+{
+    return !receipts_need_checksums(open) && !open->has_had_checksums;
+}
+
+bool receipts_have_owned_blocks(const struct open_inode *open)
+{
+    struct journal_status status;
+    journal_status_get(open->volume->journal, &status);
+    return open->owed_ticket <= status.ticket_durable;
 }
 
 bool receipts_note(struct open_inode *open, const struct extent *run, const void *data,
@@ -33,6 +46,7 @@ bool receipts_note(struct open_inode *open, const struct extent *run, const void
         .block_count = (uint16_t)run->block_count,
         .flags = (uint16_t)flags,
     };
+    open->has_had_checksums |= receipts_need_checksums(open);
     if (receipts_need_checksums(open))
         receipt.checksum = crc32c(0, data, run->block_count * BLOCK_BYTES);
     else

@@ -12,9 +12,10 @@
 //   first;
 //   - the checksum tells if the LUN has lost the data, so what stood there before never shows (I3).
 //
-// A file that grows has a record of each new size too. Its last block is the one exception to the
-// second point: an append adds a record of the block's next contents before it writes them, so that
-// one of the two checksums matches.
+// The second point is for the checksum alone, so it ends where records have none. A file that grows
+// has a record of each new size too. Its last block is an exception to that point as well: an
+// append adds a record of the block's next contents before it writes them, so that one of the two
+// checksums matches.
 #pragma once
 
 #include <stdbool.h>
@@ -28,6 +29,10 @@ struct open_inode;
 // False for a disk with a claim on LUNs without a volatile cache: a completed write is durable
 // there, and no other node changes the file.
 bool receipts_need_checksums(const struct open_inode *open);
+// Whether blocks that have a record may be written again: none has a checksum.
+bool receipts_allow_overwrites(const struct open_inode *open);
+// Whether no commit is outstanding on which the file's ownership of blocks may depend.
+bool receipts_have_owned_blocks(const struct open_inode *open);
 
 // `run` is on the LUN and holds `data`; `flags` are RECEIPT_*. False: there is no room, it takes a
 // flush. `data` is read only for a checksum.

@@ -50,8 +50,8 @@ static void append(struct collection *collection, const struct extent *run, bool
         shown->extents =
             memory_resize(shown->extents, collection->capacity, sizeof(shown->extents[0]));
     }
-    shown->extents[shown->count++] =
-        (struct pass_extent){run->file_block, run->volume_block, run->block_count, is_read_only};
+    shown->extents[shown->count++] = (struct pass_extent){run->file_block, run->volume_block,
+                                                          run->block_count, is_read_only, false};
 }
 
 // A pending copy is shown in place of the shared blocks, and is read-only as they are.

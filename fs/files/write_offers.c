@@ -8,7 +8,6 @@
 #include "fs/files/receipts.h"
 #include "fs/lanes/first_writes.h"
 #include "fs/volume/volume.h"
-#include "journal/journal.h"
 
 enum {
     AROUND_BLOCKS = 256,      // 1 MiB: what a random write allocates
@@ -36,11 +35,8 @@ static uint64_t smaller(uint64_t a, uint64_t b)
 
 static bool may_offer(const struct open_inode *open)
 {
-    struct journal_status status;
-    if (open->receipts == NULL)
-        return false;
-    journal_status_get(open->volume->journal, &status);
-    return open->owed_ticket <= status.ticket_durable || SABOTAGE(receipt_offered_unowned);
+    return open->receipts != NULL &&
+           (receipts_have_owned_blocks(open) || SABOTAGE(receipt_offered_unowned));
 }
 
 // Without the blocks that the metadata thread is writing.
@@ -51,7 +47,8 @@ static void offer_run(struct open_inode *open, const struct extent *run, uint64_
         uint64_t stop = end_block;
         if (!block_ranges_is_held(&open->block_ranges, block, &stop)) {
             struct pass_extent part = {block, run->volume_block + (block - run->file_block),
-                                       stop - block, false};
+                                       stop - block, false, false};
+            open->has_had_checksums |= receipts_need_checksums(open);
             first_writes_offer(write_offers_of(open), open->receipts, &part,
                                receipts_need_checksums(open));
         }

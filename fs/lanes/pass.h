@@ -25,8 +25,9 @@ struct scheduler;
 struct pass_extent {
     uint64_t file_block;
     uint64_t volume_block;
-    uint64_t block_count : 63;
+    uint64_t block_count : 62;
     uint64_t is_read_only : 1; // others may own its blocks, too: writes are the core's
+    uint64_t is_pending : 1;   // a copy that only the core's flush makes durable (rule 69)
 };
 
 // Written extents only, in file order; what is not in it is the core's: holes, what is unwritten or

@@ -188,7 +188,7 @@ static bool continues(const struct pass_extent *first, const struct pass_extent 
 {
     return end_of(first) == second->file_block &&
            first->volume_block + first->block_count == second->volume_block &&
-           first->is_read_only == second->is_read_only;
+           first->is_read_only == second->is_read_only && first->is_pending == second->is_pending;
 }
 
 // What the extent has of [from, to): behind what is there, or in one with the last.
@@ -200,7 +200,7 @@ static void append_part(struct list *list, const struct pass_extent *extent, uin
     if (from >= to)
         return;
     struct pass_extent part = {from, extent->volume_block + (from - extent->file_block), to - from,
-                               extent->is_read_only};
+                               extent->is_read_only, extent->is_pending};
     struct pass_extent *last = list->count > 0 ? &list->entries[list->count - 1].extent : NULL;
     CHECK(last == NULL || end_of(last) <= from);
     if (last != NULL && continues(last, &part))

@@ -107,7 +107,8 @@ static bool plan_route(const struct pass_routes *routes, const struct pass_exten
     uint64_t end = MIN(first + extent->block_count * BLOCK_BYTES, size);
     *route =
         (struct route){.offset = MAX(offset, first),
-                       .is_writable = !extent->is_read_only || SABOTAGE(route_shared_writable)};
+                       .is_writable = !extent->is_read_only || SABOTAGE(route_shared_writable),
+                       .is_pending = extent->is_pending && !SABOTAGE(route_forced_into_pending)};
     if (route->offset >= end)
         return false;
     route->length = end - route->offset;

@@ -22,6 +22,7 @@ struct route {
     uint64_t offset, length, lun_offset;
     int descriptor; // of the LUN
     bool is_writable;
+    bool is_pending; // forced writes must not take it (rule 96)
 };
 
 // The kernel's side (fs/export/direct/direct_abi.h), or a model of it. No function waits for I/O.

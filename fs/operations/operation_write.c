@@ -553,7 +553,8 @@ static int end_receipts(struct writing *w)
     if (w->open->receipts == NULL)
         return 0;
     bool has_receipt = written_ranges_find(&w->open->written, first, &range) &&
-                       range.file_block < w->end_block && !SABOTAGE(receipt_overwritten);
+                       range.file_block < w->end_block && !receipts_allow_overwrites(w->open) &&
+                       !SABOTAGE(receipt_overwritten);
     bool is_due = first_writes_are_due(write_offers_of(w->open), w->open->receipts) ||
                   open_inode_is_scattered(w->open, &w->inode);
     w->extends_tail = has_receipt && !is_due && w->offset == w->size &&
@@ -644,7 +645,8 @@ static int write_held_range(struct writing *w)
 {
     struct copy_patch patch = patch_of(w);
     struct copy copy;
-    if (takes_spare(w) && copy_on_write_plan_again(&w->inode, w->open, &patch, &copy))
+    if (takes_spare(w) && !receipts_allow_overwrites(w->open) &&
+        copy_on_write_plan_again(&w->inode, w->open, &patch, &copy))
         return transfer_copy(w, &copy);
     int result = write_range(w);
     w->has_failed_to_fill =

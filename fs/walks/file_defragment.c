@@ -168,7 +168,7 @@ static void note_moved(struct open_inode *open, const struct move *move, uint64_
     for (unsigned i = 0; i < move->count; i++) {
         const struct extent *part = &move->parts[i];
         uint64_t place = volume_block + (part->file_block - move->parts[0].file_block);
-        struct pass_extent extent = {part->file_block, place, part->block_count, false};
+        struct pass_extent extent = {part->file_block, place, part->block_count, false, false};
         if (part->state != EXTENT_WRITTEN_RUN)
             continue;
         window->copied_blocks += part->block_count;

@@ -102,10 +102,12 @@ struct direct_answer {
     __s32 error; // for DIRECT_ANSWER: 0 or -errno
 };
 
+enum { DIRECT_WRITABLE_UNFORCED = 2 }; // by all writes but forced ones
+
 struct direct_route {
     __u64 sector, sectors, lun_sector;
-    __s32 descriptor; // of the LUN. The module keeps that open file until DIRECT_RELEASE
-    __u32 is_writable;
+    __s32 descriptor;  // of the LUN. The module keeps that open file until DIRECT_RELEASE
+    __u32 is_writable; // 0, 1 or DIRECT_WRITABLE_UNFORCED
 };
 
 // They replace what was there. Stops at the first route after the first that exists already.

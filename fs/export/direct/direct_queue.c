@@ -48,11 +48,13 @@ static void add_routes(struct route_table *table, const struct route *routes, si
 {
     struct direct_routes batch = {.count = (uint32_t)count};
     for (size_t i = 0; i < count; i++)
-        batch.each[i] = (struct direct_route){.sector = routes[i].offset / SECTOR,
-                                              .sectors = routes[i].length / SECTOR,
-                                              .lun_sector = routes[i].lun_offset / SECTOR,
-                                              .descriptor = routes[i].descriptor,
-                                              .is_writable = routes[i].is_writable};
+        batch.each[i] = (struct direct_route){
+            .sector = routes[i].offset / SECTOR,
+            .sectors = routes[i].length / SECTOR,
+            .lun_sector = routes[i].lun_offset / SECTOR,
+            .descriptor = routes[i].descriptor,
+            .is_writable = routes[i].is_writable && routes[i].is_pending ? DIRECT_WRITABLE_UNFORCED
+                                                                         : routes[i].is_writable};
     ioctl(QUEUE_OF(table, table)->session, DIRECT_ROUTE, &batch); // if it fails, we serve them
 }
 

@@ -279,10 +279,14 @@ static void change_sectors(struct guest *guest, unsigned zone, unsigned first, u
         sectors[i].zeroing = number == 0 ? change : sectors[i].zeroing;
         memcpy(request.buffer + i * SECTOR, &number, sizeof(number));
     }
+    // Each write is forced on a LUN without a cache, if it takes a route that forced ones may take.
+    bool is_forced = number != 0 && !guest->node.path->has_volatile_cache &&
+                     kernel_routes_take_forced(&guest->kernel, request.offset, request.bytes);
     CHECK(serve(guest, &request, number == 0) || guest->node.is_stopping);
     for (unsigned i = 0; i < count && !guest->node.is_stopping; i++) {
         sectors[i].answered = number;
         sectors[i].change = change;
+        sectors[i].flushed = is_forced ? change : sectors[i].flushed;
     }
     if (guest->dies_early && !guest->node.is_stopping && awaits_early_batch(guest))
         guest->must_die |= draw(guest, 3) == 0;
@@ -627,7 +631,7 @@ bool guest_lives_run(uint64_t seed, char failure[GUEST_LIVES_FAILURE_BYTES])
 {
     const struct sim_disk_options options = {.size_bytes = VOLUME_BYTES,
                                              .sector_bytes = SECTOR,
-                                             .has_volatile_cache = seed % 3 != 0,
+                                             .has_volatile_cache = seed % 4 >= 2,
                                              .latency_ns_min = 1000,
                                              .latency_ns_max = 200000};
     static const struct ring2_geometry geometry = {

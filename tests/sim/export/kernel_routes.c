@@ -20,6 +20,7 @@ static void add(struct route_table *table, const struct route *routes, size_t co
             uint64_t block = (route->offset + done) / BLOCK_BYTES;
             kernel->blocks[block].lun_offset = route->lun_offset + done;
             kernel->blocks[block].is_writable = route->is_writable;
+            kernel->blocks[block].is_pending = route->is_pending;
         }
     }
 }
@@ -113,6 +114,15 @@ static void leave(struct kernel_routes *kernel, unsigned epoch)
     kernel->transfer_count--;
     kernel->earlier_count -= epoch != kernel->epoch;
     report_drain(kernel);
+}
+
+bool kernel_routes_take_forced(const struct kernel_routes *kernel, uint64_t offset, size_t bytes)
+{
+    for (uint64_t block = offset / BLOCK_BYTES; block * BLOCK_BYTES < offset + bytes; block++) {
+        if (kernel->blocks[block].is_pending)
+            return false;
+    }
+    return !kernel->is_old && find(kernel, true, offset, bytes) != 0;
 }
 
 bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, bool is_write,

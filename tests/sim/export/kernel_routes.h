@@ -33,7 +33,7 @@ struct kernel_routes {
     unsigned write_count;
     struct {
         uint64_t lun_offset; // 0: no route
-        bool is_writable;
+        bool is_writable, is_pending;
         bool is_hole, is_writable_hole;
     } blocks[KERNEL_ROUTES_BLOCKS];
     unsigned transfer_count;
@@ -52,6 +52,8 @@ void kernel_routes_start(struct kernel_routes *kernel, struct block_device *lun,
 // No transfer is in flight.
 void kernel_routes_stop(struct kernel_routes *kernel);
 
+// Whether a forced write has a route.
+bool kernel_routes_take_forced(const struct kernel_routes *kernel, uint64_t offset, size_t bytes);
 // In a coroutine. False: the request goes to the daemon, which may have added routes for the next.
 bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, bool is_write,
                             uint64_t offset, void *buffer, size_t bytes);

@@ -83,7 +83,7 @@ void fake_volume_init(struct fake_volume *fake, struct environment *environment,
     free(lun->bytes);
     lun->bytes = NULL;
     lun->size = size;
-    struct pass_extent whole = {0, 0, size / BLOCK_BYTES, false};
+    struct pass_extent whole = {0, 0, size / BLOCK_BYTES, false, false};
     pass_init(&lun->pass, nothing, NULL);
     pass_publish(&lun->pass, PASS_READ | PASS_WRITE, size, &whole, 1);
 }

@@ -31,7 +31,7 @@ struct route {
     struct rb_node node;
     sector_t sector, end, lun_sector;
     u8 lun;
-    bool is_writable;
+    bool is_writable, takes_forced;
 };
 
 struct route_set {
@@ -115,6 +115,12 @@ static inline bool is_uncached(const struct bio *bio)
 {
     return bio_op(bio) != REQ_OP_WRITE ||
            (bio->bi_opf & (REQ_SYNC | REQ_IDLE | REQ_META)) == (REQ_SYNC | REQ_IDLE);
+}
+
+static inline bool route_admits(const struct route *route, const struct bio *bio)
+{
+    return route != NULL && (bio_op(bio) == REQ_OP_READ ||
+                             (bio->bi_opf & REQ_FUA ? route->takes_forced : route->is_writable));
 }
 
 static inline unsigned alignment_mask_of(struct block_device *device)

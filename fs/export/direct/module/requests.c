@@ -163,8 +163,7 @@ static struct direct_request describe(const struct disk *disk, unsigned tag)
     request.sectors = (u32)(bio_end_sector(bios->tail) - request.sector);
     if (request.operation == DIRECT_ZERO && (bio->bi_opf & REQ_NOUNMAP))
         request.flags |= DIRECT_NO_UNMAP;
-    if (has_data(request.operation) &&
-        (route == NULL || (request.operation == DIRECT_WRITE && !route->is_writable)))
+    if (has_data(request.operation) && !route_admits(route, bio))
         request.flags |= DIRECT_NO_ROUTE;
     if (!is_uncached(bio))
         request.flags |= DIRECT_CACHED;

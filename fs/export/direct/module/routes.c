@@ -248,7 +248,7 @@ static bool covers(const struct route *old, const struct route *wanted)
 {
     return old != NULL && old->end >= wanted->end && old->lun == wanted->lun &&
            old->lun_sector - old->sector == wanted->lun_sector - wanted->sector &&
-           old->is_writable == wanted->is_writable;
+           old->is_writable == wanted->is_writable && old->takes_forced == wanted->takes_forced;
 }
 
 static int check_wanted(const struct disk *disk, const struct direct_route *wanted)
@@ -269,7 +269,9 @@ static int insert(struct disk *disk, struct route_set *set, const struct direct_
                                   .end = wanted->sector + wanted->sectors,
                                   .lun_sector = lun_sector,
                                   .lun = lun,
-                                  .is_writable = wanted->is_writable != 0};
+                                  .is_writable = wanted->is_writable != 0,
+                                  .takes_forced = wanted->is_writable != 0 &&
+                                                  wanted->is_writable != DIRECT_WRITABLE_UNFORCED};
     if (covers(route_find(set, planned.sector), &planned))
         return -EEXIST;
     struct route *route = kmemdup(&planned, sizeof(planned), GFP_NOIO);

@@ -110,7 +110,7 @@ static bool enter(struct disk *disk, const struct route_set *set, const struct b
 {
     read_lock(&disk->routes_lock);
     const struct route *route = route_find(set, bio->bi_iter.bi_sector);
-    bool is_entered = route != NULL && (route->is_writable || bio_op(bio) == REQ_OP_READ);
+    bool is_entered = route_admits(route, bio);
     if (is_entered) {
         *found = *route;
         *epoch = count_in(disk);

@@ -47,7 +47,7 @@ static int tear_down(void **state)
 static void offer(struct file *file, uint64_t block, uint64_t place, uint64_t count)
 {
     first_writes_offer(file->writes, &file->receipts,
-                       &(struct pass_extent){block, place, count, false}, true);
+                       &(struct pass_extent){block, place, count, false, false}, true);
 }
 
 static bool begin(struct file *file, uint64_t block, uint64_t count, struct first_write *write)

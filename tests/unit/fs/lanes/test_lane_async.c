@@ -66,7 +66,8 @@ static void on_drained(struct pass *pass)
 // The file: 80 blocks, 8 shared ones, and a hole.
 static int setup(void **state)
 {
-    const struct pass_extent extents[] = {{0, FIRST_AT, 80, false}, {80, SECOND_AT, 8, true}};
+    const struct pass_extent extents[] = {{0, FIRST_AT, 80, false, false},
+                                          {80, SECOND_AT, 8, true, false}};
     (void)state;
     memset(&world, 0, sizeof(world));
     world.lun = memfd_create("lun", MFD_CLOEXEC | MFD_ALLOW_SEALING);

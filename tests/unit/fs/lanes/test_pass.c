@@ -71,7 +71,7 @@ static size_t extents_of(const struct model *model, struct pass_extent *extents)
             last->block_count++;
         else
             extents[count++] =
-                (struct pass_extent){block, volume_block, 1, model->is_read_only[block]};
+                (struct pass_extent){block, volume_block, 1, model->is_read_only[block], false};
     }
     return count;
 }
@@ -91,7 +91,7 @@ static void extend_somewhere(struct pass *pass, struct model *model, struct rand
     }
     if (count == 0)
         return;
-    struct pass_extent added = {block, place, count, false};
+    struct pass_extent added = {block, place, count, false, false};
     uint64_t end = (block + count) * BLOCK_BYTES;
     if (end > model->size)
         model->size = end;
@@ -111,7 +111,7 @@ static void replace_somewhere(struct pass *pass, struct model *model, struct ran
         model->volume_blocks[block + i] = place + i;
         model->is_read_only[block + i] = is_read_only;
     }
-    struct pass_extent extent = {block, place, count, is_read_only};
+    struct pass_extent extent = {block, place, count, is_read_only, false};
     if ((block + count) * BLOCK_BYTES > model->size)
         pass_grow(pass, model->size = (block + count) * BLOCK_BYTES);
     pass_replace(pass, &extent);
@@ -164,7 +164,7 @@ static void test_a_run_ends_at_the_size(void **state)
     (void)state;
     struct pass pass;
     _Atomic int drained = 0;
-    struct pass_extent extent = {0, 50, 4, false};
+    struct pass_extent extent = {0, 50, 4, false, false};
     uint64_t offset, run;
     pass_init(&pass, count_drained, &drained);
     pass_publish(&pass, PASS_READ, 2 * BLOCK_BYTES + 100, &extent, 1);
@@ -196,7 +196,8 @@ static void test_closed_ranges_against_an_array(void **state)
         check_all(&pass, model);
         for (int i = 0; i < 3000; i++) {
             uint64_t block = random_below(&random, FILE_BLOCKS);
-            struct pass_extent extent = {block, 1 + random_below(&random, 1000000), 1, false};
+            struct pass_extent extent = {block, 1 + random_below(&random, 1000000), 1, false,
+                                         false};
             pass_fill(&pass, &extent, 1);
             if (block < first || block >= end)
                 model->volume_blocks[block] = extent.volume_block;
@@ -221,7 +222,7 @@ static void show_many(struct pass *pass, struct pass_pool *pool, uint64_t count)
     pass_publish(pass, PASS_READ, count * BLOCK_BYTES, NULL, 0);
     for (uint64_t first = 0; first < count; first += BATCH) {
         for (uint64_t i = 0; i < BATCH; i++)
-            extents[i] = (struct pass_extent){first + i, 2 * (first + i), 1, false};
+            extents[i] = (struct pass_extent){first + i, 2 * (first + i), 1, false, false};
         pass_fill(pass, extents, BATCH);
         assert_true(pool->bytes <= pool->live_bytes_max);
     }
@@ -238,7 +239,7 @@ static void test_no_step_grows_with_ten_million_extents(void **state)
     size_t bytes = pool.bytes;
     assert_in_range(bytes / COUNT, 24, 25);
     assert_true(pass_enter(&pass, PASS_READ)); // so that nothing is freed
-    pass_replace(&pass, &(struct pass_extent){COUNT / 2, 1, 1, false});
+    pass_replace(&pass, &(struct pass_extent){COUNT / 2, 1, 1, false, false});
     assert_in_range(pool.bytes - bytes, 1, 6 << 10);
     pass_leave(&pass);
     pass_close_range(&pass, COUNT / 4, COUNT / 2);
@@ -333,7 +334,7 @@ static void test_a_rest_keeps_the_map(void **state)
     (void)state;
     struct pass pass;
     _Atomic int drained = 0;
-    struct pass_extent extent = {0, 50, 1, false}, more = {1, 51, 1, false};
+    struct pass_extent extent = {0, 50, 1, false, false}, more = {1, 51, 1, false, false};
     uint64_t offset, run;
     pass_init(&pass, count_drained, &drained);
     assert_false(pass_resume(&pass, PASS_READ));
@@ -415,10 +416,10 @@ static void *run_lane(void *argument)
 
 static void race_once(struct race *race, int round)
 {
-    struct pass_extent extent = {0, 100000 + (uint64_t)round, 1, false};
+    struct pass_extent extent = {0, 100000 + (uint64_t)round, 1, false, false};
     pass_publish(&race->pass, PASS_READ | PASS_WRITE, 2000 * BLOCK_BYTES, &extent, 1);
     for (uint64_t i = 1; i < 30; i++) {
-        struct pass_extent more = {i * 60, 200000 + i, 1 + i % 3, false};
+        struct pass_extent more = {i * 60, 200000 + i, 1 + i % 3, false, false};
         pass_extend(&race->pass, 0, &more);
         pass_resume(&race->pass, PASS_READ | PASS_WRITE);
     }

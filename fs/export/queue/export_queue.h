@@ -89,6 +89,7 @@ struct export_request {
     void *buffer; // aligned, with a block around it; NULL: no data
     size_t step_bytes;
     bool is_unfilled;             // the buffer of a write
+    bool is_borrowed;             // the buffer is the front's
     struct export_errand *errand; // NULL: none is in progress
     uint64_t done;                // bytes of earlier steps
     int64_t result; // of this step: bytes, or a negative error; -ENOTCONN: nobody is to answer

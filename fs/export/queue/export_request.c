@@ -147,6 +147,8 @@ static void copy(const struct export_request *request, bool to_guest)
     uint64_t skipped = request->done;
     uint8_t *buffer = request->buffer;
     size_t left = to_guest ? (size_t)request->result : request->step_bytes;
+    if (request->is_borrowed)
+        return;
     for (unsigned i = 0; i < request->block.vector_count && left > 0; i++) {
         const struct iovec *vector = &request->block.vectors[i];
         if (skipped >= vector->iov_len) {
@@ -178,6 +180,29 @@ static int load(struct export_request *request)
     return request->queue->front != NULL ? request->queue->front->load(request) : 0;
 }
 
+// Fills `request->buffer` for the step, unless it `is_unfilled`. What a front has loaded is a
+// private copy already, and serves as that buffer. False: there is no memory.
+static bool take_buffer(struct export_request *request)
+{
+    if (!request->is_unfilled && load(request) != 0)
+        return false;
+    request->is_borrowed = request->queue->front != NULL && !request->is_unfilled &&
+                           request->step_bytes == request->block.length;
+    request->buffer = request->is_borrowed
+                          ? request->block.vectors->iov_base
+                          : io_buffers_take(request->disk->buffers, request->step_bytes);
+    if (request->buffer != NULL && request->block.kind == VIRTIO_BLOCK_WRITE &&
+        !request->is_unfilled)
+        copy(request, false);
+    return request->buffer != NULL;
+}
+
+static void give_buffer(const struct export_request *request)
+{
+    if (request->buffer != NULL && !request->is_borrowed)
+        io_buffers_give(request->disk->buffers, request->buffer, request->step_bytes);
+}
+
 static void forward_step(struct export_request *request)
 {
     struct export_disk *disk = request->queue->disk;
@@ -187,14 +212,10 @@ static void forward_step(struct export_request *request)
                            atomic_load_explicit(&disk->takes_errands, memory_order_relaxed);
     if (has_data(request)) {
         request->step_bytes = left < LANE_TRANSFER_BYTES_MAX ? left : LANE_TRANSFER_BYTES_MAX;
-        if (request->is_unfilled || load(request) == 0)
-            request->buffer = io_buffers_take(disk->buffers, request->step_bytes);
-        if (request->buffer == NULL) {
+        if (!take_buffer(request)) {
             export_request_answer(request, VIRTIO_BLK_S_IOERR, 0);
             return;
         }
-        if (request->block.kind == VIRTIO_BLOCK_WRITE && !request->is_unfilled)
-            copy(request, false);
     }
     lane_wait_set_cause(request->wait,
                         request->is_waiting ? REQUEST_FOR_SPACE : REQUEST_IN_OPERATION);
@@ -229,12 +250,10 @@ static void on_returned(struct export_post *post)
 {
     struct export_request *request =
         (struct export_request *)((char *)post - offsetof(struct export_request, to_lane));
-    struct io_buffers *buffers = request->queue->disk->buffers;
     note_returned(request->queue);
     if (request->block.kind == VIRTIO_BLOCK_READ && request->result > 0)
         copy(request, true);
-    if (request->buffer != NULL)
-        io_buffers_give(buffers, request->buffer, request->step_bytes);
+    give_buffer(request);
     if (request->result > 0)
         request->done += (uint64_t)request->result;
     if (request->result == -ENOTCONN)
@@ -499,8 +518,7 @@ static void on_first_write(struct export_transfer *transfer, long result)
     size_t length = request->block.length;
     meter_transfer(request, transfer, length, result);
     note_written(request, request->volume_offset, length);
-    if (request->buffer != NULL)
-        io_buffers_give(disk->buffers, request->buffer, length);
+    give_buffer(request);
     if (result != (long)length) {
         first_write_abandon(disk->pass, &request->first_write);
     } else if (first_write_end(disk->pass, &request->first_write, request->checksum)) {
@@ -516,12 +534,11 @@ static void on_first_write(struct export_transfer *transfer, long result)
 static bool submit_checked(struct export_request *request, const struct run *run)
 {
     size_t length = request->block.length;
-    request->buffer = load(request) == 0 ? io_buffers_take(request->disk->buffers, length) : NULL;
-    if (request->buffer == NULL)
-        return false;
     request->done = 0;
     request->step_bytes = length;
-    copy(request, false);
+    request->is_unfilled = false;
+    if (!take_buffer(request))
+        return false;
     request->checksum = crc32c(0, request->buffer, length);
     prepare(&request->transfer.iocb, request, &(struct iovec){request->buffer, length}, 1, run);
     export_lane_submit(request->queue->lane, &request->transfer);

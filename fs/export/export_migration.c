@@ -339,6 +339,7 @@ int export_migration_open(struct export *export, bool resumes, const char **why)
         result =
             export_state_map_receipts(exports->run_id, export->options.inode, &export->receipts);
     ownership->receipts = export->receipts;
+    ownership->ring = export_state_ring_of(export->receipts);
     if (result == 0 && resumes)
         result = ownership_resume(ownership, export->served.core.file);
     else if (result == 0 && export->options.is_forced)

@@ -51,6 +51,7 @@ int export_claim(struct export *export, bool resumes, const char **why)
         .after = export->options.after,
         .succeeds = export->options.succeeds,
         .receipts = export->receipts,
+        .ring = export_state_ring_of(export->receipts),
         // No fence of ours reaches other storage.
         .is_gone = export_is_foreign(&export->options) ? NULL : config->is_gone,
         .context = config->context,

@@ -18,10 +18,16 @@
 #include "fs/files/receipts.h"
 #include "fs/protocol/run_lock.h"
 
-enum { STATE_BYTES_MAX = 32768 };
+enum { STATE_BYTES_MAX = 32768, RING_ALIGNMENT = 4096 };
 
 #define STATE_SUFFIX    ".export"
 #define RECEIPTS_SUFFIX ".receipts"
+
+// The file of the receipts. That of 0.3.0 ends after the table.
+struct receipts_file {
+    struct receipts table;
+    _Alignas(RING_ALIGNMENT) struct receipt_ring ring;
+};
 
 static void path_of(const uint8_t run_id[16], uint64_t inode, const char *ending,
                     char path[RUN_PATH_BYTES])
@@ -116,9 +122,10 @@ int export_state_map_receipts(const uint8_t run_id[16], uint64_t inode, struct r
     path_of(run_id, inode, RECEIPTS_SUFFIX, path);
     CLEANUP_CLOSE int file = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     // Allocated now: where the folder is full a store into the mapping would be a SIGBUS.
-    if (file < 0 || fallocate(file, 0, 0, sizeof(**receipts)) != 0)
+    if (file < 0 || fallocate(file, 0, 0, sizeof(struct receipts_file)) != 0)
         return -errno;
-    void *mapped = mmap(NULL, sizeof(**receipts), PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    void *mapped =
+        mmap(NULL, sizeof(struct receipts_file), PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
     if (mapped == MAP_FAILED)
         return -errno;
     *receipts = mapped;
@@ -128,7 +135,12 @@ int export_state_map_receipts(const uint8_t run_id[16], uint64_t inode, struct r
 void export_state_unmap_receipts(struct receipts *receipts)
 {
     if (receipts != NULL)
-        munmap(receipts, sizeof(*receipts));
+        munmap(receipts, sizeof(struct receipts_file));
+}
+
+struct receipt_ring *export_state_ring_of(struct receipts *receipts)
+{
+    return receipts != NULL ? &((struct receipts_file *)receipts)->ring : NULL;
 }
 
 static bool take_claim(struct json_object *state, struct disk_claim *claim)

@@ -19,6 +19,8 @@ void export_state_remove(const uint8_t run_id[16], uint64_t inode);
 int export_state_map_receipts(const uint8_t run_id[16], uint64_t inode, struct receipts **receipts);
 // They stay for the next process. NULL: nothing.
 void export_state_unmap_receipts(struct receipts *receipts);
+// The ring that lies behind them; NULL for NULL.
+struct receipt_ring *export_state_ring_of(struct receipts *receipts);
 // Calls `found` for each file of the volume, which may remove it; may wait.
 void export_state_visit(const uint8_t run_id[16],
                         void (*found)(void *context, const struct export_options *options,

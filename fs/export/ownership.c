@@ -89,7 +89,8 @@ static int take_from(struct ownership *ownership, struct open_file *file,
 {
     struct claim_wish wish = {.claim = ownership->claim,
                               .resumes = is_own_claim(ownership, found),
-                              .receipts = ownership->receipts};
+                              .receipts = ownership->receipts,
+                              .ring = ownership->ring};
     wish.claim.generation = found->generation;
     int result = operation_claim_from(ownership->volume, file, &wish, found);
     if (result != 0)

@@ -31,6 +31,7 @@ struct ownership {
     struct disk_claim claim;
     bool is_owner;
     struct receipts *receipts;                        // may be NULL
+    struct receipt_ring *ring;                        // and so may theirs
     bool (*is_gone)(void *context, uint32_t node_id); // may be NULL
     void *is_gone_context;
     // Stores `claim` where this node's next worker finds it. 0 or an error.

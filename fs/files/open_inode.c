@@ -507,11 +507,14 @@ void open_inode_cut(struct open_inode *open, uint64_t size)
 void open_inode_discard(struct open_inode *open, int error)
 {
     write_offers_end(open);
+    struct receipt_counts counts = {0};
+    if (open->receipts != NULL)
+        counts = write_offers_collect_counting(open);
     write_offers_collect(open);
     pending_copies_clear(&open->copies);
     written_ranges_deinit(&open->written);
     if (open->receipts != NULL)
-        receipts_clear(open->receipts);
+        first_writes_drop_receipts(write_offers_of(open), open->receipts, counts);
     open->receipt_round++;
     open->recorded_size = open->tail_size = 0;
     open->has_size = false;

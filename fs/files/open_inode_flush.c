@@ -348,8 +348,8 @@ static int flush_all(struct open_inode *open, struct inode *inode)
 // fails has got into the map is committed, too: lanes may be shown that at any time.
 static int flush_receipts(struct open_inode *open, struct inode *inode)
 {
-    uint32_t receipt_count = write_offers_collect_counting(open);
-    bool commits = open->written.count > 0 || receipt_count > 0;
+    struct receipt_counts counts = write_offers_collect_counting(open);
+    bool commits = open->written.count > 0 || counts.in_table > 0;
     struct written_ranges hidden;
     written_ranges_copy(&hidden, &open->written);
     int flushed = flush_all(open, inode), result = 0;
@@ -357,9 +357,9 @@ static int flush_receipts(struct open_inode *open, struct inode *inode)
         result = journal_commit_ticket(open->volume->journal, open->ticket);
     if (flushed == 0 && result == 0) {
         if (SABOTAGE(receipt_dropped_uncommitted))
-            receipt_count = RECEIPTS_MAX;
+            counts.in_table = RECEIPTS_MAX;
         if (open->receipts != NULL && !SABOTAGE(receipt_never_cleared)) // the claim may have ended
-            first_writes_drop_receipts(write_offers_of(open), open->receipts, receipt_count);
+            first_writes_drop_receipts(write_offers_of(open), open->receipts, counts);
         if (commits)
             open->map_debt = (struct map_debt){0, 0};
         open->receipt_round++;

@@ -235,9 +235,27 @@ int receipts_restore(struct open_inode *open, struct inode *inode)
     return result;
 }
 
-int receipts_redeem(struct open_inode *open, struct inode *inode)
+// Notes are of unwritten blocks, and so in no order with the records of copies.
+static int restore_notes(struct open_inode *open, struct inode *inode,
+                         const struct receipt_ring *ring)
+{
+    uint64_t added_count = ring->added_count;
+    int result = added_count - ring->ended_count <= RECEIPT_NOTES_MAX ? 0 : -EPROTO;
+    for (uint64_t i = ring->ended_count; i < added_count && result == 0; i++) {
+        const struct receipt_note *note = &ring->all[i % RECEIPT_NOTES_MAX];
+        const struct receipt receipt = {.file_block = note->file_block,
+                                        .volume_block = note->volume_block,
+                                        .block_count = (uint16_t)note->block_count};
+        result = is_in_file(open, inode, &receipt) ? redeem(open, inode, &receipt) : 0;
+    }
+    return result;
+}
+
+int receipts_redeem(struct open_inode *open, struct inode *inode, const struct receipt_ring *ring)
 {
     int result = receipts_restore(open, inode);
+    if (result == 0 && ring != NULL && !SABOTAGE(route_note_forgotten))
+        result = restore_notes(open, inode, ring);
     return result != 0 ? result : open_inode_flush(open, inode);
 }
 

@@ -42,12 +42,12 @@ bool receipts_note(struct open_inode *open, const struct extent *run, const void
 // The file has grown to `open->size`. Without a record, the next worker would not know.
 void receipts_note_size(struct open_inode *open);
 
-// Makes written what `open->receipts`, those of an earlier worker, prove. LOCK_INODE is held
-// EXCLUSIVE, and the claim is that worker's. May be cut off and repeated. 0; -EPROTO: they are of
-// a later lunfsd; -ESTALE: another node has written the file that they make longer, or zeroed their
-// blocks; an error of the volume, with the receipts kept. Waits.
-int receipts_redeem(struct open_inode *open, struct inode *inode);
-// The same without the flush that ends them.
+// Makes written what `open->receipts` and `ring`, those of an earlier worker, prove. `ring` may be
+// NULL. LOCK_INODE is held EXCLUSIVE, and the claim is that worker's. May be cut off and repeated.
+// 0; -EPROTO: they are of a later lunfsd; -ESTALE: another node has written the file that they make
+// longer, or zeroed their blocks; an error of the volume, with the receipts kept. Waits.
+int receipts_redeem(struct open_inode *open, struct inode *inode, const struct receipt_ring *ring);
+// The same without a ring, and without the flush that ends them.
 int receipts_restore(struct open_inode *open, struct inode *inode);
 // After receipts_restore, for a file that had no claim to keep others away: 0 if the blocks of each
 // receipt that may have been acknowledged are written, at their place; -ESTALE if not. Waits.

@@ -43,14 +43,17 @@ static bool may_offer(const struct open_inode *open)
 static void offer_run(struct open_inode *open, const struct extent *run, uint64_t end_block)
 {
     uint64_t block = run->file_block;
+    bool needs_checksums = receipts_need_checksums(open);
+    // The array has turned its cache on. The kernel would write over blocks with a checksum.
+    if (needs_checksums && write_offers_exist(open) && !first_writes_need_checksums(existing(open)))
+        write_offers_end(open);
+    open->has_had_checksums |= needs_checksums;
     while (block < end_block) {
         uint64_t stop = end_block;
         if (!block_ranges_is_held(&open->block_ranges, block, &stop)) {
             struct pass_extent part = {block, run->volume_block + (block - run->file_block),
                                        stop - block, false, false};
-            open->has_had_checksums |= receipts_need_checksums(open);
-            first_writes_offer(write_offers_of(open), open->receipts, &part,
-                               receipts_need_checksums(open));
+            first_writes_offer(write_offers_of(open), open->receipts, &part, needs_checksums);
         }
         block = stop;
     }
@@ -83,8 +86,9 @@ void write_offers_take_back(struct open_inode *open, uint64_t first_block, uint6
 {
     if (existing(open) == NULL)
         return;
-    if (!SABOTAGE(receipt_offer_beside_core) &&
-        first_writes_withdraw(existing(open), first_block, end_block)) {
+    bool is_in_flight = !SABOTAGE(receipt_offer_beside_core) &&
+                        first_writes_withdraw(existing(open), first_block, end_block);
+    if (pass_withdraw_offers(&open->pass, first_block, end_block) || is_in_flight) {
         open_inode_begin_part_write(open);
         open_inode_end_part_write(open);
     }
@@ -93,8 +97,10 @@ void write_offers_take_back(struct open_inode *open, uint64_t first_block, uint6
 
 void write_offers_end(struct open_inode *open)
 {
-    if (existing(open) != NULL && !SABOTAGE(receipt_offer_outlives_map))
-        first_writes_withdraw_all(existing(open));
+    if (existing(open) == NULL || SABOTAGE(receipt_offer_outlives_map))
+        return;
+    first_writes_withdraw_all(existing(open));
+    pass_withdraw_all_offers(&open->pass);
 }
 
 bool write_offers_exist(const struct open_inode *open)
@@ -115,7 +121,7 @@ static void add_written(void *context, uint64_t file_block, uint64_t block_count
     written_ranges_add(&open->written, file_block, block_count);
 }
 
-uint32_t write_offers_collect_counting(struct open_inode *open)
+struct receipt_counts write_offers_collect_counting(struct open_inode *open)
 {
     return first_writes_collect(write_offers_of(open), open->receipts, add_written, open);
 }

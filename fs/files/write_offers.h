@@ -7,7 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct first_writes;
+#include "fs/lanes/first_writes.h"
+
 struct inode;
 struct open_inode;
 
@@ -32,4 +33,4 @@ bool write_offers_have_results(const struct open_inode *open);
 // Puts them there. LOCK_INODE is held, so that no flush is under way.
 void write_offers_collect(struct open_inode *open);
 // The same. Returns how many write-intent records there were at that moment.
-uint32_t write_offers_collect_counting(struct open_inode *open);
+struct receipt_counts write_offers_collect_counting(struct open_inode *open);

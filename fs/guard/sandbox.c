@@ -42,7 +42,7 @@ struct test {
     uint64_t mask, value;
 };
 
-enum { TESTS_MAX = 8 };
+enum { TESTS_MAX = 9 };
 
 #define WHOLE 0xffffffffu // arguments of type int: what stands above them is not looked at
 
@@ -56,7 +56,7 @@ struct condition {
 static const struct condition ALWAYS = {0};
 static const struct condition SAID_TO_BE_MISSING = {.is_missing = true};
 static const struct condition KNOWN_REQUESTS = {
-    .test_count = 8,
+    .test_count = 9,
     .tests = {{1, WHOLE, BLKGETSIZE64},
               {1, WHOLE, BLKSSZGET},
               {1, WHOLE, BLKDISCARD},
@@ -64,7 +64,8 @@ static const struct condition KNOWN_REQUESTS = {
               {1, WHOLE, FUSE_DEV_IOC_CLONE},
               {1, WHOLE, FIONREAD},
               {1, WHOLE, TCGETS},
-              {1, 0xfff0, DIRECT_IOCTL_TYPE << 8 | DIRECT_SESSION_COMMANDS}},
+              {1, 0xfff0, DIRECT_IOCTL_TYPE << 8 | DIRECT_SESSION_COMMANDS},
+              {1, 0xfff0, DIRECT_IOCTL_TYPE << 8 | (DIRECT_SESSION_COMMANDS + 0x10)}},
 };
 static const struct condition NOT_WRITTEN_AND_RUN = {
     .test_count = 3,

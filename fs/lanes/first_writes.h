@@ -8,6 +8,9 @@
 // A block that is done is not in the pass's map, so reads and further writes of it go to the
 // metadata thread, which collects before it looks. One mutex guards all of this and the file's
 // table of records; it is never held during I/O.
+//
+// Offers without checksums can be shared with the kernel (rule 98), whose writes are done when they
+// have a note in the ring. A block may then be written twice, which does no harm.
 #pragma once
 
 #include <stdbool.h>
@@ -15,10 +18,18 @@
 #include <sys/queue.h>
 
 struct first_writes;
+struct offer_window;
 struct pass;
 struct pass_extent;
 struct receipt;
+struct receipt_ring;
 struct receipts;
+
+// How many records there were at some moment.
+struct receipt_counts {
+    uint32_t in_table;
+    uint64_t in_ring; // ever added
+};
 
 // Belongs to the I/O thread, and stays in place from begin to end.
 struct first_write {
@@ -40,11 +51,20 @@ bool first_write_begin(struct pass *pass, uint64_t offset, uint64_t length,
 bool first_write_end(struct pass *pass, struct first_write *write, uint32_t checksum);
 void first_write_abandon(struct pass *pass, struct first_write *write);
 
+// Copies the offers of up to `*count` adjacent windows from `offset` on, for the kernel. Returns
+// the ring for its notes; NULL: it gets none.
+struct receipt_ring *first_writes_share(struct pass *pass, uint64_t offset,
+                                        struct offer_window *windows, unsigned *count);
+
 // --- the metadata thread -------------------------------------------------------------------------
 
 struct first_writes *first_writes_new(void);
 // Nothing is in flight. NULL is ignored.
 void first_writes_free(struct first_writes *writes);
+
+// The kernel has no offers. The notes that `ring` has already are never collected, but they are
+// dropped with the others. NULL: there is no ring from now on.
+void first_writes_set_ring(struct first_writes *writes, struct receipt_ring *ring);
 
 // Offers `unwritten`, except for blocks that are in flight or done. Records go to `receipts`, which
 // stays valid until first_writes_withdraw_all.
@@ -56,17 +76,20 @@ bool first_writes_withdraw(struct first_writes *writes, uint64_t first_block, ui
 // Withdraws all offers and cancels the writes in flight: no record is added after it.
 void first_writes_withdraw_all(struct first_writes *writes);
 bool first_writes_has_offers(const struct first_writes *writes);
+// As the last offer said.
+bool first_writes_need_checksums(const struct first_writes *writes);
 
 bool first_writes_has_done(const struct first_writes *writes);
-// Calls `add` for each write that is done, and forgets it. Returns how many records `receipts` had
-// at that moment, or 0 if it is NULL. `add` does not wait.
-uint32_t first_writes_collect(struct first_writes *writes, const struct receipts *receipts,
-                              void (*add)(void *context, uint64_t file_block, uint64_t block_count),
-                              void *context);
+// Calls `add` for each write that is done, and forgets it. Returns how many records there were
+// at that moment. `receipts` may be NULL. `add` does not wait.
+struct receipt_counts
+first_writes_collect(struct first_writes *writes, const struct receipts *receipts,
+                     void (*add)(void *context, uint64_t file_block, uint64_t block_count),
+                     void *context);
 
 // The functions of fs/lanes/receipt_table.h, under the mutex.
 bool first_writes_add_receipt(struct first_writes *writes, struct receipts *receipts,
                               const struct receipt *receipt);
 bool first_writes_are_due(struct first_writes *writes, const struct receipts *receipts);
 void first_writes_drop_receipts(struct first_writes *writes, struct receipts *receipts,
-                                uint32_t count);
+                                struct receipt_counts counts);

@@ -118,6 +118,21 @@ void pass_forget_holes(struct pass *pass)
         holder->forget_holes(holder);
 }
 
+bool pass_withdraw_offers(struct pass *pass, uint64_t first_block, uint64_t end_block)
+{
+    struct pass_holder *holder = holder_of(pass, PASS_WRITE);
+    return holder != NULL && !SABOTAGE(route_offer_beside_core) &&
+           holder->withdraw(holder, first_block * BLOCK_BYTES,
+                            (end_block - first_block) * BLOCK_BYTES);
+}
+
+void pass_withdraw_all_offers(struct pass *pass)
+{
+    struct pass_holder *holder = holder_of(pass, PASS_WRITE);
+    if (holder != NULL && !SABOTAGE(route_offer_outlives_map))
+        holder->withdraw_all(holder);
+}
+
 // --- the word ----------------------------------------------------------------------------------
 
 #ifdef LUNFS_SABOTAGE

@@ -42,6 +42,9 @@ struct pass_holder {
     void (*forget)(struct pass_holder *holder, uint64_t offset, uint64_t length);
     // The file's inode is changing: what was a hole may not be one any more.
     void (*forget_holes)(struct pass_holder *holder);
+    // As first_writes_withdraw and first_writes_withdraw_all, for the offers that it was given.
+    bool (*withdraw)(struct pass_holder *holder, uint64_t offset, uint64_t length);
+    void (*withdraw_all)(struct pass_holder *holder);
     // No new I/O may use any of it. pass_let_go follows when the last has ended.
     void (*recall)(struct pass_holder *holder);
     // pass_end_barrier or pass_let_go follows when the I/O that is now in flight has ended.
@@ -168,5 +171,8 @@ unsigned pass_kinds(const struct pass *pass);
 bool pass_is_held(const struct pass *pass);
 // Before each change of the inode takes effect.
 void pass_forget_holes(struct pass *pass);
+// Takes offers from the holder, after first_writes_withdraw or first_writes_withdraw_all.
+bool pass_withdraw_offers(struct pass *pass, uint64_t first_block, uint64_t end_block);
+void pass_withdraw_all_offers(struct pass *pass);
 // Asks the holder, if there is one, to let go. It may hold the pass again while kinds are allowed.
 void pass_recall(struct pass *pass);

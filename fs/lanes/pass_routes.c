@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/histogram.h"
 #include "base/sabotage.h"
+#include "fs/lanes/first_writes.h"
 #include "fs/lanes/lane.h"
 
 enum { SECTOR_BYTES = 512 };
@@ -29,6 +30,25 @@ static void on_forget_holes(struct pass_holder *holder)
     pthread_mutex_lock(&routes->mutex);
     if (routes->pass != NULL && !routes->is_recalled)
         routes->table->forget_holes(routes->table);
+    pthread_mutex_unlock(&routes->mutex);
+}
+
+static bool on_withdraw(struct pass_holder *holder, uint64_t offset, uint64_t length)
+{
+    struct pass_routes *routes = (struct pass_routes *)holder;
+    pthread_mutex_lock(&routes->mutex);
+    bool is_in_flight =
+        routes->has_had_offers && routes->table->withdraw(routes->table, offset, length);
+    pthread_mutex_unlock(&routes->mutex);
+    return is_in_flight;
+}
+
+static void on_withdraw_all(struct pass_holder *holder)
+{
+    struct pass_routes *routes = (struct pass_routes *)holder;
+    pthread_mutex_lock(&routes->mutex);
+    if (routes->has_had_offers)
+        routes->table->withdraw_all(routes->table);
     pthread_mutex_unlock(&routes->mutex);
 }
 
@@ -79,7 +99,7 @@ void pass_routes_drained(struct pass_routes *routes)
     pthread_mutex_lock(&routes->mutex);
     struct pass *pass = routes->pass;
     routes->pass = NULL;
-    routes->is_recalled = false;
+    routes->is_recalled = routes->has_had_offers = false;
     if (pass != NULL) // before the core can hold it again for a hole
         pass_let_go(pass);
     pthread_mutex_unlock(&routes->mutex);
@@ -119,7 +139,7 @@ static bool plan_route(const struct pass_routes *routes, const struct pass_exten
 }
 
 // The first route has `offset`, and begins with its extent unless that lies on several LUNs.
-static size_t plan_routes(const struct pass_routes *routes, uint64_t offset,
+static size_t plan_routes(const struct pass_routes *routes, uint64_t offset, size_t count_max,
                           struct route planned[ROUTE_BATCH_MAX])
 {
     struct pass_extent extent;
@@ -128,7 +148,7 @@ static size_t plan_routes(const struct pass_routes *routes, uint64_t offset,
     if (pass_find_from(routes->pass, offset, &extent) && plan_route(routes, &extent, 0, planned) &&
         planned->offset + planned->length > offset)
         at = planned->offset;
-    while (count < ROUTE_BATCH_MAX && pass_find_from(routes->pass, at, &extent) &&
+    while (count < count_max && pass_find_from(routes->pass, at, &extent) &&
            plan_route(routes, &extent, at, &planned[count])) {
         at = planned[count].offset + planned[count].length;
         count++;
@@ -157,28 +177,69 @@ static bool hold(struct pass_routes *routes, struct pass *pass, bool may_write)
 }
 
 // The kernel acknowledges a write by itself, so the next worker must find the extent (rule 55).
-static void add_held(struct pass_routes *routes, uint64_t offset, bool is_write, bool may_write)
+static void add_held(struct pass_routes *routes, const struct route_miss *miss)
 {
     const struct pass *pass = routes->pass;
     struct route planned[ROUTE_BATCH_MAX];
-    size_t count = plan_routes(routes, offset, planned);
-    may_write &= !atomic_load(&pass->is_unsettled);
+    size_t count = plan_routes(routes, miss->offset, miss->count_max, planned);
+    bool may_write = miss->may_write && !atomic_load(&pass->is_unsettled);
     for (size_t i = 0; i < count; i++)
         planned[i].is_writable &= may_write;
-    if (count > 0 && (may_write || !is_write))
+    if (count > 0 && (may_write || !miss->is_write))
         routes->table->add(routes->table, planned, count);
 }
 
-void pass_routes_add(struct pass_routes *routes, struct pass *pass, uint64_t offset, bool is_write,
-                     bool may_write)
+// Keeps the blocks that follow the first offered one on its LUN. False: it has none.
+static bool plan_offer(const struct pass_routes *routes, struct route_offer *offer)
+{
+    uint64_t base = offer->window.index * OFFER_WINDOW_BLOCKS, lun_offset;
+    uint64_t first = offer_window_first(&offer->window);
+    if (first == OFFER_WINDOW_BLOCKS)
+        return false;
+    uint64_t block = base + first + offer->window.distance;
+    uint64_t length = (OFFER_WINDOW_BLOCKS - first) * BLOCK_BYTES;
+    offer->descriptor =
+        lun_map_find(routes->volume->luns, block * BLOCK_BYTES, &lun_offset, &length);
+    if (offer->descriptor < 0)
+        return false;
+    offer->lun_offset = (int64_t)(lun_offset - first * BLOCK_BYTES);
+    offer_window_remove(&offer->window, base + first + length / BLOCK_BYTES, UINT64_MAX);
+    return true;
+}
+
+// The grant is held before the offers are read, so that the core finds a holder to take them from.
+static void add_offers(struct pass_routes *routes, struct pass *pass, const struct route_miss *miss)
+{
+    struct offer_window windows[ROUTE_OFFERS_MAX];
+    struct route_offer offers[ROUTE_OFFERS_MAX];
+    unsigned window_count = ROUTE_OFFERS_MAX, count = 0;
+    if (atomic_load(&pass->is_unsettled) || !hold(routes, pass, true))
+        return;
+    struct receipt_ring *ring = first_writes_share(pass, miss->offset, windows, &window_count);
+    for (unsigned i = 0; ring != NULL && i < window_count; i++) {
+        offer_window_remove(&windows[i], miss->offset / BLOCK_BYTES,
+                            howmany(miss->offset + miss->length, BLOCK_BYTES));
+        offers[count].window = windows[i];
+        count += plan_offer(routes, &offers[count]);
+    }
+    if (count == 0)
+        return;
+    routes->has_had_offers = true;
+    routes->table->offer(routes->table, ring, offers, count);
+}
+
+void pass_routes_add(struct pass_routes *routes, struct pass *pass, struct route_miss miss)
 {
     uint64_t place, run;
-    if (!lane_enter(routes->volume, pass, is_write ? PASS_WRITE : PASS_READ))
+    if (!lane_enter(routes->volume, pass, miss.is_write ? PASS_WRITE : PASS_READ))
         return;
-    may_write &= (pass_kinds(pass) & PASS_WRITE) != 0;
+    miss.may_write &= (pass_kinds(pass) & PASS_WRITE) != 0;
     pthread_mutex_lock(&routes->mutex);
-    if (pass_translate(pass, is_write, offset, &place, &run) && hold(routes, pass, may_write))
-        add_held(routes, offset, is_write, may_write);
+    bool is_mapped = pass_translate(pass, miss.is_write, miss.offset, &place, &run);
+    if (is_mapped && hold(routes, pass, miss.may_write))
+        add_held(routes, &miss);
+    else if (!is_mapped && miss.is_write && miss.may_write && miss.may_offer)
+        add_offers(routes, pass, &miss);
     pthread_mutex_unlock(&routes->mutex);
     pass_leave(pass);
 }
@@ -205,8 +266,9 @@ void pass_routes_add_hole(struct pass_routes *routes, struct pass *pass, uint64_
 
 void pass_routes_init(struct pass_routes *routes, const struct lane_volume *volume)
 {
-    *routes = (struct pass_routes){.holder = {on_forget, on_forget_holes, on_recall, on_barrier},
-                                   .volume = volume};
+    *routes = (struct pass_routes){
+        .holder = {on_forget, on_forget_holes, on_withdraw, on_withdraw_all, on_recall, on_barrier},
+        .volume = volume};
     pthread_mutex_init(&routes->mutex, NULL);
 }
 

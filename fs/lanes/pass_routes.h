@@ -11,11 +11,13 @@
 
 #include <pthread.h>
 
+#include "fs/lanes/offer_windows.h"
 #include "fs/lanes/pass.h"
 
 struct lane_volume;
+struct receipt_ring;
 
-enum { ROUTE_BATCH_MAX = 64 };
+enum { ROUTE_BATCH_MAX = 64, ROUTE_OFFERS_MAX = 16 };
 
 // In bytes.
 struct route {
@@ -23,6 +25,13 @@ struct route {
     int descriptor; // of the LUN
     bool is_writable;
     bool is_pending; // forced writes must not take it (rule 96)
+};
+
+// A window whose offered blocks all lie on one LUN (rule 98).
+struct route_offer {
+    struct offer_window window;
+    int64_t lun_offset; // that the window's first block would have
+    int descriptor;
 };
 
 // The kernel's side (fs/export/direct/direct_abi.h), or a model of it. No function waits for I/O.
@@ -33,6 +42,13 @@ struct route_table {
     // Of `hole`, the members about a LUN are unused. It may be left out.
     void (*add_hole)(struct route_table *table, const struct route *hole);
     void (*forget_holes)(struct route_table *table);
+    // It may leave any of them out. The ring is the same until all are withdrawn.
+    void (*offer)(struct route_table *table, struct receipt_ring *ring,
+                  const struct route_offer *offers, size_t count);
+    // True: a first write is still in flight there.
+    bool (*withdraw)(struct route_table *table, uint64_t offset, uint64_t length);
+    // No note is added after it, nor after a recall.
+    void (*withdraw_all)(struct route_table *table);
     // Forgets all. pass_routes_drained must follow when their last transfer has ended.
     void (*recall)(struct route_table *table);
     // pass_routes_passed or pass_routes_drained must follow when the transfers that are now in
@@ -48,6 +64,7 @@ struct pass_routes {
     pthread_mutex_t mutex;
     _Atomic(struct pass *) pass; // that is held, or NULL. Only the I/O thread lets go
     bool is_recalled, is_off;
+    bool has_had_offers;            // since the last drain
     _Atomic uint64_t reads, writes; // that took a route
     _Atomic uint64_t flushes;       // that the kernel has sent
     _Atomic uint64_t missed_count;  // reads and writes without a route, since the last with one
@@ -69,9 +86,16 @@ void pass_routes_add_hole(struct pass_routes *routes, struct pass *pass, uint64_
 
 // --- on one I/O thread ---------------------------------------------------------------------------
 
-// A request at `offset` had no route. Adds one if the grant allows it, and those that follow.
-void pass_routes_add(struct pass_routes *routes, struct pass *pass, uint64_t offset, bool is_write,
-                     bool may_write);
+struct route_miss {
+    uint64_t offset, length;
+    bool is_write;
+    bool may_write, may_offer; // what the table may be given
+    unsigned count_max;        // of routes; at most ROUTE_BATCH_MAX
+};
+
+// A request had no route. Adds one if the grant allows it, and those that follow. For a first write
+// it adds the offers from there on, without its own blocks.
+void pass_routes_add(struct pass_routes *routes, struct pass *pass, struct route_miss miss);
 // So many transfers have ended, the last at this wall-clock time. Before pass_routes_drained.
 void pass_routes_note(struct pass_routes *routes, bool is_write, uint64_t count, uint64_t wall_ns);
 // The transfers from before the barrier have ended.

@@ -60,6 +60,24 @@ void receipts_drop(struct receipts *receipts, uint32_t count)
     receipts->block_count = block_count;
 }
 
+bool receipts_announce_ring(struct receipts *receipts)
+{
+    return (atomic_load(&receipts->count) > 0 && receipts->version == RECEIPTS_VERSION) ||
+           receipts_add(receipts, &(struct receipt){.flags = RECEIPT_UNCHECKED});
+}
+
+// The version counts only while there is a record, so the last one stays, and is emptied.
+void receipts_drop_beside_ring(struct receipts *receipts, uint32_t count)
+{
+    uint32_t total = atomic_load(&receipts->count);
+    if (count >= total && total > 0) {
+        count = total - 1;
+        receipts->block_count -= receipts->all[count].block_count;
+        receipts->all[count].block_count = 0;
+    }
+    receipts_drop(receipts, count);
+}
+
 void receipts_clear(struct receipts *receipts)
 {
     atomic_store(&receipts->settled_count, 0);

@@ -10,7 +10,7 @@
 
 enum {
     // Version 1 has no flags and no empty records, and version 2 no sizes. A table states version 4
-    // only while it has a record without a checksum.
+    // only while it has a record without a checksum, or its ring may have notes.
     RECEIPTS_VERSION = 4,
     RECEIPTS_VERSION_CHECKED = 3,
     RECEIPTS_MAX = 4096,
@@ -48,6 +48,21 @@ struct receipts {
 };
 _Static_assert(sizeof(struct receipts) == 16 + 24 * RECEIPTS_MAX, "the next lunfsd reads it");
 
+enum { RECEIPT_NOTES_MAX = 1023, RECEIPT_NOTES_DUE = 768 };
+
+// A record without a checksum, of a first write by the kernel (rule 98).
+struct receipt_note {
+    uint64_t file_block, volume_block, block_count, unused;
+};
+
+// It lasts as long as its table. All zero: it is empty. Note N is `all[N % RECEIPT_NOTES_MAX]`.
+struct receipt_ring {
+    _Atomic uint64_t added_count; // by the kernel, at any time while it has offers
+    _Atomic uint64_t ended_count; // whose writes are committed
+    uint64_t unused[2];
+    struct receipt_note all[RECEIPT_NOTES_MAX];
+};
+
 // False: there is no room until the records' writes are committed.
 bool receipts_add(struct receipts *receipts, const struct receipt *receipt);
 bool receipts_are_full(const struct receipts *receipts);
@@ -55,4 +70,8 @@ bool receipts_are_full(const struct receipts *receipts);
 bool receipts_are_due(const struct receipts *receipts);
 // Removes the first `count` records, whose writes are committed. The others have RECEIPT_SETTLED.
 void receipts_drop(struct receipts *receipts, uint32_t count);
+// Makes a release that does not know the ring refuse the table. False: there is no room.
+bool receipts_announce_ring(struct receipts *receipts);
+// As receipts_drop, but the table never stops announcing its ring.
+void receipts_drop_beside_ring(struct receipts *receipts, uint32_t count);
 void receipts_clear(struct receipts *receipts);

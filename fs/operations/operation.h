@@ -20,6 +20,7 @@
 struct data_source;
 struct pass_routes;
 struct coroutine;
+struct receipt_ring;
 struct receipts;
 struct volume;
 struct open_file; // a handle: one per open(2)
@@ -227,6 +228,7 @@ struct claim_wish {
     // Those of the process that has died, and ours until operation_end_claim; NULL: first writes
     // are settled by commits.
     struct receipts *receipts;
+    struct receipt_ring *ring; // that belongs to them; NULL: the kernel does no first writes
 };
 // Makes the file this node's disk, until operation_end_claim: only `file` writes to it from now on.
 // 0 with the generation in `wish`, the claim durable. -EBUSY: `wish->claim` says who has it.

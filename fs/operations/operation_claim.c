@@ -118,6 +118,14 @@ static int refuse(struct claim_wish *wish, const struct disk_claim *found)
     return result;
 }
 
+static void use_receipts(struct open_inode *open, struct receipts *receipts,
+                         struct receipt_ring *ring)
+{
+    write_offers_end(open);
+    first_writes_set_ring(write_offers_of(open), ring);
+    open->receipts = receipts;
+}
+
 // The lock of the inode is held, and with it the owner's.
 static int take(struct open_inode *open, struct inode *inode, struct claim_wish *wish,
                 const struct disk_claim *expected)
@@ -133,9 +141,10 @@ static int take(struct open_inode *open, struct inode *inode, struct claim_wish 
     int result = is_ours ? 0 : write_claim(inode, &wish->claim);
     if (result != 0)
         return result;
-    open->receipts = wish->receipts;
+    use_receipts(open, wish->receipts, wish->ring);
     if (open->receipts != NULL)
-        result = wish->resumes ? receipts_redeem(open, inode) : open_inode_flush(open, inode);
+        result = wish->resumes ? receipts_redeem(open, inode, wish->ring)
+                               : open_inode_flush(open, inode);
     open->keeps_claim = result == 0;
     return result != 0 ? result : open_inode_publish(open, inode, 0, 0);
 }
@@ -152,7 +161,7 @@ static int take_locked(struct open_inode *open, struct claim_wish *wish,
     open_inode_drain(open);
     result = take(open, &inode, wish, expected);
     if (result != 0) // no flush may clear what was not redeemed
-        open->receipts = NULL;
+        use_receipts(open, NULL, NULL);
     live_inode_release(&inode, &set);
     return result;
 }
@@ -164,8 +173,7 @@ static void release_owner(struct open_inode *open)
     struct cluster_lock *lock = open->owner_lock;
     open->owner_lock = NULL;
     open->keeps_claim = false;
-    write_offers_end(open);
-    open->receipts = NULL;
+    use_receipts(open, NULL, NULL);
     cluster_lock_release(lock, LOCK_EXCLUSIVE);
     cluster_lock_give_back(lock); // nobody's callback would bring it
     cluster_lock_put(lock);

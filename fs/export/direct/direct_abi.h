@@ -55,7 +55,7 @@ struct direct_use {
 // Closing it removes all routes, waits for their transfers, and queues the fetched requests again.
 // Without a session, requests wait. The descriptor is readable while DIRECT_FETCH has news.
 
-enum { DIRECT_SESSION_COMMANDS = 0x10 }; // the first of 16 numbers
+enum { DIRECT_SESSION_COMMANDS = 0x10 }; // the first of 32 numbers
 
 // A transfer starts only while CLOCK_BOOTTIME is below the __u64 at `lease_address`, and the bytes
 // at all `closed_addresses` are 0. The same must hold when a read ends. All lie in one page.
@@ -73,7 +73,8 @@ enum {
     DIRECT_NO_ROUTE = 2,
     // Since 2. A write from a cache or a file system, which would lose it after an error.
     DIRECT_CACHED = 4,
-    DIRECT_OTHER_WRITER = 8, // see struct direct_settings
+    DIRECT_OTHER_WRITER = 8,   // see struct direct_settings
+    DIRECT_ROUTE_FOLLOWS = 16, // with DIRECT_NO_ROUTE: one begins within the next MiB
 };
 
 // It may stand for several adjacent requests of the device.
@@ -166,6 +167,51 @@ struct direct_other_counts {
     struct direct_count flushes, hole_reads, hole_discards;
 };
 
+// --- first writes (since 2) ----------------------------------------------------------------------
+//
+// An offer is a route for one write of each block. The kernel adds a note to a ring in the
+// session's memory before it acknowledges that write, and the disk is then not settled. Only whole
+// blocks take an offer, and only uncached writes that are not forced, on a LUN without a volatile
+// cache.
+
+enum {
+    DIRECT_BLOCK_BYTES = 4096,
+    DIRECT_WINDOW_BLOCKS = 256, // an offer lies in one aligned MiB of the disk
+    DIRECT_OFFERS_MAX = 16,
+    DIRECT_NOTES_MAX = 1023,
+    DIRECT_NOTES_DUE = 768, // when the ring has so many, one write goes to the session
+};
+
+// `lun_sector` and `place` are those that block 0 of the window would have, modulo 2^64.
+struct direct_offer {
+    __u64 window, lun_sector;
+    __u64 place; // any number. A note has it too, raised by its distance from block 0
+    __u64 blocks[DIRECT_WINDOW_BLOCKS / 64];
+    __s32 descriptor; // of the LUN, as for a route
+    __u32 unused;
+};
+
+struct direct_note {
+    __u64 block, place, block_count, unused;
+};
+
+// It begins at a page. Note number N is `each[N % DIRECT_NOTES_MAX]`.
+struct direct_notes {
+    __u64 added_count; // raised by the kernel when a note is complete
+    __u64 ended_count; // raised by the session
+    __u64 unused[2];
+    struct direct_note each[DIRECT_NOTES_MAX];
+};
+
+// They replace what their windows had. The ring stays the first one's until all are withdrawn.
+struct direct_offers {
+    __u64 notes_address;
+    __u32 count, unused;
+    struct direct_offer each[DIRECT_OFFERS_MAX];
+};
+
+// --- commands of a session -----------------------------------------------------------------------
+
 // EBUSY: the device has a session.
 #define DIRECT_ATTACH         _IOW(DIRECT_IOCTL_TYPE, 0x10, struct direct_attachment)
 #define DIRECT_FETCH          _IOR(DIRECT_IOCTL_TYPE, 0x11, struct direct_news)
@@ -192,3 +238,8 @@ struct direct_other_counts {
 // there. The LUN's members are ignored. A recall removes holes too, but DIRECT_FORGET does not.
 #define DIRECT_ADD_HOLE       _IOW(DIRECT_IOCTL_TYPE, 0x1e, struct direct_route)
 #define DIRECT_FORGET_HOLES   _IO(DIRECT_IOCTL_TYPE, 0x1f)
+#define DIRECT_OFFER          _IOW(DIRECT_IOCTL_TYPE, 0x20, struct direct_offers)
+// Returns 1 if a first write is still in flight there, and otherwise 0.
+#define DIRECT_WITHDRAW       _IOW(DIRECT_IOCTL_TYPE, 0x21, struct direct_range)
+// No note is added after it: the writes in flight go to the session. A recall does the same.
+#define DIRECT_WITHDRAW_ALL   _IO(DIRECT_IOCTL_TYPE, 0x22)

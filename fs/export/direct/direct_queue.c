@@ -5,26 +5,39 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/block/block_device.h"
 #include "base/check.h"
 #include "base/memory.h"
 #include "fs/export/blockdev/blockdev_queue.h"
 #include "fs/export/blockdev/blockdev_transport.h"
 #include "fs/export/direct/direct_abi.h"
 #include "fs/lanes/pass_routes.h"
+#include "fs/lanes/receipt_table.h"
 #include "fs/volume/gate.h"
 
 static_assert((int)DIRECT_TAGS == (int)BLOCKDEV_QUEUE_DEPTH, "a slot for each tag");
 static_assert((int)DIRECT_BATCH_MAX == (int)ROUTE_BATCH_MAX, "one command for a batch");
 static_assert((int)DIRECT_BOUNDS == (int)HISTOGRAM_BOUNDS, "the kernel fills our histograms");
 static_assert((int)DIRECT_LUNS_MAX >= (int)LUN_COUNT_MAX, "routes reach all LUNs");
+static_assert((int)DIRECT_OFFERS_MAX == (int)ROUTE_OFFERS_MAX &&
+                  (int)DIRECT_WINDOW_BLOCKS == (int)OFFER_WINDOW_BLOCKS &&
+                  (int)DIRECT_BLOCK_BYTES == (int)BLOCK_BYTES,
+              "the kernel takes our windows");
+static_assert(sizeof(struct direct_notes) == sizeof(struct receipt_ring) &&
+                  offsetof(struct direct_notes, each) == offsetof(struct receipt_ring, all) &&
+                  (int)DIRECT_NOTES_DUE == (int)RECEIPT_NOTES_DUE,
+              "the kernel fills our ring");
 
 // How old the counters and the file's times can be. An idle disk has no timer.
 enum { COLLECT_NS = 500 * 1000 * 1000, SECTOR = BLOCKDEV_SECTOR_BYTES };
 // Less is copied, which takes fewer calls.
 enum { SEND_BYTES_MIN = 32 << 10 };
+// Planned for a gap between routes. The kernel stops at the first one that it has.
+enum { GAP_ROUTES = 4 };
 
 struct direct_queue {
     struct blockdev_queue common; // first
@@ -81,6 +94,35 @@ static void add_hole(struct route_table *table, const struct route *hole)
 static void forget_holes(struct route_table *table)
 {
     CHECK(ioctl(QUEUE_OF(table, table)->session, DIRECT_FORGET_HOLES) == 0);
+}
+
+static void add_offers(struct route_table *table, struct receipt_ring *ring,
+                       const struct route_offer *offers, size_t count)
+{
+    struct direct_offers batch = {.notes_address = (uintptr_t)ring, .count = (uint32_t)count};
+    for (size_t i = 0; i < count; i++) {
+        const struct offer_window *window = &offers[i].window;
+        batch.each[i] =
+            (struct direct_offer){.window = window->index,
+                                  .lun_sector = (uint64_t)(offers[i].lun_offset / SECTOR),
+                                  .place = window->index * OFFER_WINDOW_BLOCKS + window->distance,
+                                  .descriptor = offers[i].descriptor};
+        memcpy(batch.each[i].blocks, window->offered, sizeof(window->offered));
+    }
+    ioctl(QUEUE_OF(table, table)->session, DIRECT_OFFER, &batch); // if it fails, we serve them
+}
+
+static bool withdraw_offers(struct route_table *table, uint64_t offset, uint64_t length)
+{
+    const struct direct_range range = {offset / SECTOR, length / SECTOR};
+    int result = ioctl(QUEUE_OF(table, table)->session, DIRECT_WITHDRAW, &range);
+    CHECK(result >= 0);
+    return result > 0;
+}
+
+static void withdraw_all_offers(struct route_table *table)
+{
+    CHECK(ioctl(QUEUE_OF(table, table)->session, DIRECT_WITHDRAW_ALL) == 0);
 }
 
 static void recall_routes(struct route_table *table)
@@ -247,9 +289,15 @@ static void receive(struct direct_queue *queue, const struct direct_request *req
         .routes = may_route && queue->is_recent && (unmaps || (is_read && has_no_route))
                       ? queue->routes
                       : NULL};
+    const struct route_miss miss = {
+        .offset = block.offset,
+        .length = block.length,
+        .is_write = is_write,
+        .may_write = common->is_open && !disk->block.is_read_only,
+        .may_offer = queue->is_recent && origin.sender == EXPORT_SENDER_PROGRAM,
+        .count_max = (request->flags & DIRECT_ROUTE_FOLLOWS) != 0 ? GAP_ROUTES : ROUTE_BATCH_MAX};
     if (has_no_route && may_route)
-        pass_routes_add(queue->routes, disk->pass, block.offset, is_write,
-                        common->is_open && !disk->block.is_read_only);
+        pass_routes_add(queue->routes, disk->pass, miss);
     if ((is_read || is_write) && !queue->is_active)
         counter_add(&queue->routes->missed_count, 1);
     CHECK(request->tag < BLOCKDEV_QUEUE_DEPTH);
@@ -381,8 +429,9 @@ int direct_queue_start(const struct blockdev_queue_config *config, struct blockd
     if (session < 0)
         return session;
     struct direct_queue *queue = memory_new(sizeof(*queue));
-    queue->table = (struct route_table){add_routes,   forget_routes, add_hole,
-                                        forget_holes, recall_routes, set_barrier};
+    queue->table = (struct route_table){add_routes,          forget_routes, add_hole,
+                                        forget_holes,        add_offers,    withdraw_offers,
+                                        withdraw_all_offers, recall_routes, set_barrier};
     queue->news.serve = serve_news;
     queue->collector.serve = serve_collector;
     queue->routes = config->routes;

@@ -51,6 +51,7 @@ struct guest {
     struct open_file *disk;
     struct disk_claim claim;
     struct receipts receipts;
+    struct receipt_ring ring;
     struct sector sectors[ZONES][ZONE_SECTORS];
     uint64_t number;
     unsigned next_queue, working;
@@ -97,7 +98,7 @@ static bool write_first(struct guest *guest, struct pass *pass, const struct req
     struct first_write write;
     if (!first_write_begin(pass, request->offset, request->bytes, &write))
         return false;
-    if (request->overwrites)
+    if (request->overwrites && (write.needs_checksum || !guest->is_direct))
         snprintf(guest->failure, GUEST_LIVES_FAILURE_BYTES, "a written block was offered");
     if (write_lun(guest, write.volume_block * BLOCK_BYTES, request))
         return first_write_end(pass, &write, crc32c(0, request->buffer, request->bytes));
@@ -479,7 +480,8 @@ static void make_disk(void *argument)
 static void resume(void *argument)
 {
     struct guest *guest = argument;
-    struct claim_wish wish = {.claim = guest->claim, .resumes = true, .receipts = &guest->receipts};
+    struct claim_wish wish = {
+        .claim = guest->claim, .resumes = true, .receipts = &guest->receipts, .ring = &guest->ring};
     guest->is_served =
         operation_open(guest->node.volume, guest->inode, O_RDONLY, &guest->disk) == 0 &&
         operation_claim(guest->node.volume, guest->disk, &wish) == 0;
@@ -623,8 +625,13 @@ static void live(struct guest *guest, struct sim_disk *lun, unsigned lives_left)
     guest->has_lost_cache = loses_host || (lives_left == 1 && guest->node.path->has_volatile_cache);
     guest->node.spares_disk = lives_left != 1;
     ring2_crash(&guest->node, let_go, guest);
-    if (loses_host)
+    if (guest->ring.added_count != guest->ring.ended_count &&
+        (guest->receipts.count == 0 || guest->receipts.version != RECEIPTS_VERSION))
+        snprintf(guest->failure, GUEST_LIVES_FAILURE_BYTES, "0.3.0 would overlook the notes");
+    if (loses_host) {
         memset(&guest->receipts, 0, sizeof(guest->receipts));
+        memset(&guest->ring, 0, sizeof(guest->ring));
+    }
 }
 
 bool guest_lives_run(uint64_t seed, char failure[GUEST_LIVES_FAILURE_BYTES])

@@ -50,6 +50,48 @@ static void forget_holes(struct route_table *table)
         kernel->blocks[block].is_hole = kernel->blocks[block].is_writable_hole = false;
 }
 
+static void offer(struct route_table *table, struct receipt_ring *ring,
+                  const struct route_offer *offers, size_t count)
+{
+    struct kernel_routes *kernel = (struct kernel_routes *)table;
+    CHECK(!kernel->is_recalled && !kernel->is_old);
+    kernel->ring = ring;
+    kernel->has_lun = true;
+    for (const struct route_offer *each = offers; each < offers + count; each++) {
+        uint64_t base = each->window.index * OFFER_WINDOW_BLOCKS;
+        CHECK((uint64_t)each->lun_offset == (base + each->window.distance) * BLOCK_BYTES);
+        for (unsigned i = 0; i < OFFER_WINDOW_BLOCKS; i++) {
+            bool is_offered = (each->window.offered[i / 64] >> i % 64 & 1) != 0;
+            kernel->blocks[base + i].offered_place =
+                is_offered ? base + i + each->window.distance : 0;
+        }
+    }
+}
+
+static bool withdraw(struct route_table *table, uint64_t offset, uint64_t length)
+{
+    struct kernel_routes *kernel = (struct kernel_routes *)table;
+    uint64_t first = offset / BLOCK_BYTES, end = (offset + length) / BLOCK_BYTES;
+    const struct kernel_write *write;
+    bool is_in_flight = false;
+    for (uint64_t block = first; block < end && block < KERNEL_ROUTES_BLOCKS; block++)
+        kernel->blocks[block].offered_place = 0;
+    LIST_FOREACH (write, &kernel->writes, link)
+        is_in_flight |= write->note.file_block < end &&
+                        first < write->note.file_block + write->note.block_count;
+    return is_in_flight;
+}
+
+static void withdraw_all(struct route_table *table)
+{
+    struct kernel_routes *kernel = (struct kernel_routes *)table;
+    struct kernel_write *write;
+    withdraw(table, 0, (uint64_t)KERNEL_ROUTES_BLOCKS * BLOCK_BYTES);
+    kernel->ring = NULL;
+    LIST_FOREACH (write, &kernel->writes, link)
+        write->is_cancelled = true;
+}
+
 static void report_drain(void *argument)
 {
     struct kernel_routes *kernel = argument;
@@ -67,6 +109,7 @@ static void report_drain(void *argument)
 static void recall(struct route_table *table)
 {
     struct kernel_routes *kernel = (struct kernel_routes *)table;
+    withdraw_all(table);
     memset(kernel->blocks, 0, sizeof(kernel->blocks));
     kernel->is_recalled = true;
     kernel->is_settled = false;
@@ -97,6 +140,31 @@ static uint64_t find(const struct kernel_routes *kernel, bool is_write, uint64_t
             return 0;
     }
     return place != 0 ? place + offset % BLOCK_BYTES : 0;
+}
+
+// A note of no blocks unless the whole range has one offer. No test fills the ring.
+static struct receipt_note find_offer(const struct kernel_routes *kernel, uint64_t offset,
+                                      size_t bytes)
+{
+    uint64_t first = offset / BLOCK_BYTES, place = kernel->blocks[first].offered_place;
+    bool is_offered = place != 0 && (offset | bytes) % BLOCK_BYTES == 0;
+    for (uint64_t i = 0; is_offered && i < bytes / BLOCK_BYTES; i++)
+        is_offered = kernel->blocks[first + i].offered_place == place + i;
+    return is_offered ? (struct receipt_note){first, place, bytes / BLOCK_BYTES, 0}
+                      : (struct receipt_note){0};
+}
+
+static void add_note(struct kernel_routes *kernel, const struct receipt_note *note)
+{
+    struct receipt_ring *ring = kernel->ring;
+    CHECK(ring->added_count - ring->ended_count < RECEIPT_NOTES_MAX);
+    withdraw(&kernel->table, note->file_block * BLOCK_BYTES, note->block_count * BLOCK_BYTES);
+    ring->all[ring->added_count % RECEIPT_NOTES_MAX] = *note;
+    ring->added_count++;
+    if (SABOTAGE(route_note_leaves_settled))
+        return;
+    kernel->is_settled = false;
+    kernel->change_count++;
 }
 
 static bool is_hole(const struct kernel_routes *kernel, bool is_write, uint64_t offset,
@@ -133,11 +201,17 @@ bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, boo
         memset(buffer, 0, bytes);
         return true;
     }
+    struct kernel_write write = {.number = kernel->write_count};
+    if (place == 0 && is_write) {
+        write.note = find_offer(kernel, offset, bytes);
+        place = write.note.volume_block * BLOCK_BYTES;
+    }
     if (place == 0) {
-        pass_routes_add(&kernel->routes, pass, offset, is_write, true);
+        pass_routes_add(
+            &kernel->routes, pass,
+            (struct route_miss){offset, bytes, is_write, true, !kernel->is_old, ROUTE_BATCH_MAX});
         return false;
     }
-    struct kernel_write write = {.number = kernel->write_count};
     unsigned epoch = kernel->epoch;
     kernel->transfer_count++;
     if (is_write)
@@ -148,8 +222,12 @@ bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, boo
                           : block_device_read(kernel->lun, kernel->scheduler, place, buffer, bytes);
     if (is_write)
         LIST_REMOVE(&write, link);
+    bool is_first = write.note.block_count > 0;
+    bool is_done = result == 0 && !(is_first && write.is_cancelled);
+    if (is_done && is_first)
+        add_note(kernel, &write.note);
     leave(kernel, epoch);
-    return result == 0;
+    return is_done;
 }
 
 bool kernel_routes_unmap(const struct kernel_routes *kernel, uint64_t offset, size_t bytes)
@@ -196,11 +274,11 @@ bool kernel_routes_has_write_before(const struct kernel_routes *kernel, uint64_t
 void kernel_routes_start(struct kernel_routes *kernel, struct block_device *lun,
                          struct scheduler *scheduler, struct environment *environment)
 {
-    *kernel =
-        (struct kernel_routes){.table = {add, forget, add_hole, forget_holes, recall, barrier},
-                               .lun = lun,
-                               .scheduler = scheduler,
-                               .environment = environment};
+    *kernel = (struct kernel_routes){.table = {add, forget, add_hole, forget_holes, offer, withdraw,
+                                               withdraw_all, recall, barrier},
+                                     .lun = lun,
+                                     .scheduler = scheduler,
+                                     .environment = environment};
     gate_init(&kernel->gate);
     atomic_store(&kernel->gate.state, GATE_RUNNING);
     atomic_store(&kernel->gate.lease_until_ns, UINT64_MAX);

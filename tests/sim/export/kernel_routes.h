@@ -8,6 +8,7 @@
 #include "base/block/lun_map.h"
 #include "fs/lanes/lane.h"
 #include "fs/lanes/pass_routes.h"
+#include "fs/lanes/receipt_table.h"
 #include "fs/volume/gate.h"
 
 struct block_device;
@@ -19,6 +20,8 @@ enum { KERNEL_ROUTES_BLOCKS = 4096 };
 struct kernel_write {
     LIST_ENTRY(kernel_write) link;
     uint64_t number;
+    struct receipt_note note; // no blocks: it has a route
+    bool is_cancelled;
 };
 
 struct kernel_routes {
@@ -35,11 +38,13 @@ struct kernel_routes {
         uint64_t lun_offset; // 0: no route
         bool is_writable, is_pending;
         bool is_hole, is_writable_hole;
+        uint64_t offered_place; // 0: no offer
     } blocks[KERNEL_ROUTES_BLOCKS];
+    struct receipt_ring *ring; // NULL: there are no offers
     unsigned transfer_count;
     LIST_HEAD(, kernel_write) writes; // in flight
     bool is_recalled;
-    bool is_old; // it has no barriers and no holes, and sends no flush
+    bool is_old; // it has no barriers, holes or offers, and sends no flush
     bool has_barrier;
     bool has_lun, is_settled; // as in the module, and so are the next two
     uint64_t change_count;

@@ -160,10 +160,21 @@ static int add_hole(struct disk *disk, const void __user *argument)
     return result == -EEXIST ? 0 : result;
 }
 
+static int end_range(struct disk *disk, unsigned command, const void __user *argument)
+{
+    struct direct_range range;
+    if (copy_from_user(&range, argument, sizeof(range)) != 0)
+        return -EFAULT;
+    sector_t end = range.sector + min(range.sectors, ~range.sector);
+    if (command == DIRECT_WITHDRAW)
+        return offers_withdraw(disk, range.sector, end);
+    routes_forget(disk, range.sector, end);
+    return 0;
+}
+
 static int obey_session(struct disk *disk, unsigned command, void __user *argument)
 {
     struct direct_answer answer;
-    struct direct_range range;
     struct direct_settings settings;
     switch (command) {
     case DIRECT_FETCH:
@@ -176,9 +187,12 @@ static int obey_session(struct disk *disk, unsigned command, void __user *argume
     case DIRECT_ROUTE:
         return add_routes(disk, argument);
     case DIRECT_FORGET:
-        if (copy_from_user(&range, argument, sizeof(range)) != 0)
-            return -EFAULT;
-        routes_forget(disk, range.sector, range.sector + min(range.sectors, ~range.sector));
+    case DIRECT_WITHDRAW:
+        return end_range(disk, command, argument);
+    case DIRECT_OFFER:
+        return READ_ONCE(disk->is_removed) ? -ENODEV : offers_add(disk, argument);
+    case DIRECT_WITHDRAW_ALL:
+        offers_withdraw_all(disk);
         return 0;
     case DIRECT_RECALL:
         routes_recall(disk);

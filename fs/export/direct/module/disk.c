@@ -162,7 +162,9 @@ static int add(struct direct_device *device)
     mutex_init(&disk->session_mutex);
     rwlock_init(&disk->routes_lock);
     spin_lock_init(&disk->waiting_lock);
+    spin_lock_init(&disk->offers_lock);
     INIT_LIST_HEAD(&disk->sent);
+    INIT_LIST_HEAD(&disk->first_writes);
     disk->label = device->label;
     disk->is_read_only = (device->flags & DIRECT_READ_ONLY) != 0;
     result = transfers_init(disk);

@@ -2,7 +2,7 @@
 // A block device whose requests go straight to a LUN where lunfsd has given it a route, and to
 // lunfsd in every other case (rule 64). It knows nothing of the file system.
 //
-//   bio ─► a route, aligned, lease valid? ─► a clone to the LUN ─► done
+//   bio ─► a route or an offer, lease valid? ─► a clone to the LUN ─► done
 //                   │ no                           │ any error
 //                   └────────► waiting ◄───────────┘
 //                                 └─ fetched by the session ─► answered
@@ -45,6 +45,7 @@ struct fetched {
     struct bio_list bios;   // empty: the tag is free
     unsigned long began_at; // for the disk's statistics
     u64 change_count;       // of a flush: that of the disk when it began, if none was in progress
+    u64 note_count;         // and that
     unsigned send_count;    // not reaped yet
 };
 
@@ -92,6 +93,11 @@ struct disk {
     bool is_recalled, is_active, has_barrier;
     bool is_settled; // a flush of `luns` makes all completed writes durable
 
+    spinlock_t offers_lock; // inside routes_lock. Also taken when a transfer ends, in any context
+    struct offers *offers;  // NULL: none. Changed under the session's mutex too
+    struct list_head first_writes; // in flight
+    u64 note_count;
+
     spinlock_t waiting_lock; // also taken when a transfer ends, in any context
     struct bio_list waiting[WAITING_KINDS];
     struct bio_list deferred; // for `resubmit`, which may wait
@@ -123,6 +129,15 @@ static inline bool route_admits(const struct route *route, const struct bio *bio
                              (bio->bi_opf & REQ_FUA ? route->takes_forced : route->is_writable));
 }
 
+// Under routes_lock. Returns the transfer's epoch.
+static inline bool count_in(struct disk *disk)
+{
+    atomic_inc(&disk->transfer_counts[disk->epoch]);
+    smp_mb__after_atomic(); // whoever closes the gate and then finds no transfer is seen by this
+                            // one
+    return disk->epoch;
+}
+
 static inline unsigned alignment_mask_of(struct block_device *device)
 {
     return (bdev_logical_block_size(device) - 1) | bdev_dma_alignment(device);
@@ -143,6 +158,10 @@ void disk_put(struct disk *disk);
 
 // Under routes_lock or the session's mutex.
 const struct route *route_find(const struct route_set *set, sector_t sector);
+// The first one that ends after `sector`.
+const struct route *route_find_from(const struct route_set *set, sector_t sector);
+// The index of that LUN in `disk->luns`, to which it is added if need be; or -errno.
+int route_open_lun(struct disk *disk, int descriptor);
 // -EEXIST: it is there already.
 int route_add(struct disk *disk, const struct direct_route *wanted);
 int route_add_hole(struct disk *disk, const struct direct_route *wanted);
@@ -155,6 +174,21 @@ bool routes_are_drained(const struct disk *disk);
 int routes_set_barrier(struct disk *disk);
 bool routes_have_passed(const struct disk *disk);
 void routes_release(struct disk *disk);
+
+// --- offers.c ------------------------------------------------------------------------------------
+
+// Under the session's mutex.
+int offers_add(struct disk *disk, const struct direct_offers __user *wanted);
+bool offers_withdraw(struct disk *disk, sector_t sector, sector_t end);
+void offers_withdraw_all(struct disk *disk);
+// NULL: the bio has no offer. Otherwise the caller is counted in `*epoch`, `route` is for the front
+// of the bio, and first_write_end must follow.
+struct first_write *first_write_begin(struct disk *disk, const struct bio *bio, struct route *route,
+                                      bool *epoch);
+// Any context. True: it has a note, and may be acknowledged.
+bool first_write_end(struct disk *disk, struct first_write *write, bool is_written);
+// The disk is settled from now on, unless a note has been added since it had `note_count`.
+void offers_settle(struct disk *disk, u64 note_count);
 
 // --- transfers.c ---------------------------------------------------------------------------------
 

@@ -151,6 +151,14 @@ static bool pop_adjacent(struct disk *disk, struct bio_list *bios)
     return has_bio;
 }
 
+static bool does_route_follow(const struct disk *disk, const struct bio *bio)
+{
+    const struct route *next = route_find_from(&disk->routes, bio_end_sector(bio));
+    if (next != NULL && next->sector <= bio->bi_iter.bi_sector) // the one that does not admit it
+        next = route_find_from(&disk->routes, next->end);
+    return next != NULL && next->sector < bio_end_sector(bio) + DIRECT_REQUEST_SECTORS_MAX;
+}
+
 static struct direct_request describe(const struct disk *disk, unsigned tag)
 {
     const struct bio_list *bios = &disk->fetched[tag].bios;
@@ -164,7 +172,8 @@ static struct direct_request describe(const struct disk *disk, unsigned tag)
     if (request.operation == DIRECT_ZERO && (bio->bi_opf & REQ_NOUNMAP))
         request.flags |= DIRECT_NO_UNMAP;
     if (has_data(request.operation) && !route_admits(route, bio))
-        request.flags |= DIRECT_NO_ROUTE;
+        request.flags |=
+            DIRECT_NO_ROUTE | (does_route_follow(disk, bio) ? DIRECT_ROUTE_FOLLOWS : 0);
     if (!is_uncached(bio))
         request.flags |= DIRECT_CACHED;
     if (bio->bi_opf & REQ_OTHER_WRITER)
@@ -179,13 +188,15 @@ static void begin_request(struct disk *disk, unsigned tag)
     struct bio *bio;
     set_bit(tag, disk->tags);
     WRITE_ONCE(disk->cached_count, disk->cached_count + is_cached_write(request->bios.head));
-    bio_list_for_each(bio, &request->bios) request->began_at = bio_start_io_acct(bio);
+    bio_list_for_each (bio, &request->bios)
+        request->began_at = bio_start_io_acct(bio);
     if (is_change(request->bios.head)) {
         WRITE_ONCE(disk->is_settled, false);
         disk->changes_in_progress++;
         disk->change_count++;
     }
     request->change_count = disk->changes_in_progress == 0 ? disk->change_count : U64_MAX;
+    request->note_count = READ_ONCE(disk->note_count);
 }
 
 static u32 take_events(struct disk *disk)
@@ -262,8 +273,7 @@ int request_copy(struct disk *disk, const struct direct_answer *answer)
     if (!access_ok(address, bytes))
         return -EFAULT;
     iov_iter_ubuf(&buffer, bio_op(bio) == REQ_OP_READ ? WRITE : READ, address, bytes);
-    bio_list_for_each(bio, &request->bios)
-    {
+    bio_list_for_each (bio, &request->bios) {
         if (!copy_bio(bio, &buffer))
             return -EFAULT;
     }
@@ -278,7 +288,8 @@ static struct bio_list end_request(struct disk *disk, struct fetched *request)
     clear_bit(request - disk->fetched, disk->tags);
     disk->changes_in_progress -= is_change(bios.head);
     WRITE_ONCE(disk->cached_count, disk->cached_count - is_cached_write(bios.head));
-    bio_list_for_each(bio, &bios) bio_end_io_acct(bio, request->began_at);
+    bio_list_for_each (bio, &bios)
+        bio_end_io_acct(bio, request->began_at);
     return bios;
 }
 
@@ -302,7 +313,7 @@ static void note_flushed(struct disk *disk, const struct fetched *request)
 {
     if (disk->sends_flushes && request->change_count == disk->change_count && !disk->is_recalled &&
         disk->lun_count > 0)
-        WRITE_ONCE(disk->is_settled, true);
+        offers_settle(disk, request->note_count);
 }
 
 int request_answer(struct disk *disk, const struct direct_answer *answer)

@@ -35,6 +35,11 @@ static struct route *find_from(const struct route_set *set, sector_t sector)
     return found;
 }
 
+const struct route *route_find_from(const struct route_set *set, sector_t sector)
+{
+    return find_from(set, sector);
+}
+
 const struct route *route_find(const struct route_set *set, sector_t sector)
 {
     const struct route *route = find_from(set, sector);
@@ -151,6 +156,7 @@ void routes_recall(struct disk *disk)
     write_lock(&disk->routes_lock);
     WRITE_ONCE(disk->is_settled, false);
     write_unlock(&disk->routes_lock);
+    offers_withdraw_all(disk);
     forget_all(disk, &disk->routes);
     forget_all(disk, &disk->holes);
     WRITE_ONCE(disk->is_recalled, true);
@@ -287,16 +293,22 @@ static int insert(struct disk *disk, struct route_set *set, const struct direct_
     return 0;
 }
 
+int route_open_lun(struct disk *disk, int descriptor)
+{
+    struct file *file = fget(descriptor);
+    if (file == NULL)
+        return -EBADF;
+    int lun = find_lun(disk, file, descriptor);
+    fput(file);
+    return lun;
+}
+
 int route_add(struct disk *disk, const struct direct_route *wanted)
 {
     int result = check_wanted(disk, wanted);
     if (result != 0)
         return result;
-    struct file *file = fget(wanted->descriptor);
-    if (file == NULL)
-        return -EBADF;
-    int lun = find_lun(disk, file, wanted->descriptor);
-    fput(file);
+    int lun = route_open_lun(disk, wanted->descriptor);
     return lun < 0 ? lun : insert(disk, &disk->routes, wanted, (u8)lun, wanted->lun_sector);
 }
 

@@ -12,6 +12,7 @@ struct transfer {
     struct disk *disk;
     struct direct_count __percpu *counts;
     struct bio *original;
+    struct first_write *first_write; // NULL: it has a route
     bool epoch;
     u64 began_ns;
     unsigned long began_at; // for the disk's statistics
@@ -95,15 +96,6 @@ static bool is_gate_open(const struct disk *disk, u64 now_ns)
     return now_ns < READ_ONCE(*disk->lease_ns);
 }
 
-// Under routes_lock.
-static bool count_in(struct disk *disk)
-{
-    atomic_inc(&disk->transfer_counts[disk->epoch]);
-    smp_mb__after_atomic(); // whoever closes the gate and then finds no transfer is seen by this
-                            // one
-    return disk->epoch;
-}
-
 // True: the caller is counted in `*epoch`, and `found` is a copy of the route.
 static bool enter(struct disk *disk, const struct route_set *set, const struct bio *bio,
                   struct route *found, bool *epoch)
@@ -152,6 +144,8 @@ static void on_transferred(struct bio *clone)
     bool must_wait = clone->bi_status == BLK_STS_AGAIN && (bio->bi_opf & REQ_NOWAIT);
     bool is_done = clone->bi_status == BLK_STS_OK &&
                    (bio_op(bio) == REQ_OP_WRITE || is_gate_open(disk, now_ns));
+    if (transfer->first_write != NULL)
+        is_done = first_write_end(disk, transfer->first_write, is_done);
     if (is_done)
         count_transfer(disk, transfer->counts,
                        bio->bi_opf & REQ_PREFLUSH ? 0 : bio->bi_iter.bi_size, transfer->began_ns,
@@ -194,6 +188,7 @@ static bool begin(struct disk *disk, struct bio *bio, struct bio *clone,
     transfer->disk = disk;
     transfer->counts = counts;
     transfer->original = bio;
+    transfer->first_write = NULL;
     transfer->epoch = epoch;
     transfer->began_ns = ktime_get_boottime_ns();
     if (!is_gate_open(disk, transfer->began_ns)) {
@@ -204,7 +199,8 @@ static bool begin(struct disk *disk, struct bio *bio, struct bio *clone,
     return true;
 }
 
-static enum outcome send(struct disk *disk, struct bio *bio, const struct route *route, bool epoch)
+static enum outcome send(struct disk *disk, struct bio *bio, const struct route *route,
+                         struct first_write *first_write, bool epoch)
 {
     struct lun *lun = disk->luns[route->lun];
     if (!transfer_is_aligned(bio, lun->alignment_mask))
@@ -218,6 +214,7 @@ static enum outcome send(struct disk *disk, struct bio *bio, const struct route 
     clone->bi_iter.bi_sector = route->lun_sector + (bio->bi_iter.bi_sector - route->sector);
     if (!begin(disk, bio, clone, lun->counts + (bio_op(bio) == REQ_OP_WRITE), epoch))
         return OUTCOME_FOR_DAEMON;
+    container_of(clone, struct transfer, clone)->first_write = first_write;
     submit_bio_noacct(clone);
     return OUTCOME_TAKEN;
 }
@@ -325,24 +322,32 @@ static bool may_take_route(const struct disk *disk, const struct bio *bio)
 static void submit_data(struct disk *disk, struct bio *bio)
 {
     sector_t sectors = DIRECT_REQUEST_SECTORS_MAX;
+    struct first_write *first_write = NULL;
     struct route route;
     bool epoch = false;
-    bool has_route = may_take_route(disk, bio) && enter(disk, &disk->routes, bio, &route, &epoch);
+    bool has_route = may_take_route(disk, bio) &&
+                     (enter(disk, &disk->routes, bio, &route, &epoch) ||
+                      (first_write = first_write_begin(disk, bio, &route, &epoch)) != NULL);
     bool is_hole =
         !has_route && bio_op(bio) == REQ_OP_READ && enter(disk, &disk->holes, bio, &route, &epoch);
     if (has_route || is_hole)
         sectors = min(sectors, route.end - bio->bi_iter.bi_sector);
     struct bio *front = take_front(disk, bio, sectors);
-    if (front == NULL && (has_route || is_hole))
+    enum outcome outcome = OUTCOME_FOR_DAEMON;
+    if (front != NULL && has_route)
+        outcome = send(disk, front, &route, first_write, epoch);
+    else if (front != NULL && is_hole)
+        outcome = answer(disk, front, OTHER_HOLE_READS, epoch);
+    if (outcome == OUTCOME_TAKEN)
+        return;
+    if (first_write != NULL)
+        first_write_end(disk, first_write, false);
+    if (has_route || is_hole)
         leave(disk, epoch);
-    if (front == NULL && (bio->bi_opf & REQ_NOWAIT))
-        transfer_defer(disk, bio);
+    if (outcome == OUTCOME_MUST_WAIT || (front == NULL && (bio->bi_opf & REQ_NOWAIT)))
+        transfer_defer(disk, front != NULL ? front : bio);
     else if (front == NULL)
         bio_io_error(bio);
-    else if (has_route)
-        follow_outcome(disk, front, send(disk, front, &route, epoch), epoch);
-    else if (is_hole)
-        follow_outcome(disk, front, answer(disk, front, OTHER_HOLE_READS, epoch), epoch);
     else
         request_gather(disk, front);
 }

@@ -71,7 +71,7 @@ static void count_blocks(void *context, uint64_t file_block, uint64_t block_coun
 
 static uint32_t collect(struct file *file)
 {
-    return first_writes_collect(file->writes, &file->receipts, count_blocks, file);
+    return first_writes_collect(file->writes, &file->receipts, count_blocks, file).in_table;
 }
 
 static void only_whole_contiguous_offered_blocks_are_written(void **state)
@@ -132,7 +132,8 @@ static void a_commit_is_asked_for_once_and_keeps_later_records(void **state)
     while (write_blocks(file, block, 1) != 0)
         block++;
     assert_int_equal(block, RECEIPTS_MAX);
-    first_writes_drop_receipts(file->writes, &file->receipts, committed);
+    first_writes_drop_receipts(file->writes, &file->receipts,
+                               (struct receipt_counts){committed, 0});
     assert_int_equal(file->receipts.count, RECEIPTS_MAX - committed);
     for (uint32_t i = 0; i < file->receipts.count; i++) {
         const struct receipt *receipt = &file->receipts.all[i];

@@ -34,7 +34,8 @@
 #include "fs/volume/volume.h"
 #include "journal/journal.h"
 
-enum { RANGES_AT_ONCE = 8 };
+// A step has so many turns. Each marks the ranges that are easy to mark in one leaf, and one more.
+enum { TURNS_AT_ONCE = 8, RANGES_AT_ONCE = 128 };
 
 // In a large map each range has a leaf of its own. A fast writer's flushes stay larger than a slow
 // one's, because each of them empties its queue.
@@ -69,7 +70,7 @@ static void write_leaves_behind(struct open_inode *open, const struct inode *ino
 struct flush_step {
     struct open_inode *open;
     struct inode *inode;
-    unsigned range_count_max;
+    unsigned turn_count;
     uint64_t end_block;                          // of what it may mark
     struct written_range ranges[RANGES_AT_ONCE]; // what became written
     unsigned range_count;
@@ -78,24 +79,48 @@ struct flush_step {
 
 // --- one transaction -----------------------------------------------------------------------------
 
+// The next range after the first `count` of the step, which it then follows.
+static bool find_next(struct flush_step *step, unsigned count)
+{
+    const struct written_range *last = count > 0 ? &step->ranges[count - 1] : NULL;
+    return count < RANGES_AT_ONCE &&
+           written_ranges_find(&step->open->written,
+                               last != NULL ? last->file_block + last->block_count : 0,
+                               &step->ranges[count]);
+}
+
+static bool find_range(void *context, unsigned index, uint64_t *from, uint64_t *to)
+{
+    struct flush_step *step = context;
+    if (!find_next(step, step->range_count + index))
+        return false;
+    *from = step->ranges[step->range_count + index].file_block;
+    *to = *from + step->ranges[step->range_count + index].block_count;
+    return true;
+}
+
+// A step of one turn is short of space, and marks one range.
 static int mark_ranges(struct transaction *t, struct flush_step *step)
 {
-    uint64_t from = 0;
-    struct written_range range;
     step->range_count = 0;
-    while (step->range_count < step->range_count_max &&
-           written_ranges_find(&step->open->written, from, &range)) {
+    for (unsigned turn = 0; turn < step->turn_count; turn++) {
+        unsigned count = 0;
         uint64_t done;
-        from = range.file_block + range.block_count;
-        int result = extent_map_mark_written(step->inode, t->handle, range.file_block,
-                                             MIN(from, step->end_block) - range.file_block, &done);
+        int result = step->turn_count > 1
+                         ? extent_map_mark_inside(step->inode, t->handle, find_range, step, &count)
+                         : 0;
+        step->range_count += count;
+        if (result != 0 || !find_next(step, step->range_count))
+            return result;
+        struct written_range *range = &step->ranges[step->range_count];
+        uint64_t end = range->file_block + range->block_count;
+        result = extent_map_mark_written(step->inode, t->handle, range->file_block,
+                                         MIN(end, step->end_block) - range->file_block, &done);
         if (result != 0)
             return result;
-        if (done < from)
-            range.block_count = done - range.file_block;
-        if (range.block_count > 0)
-            step->ranges[step->range_count++] = range;
-        if (done < from)
+        range->block_count = MIN(done, end) - range->file_block;
+        step->range_count += range->block_count > 0;
+        if (done < end)
             break;
     }
     return 0;
@@ -180,13 +205,13 @@ static void settle_step(struct flush_step *step)
     forget_time(&open->pass.accessed_ns, step->accessed_ns);
 }
 
-static int run_step(struct open_inode *open, struct inode *inode, unsigned range_count_max,
+static int run_step(struct open_inode *open, struct inode *inode, unsigned turn_count,
                     uint64_t end_block, enum allocator_purpose purpose)
 {
     struct flush_step step = {
         .open = open,
         .inode = inode,
-        .range_count_max = range_count_max,
+        .turn_count = turn_count,
         .end_block = end_block,
         .modified_ns = atomic_load(&open->pass.modified_ns),
         .accessed_ns = atomic_load(&open->pass.accessed_ns),
@@ -198,8 +223,8 @@ static int run_step(struct open_inode *open, struct inode *inode, unsigned range
     if (purpose == ALLOCATOR_FOR_METADATA && !SABOTAGE(space_no_zero_fill))
         allocator_set_optional(&t.space);
     t.is_owed = true;
-    transaction_add_credits(&t, 1);
-    for (unsigned i = 0; i < step.range_count_max; i++)
+    transaction_add_credits(&t, turn_count > 1 ? 1 + turn_count : 1);
+    for (unsigned i = 0; i < step.turn_count; i++)
         transaction_add_cost(&t, cost);
     int result = transaction_run(&t, change_step, &step);
     if (result == 0)
@@ -320,7 +345,7 @@ static int flush_widened(struct open_inode *open, struct inode *inode)
 // the state of the groups, too.
 static int flush_step(struct open_inode *open, struct inode *inode)
 {
-    unsigned count = MIN(open->written.count, RANGES_AT_ONCE);
+    unsigned count = MIN(open->written.count, TURNS_AT_ONCE);
     int result;
     while (lacks_room(
                result = run_step(open, inode, count, EXTENT_FILE_BLOCKS, ALLOCATOR_FOR_METADATA)) &&

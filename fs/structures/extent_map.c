@@ -536,20 +536,29 @@ int extent_map_set_shared(struct inode *inode, struct journal_handle *handle, ui
     return write_part(inode, handle, &extent, file_block, file_block + count, is_shared);
 }
 
-// Finds the extent as find_before does. `*is_done`: its part of [at, end) needs no further change.
-static int find_to_mark(struct inode *inode, struct journal_handle *handle, uint64_t at,
-                        uint64_t end, struct extent *extent, bool *is_done)
+int extent_map_mark_inside(struct inode *inode, struct journal_handle *handle,
+                           extent_map_range_source *find, void *context, unsigned *count)
 {
-    TREE_CURSOR(cursor, tree_of(inode, at));
-    int result = seek(inode, &cursor, at, extent);
-    if (result == 0)
-        result = pass_hidden(inode, &cursor, end, extent);
-    *is_done = result != 0 || extent->state != EXTENT_UNWRITTEN_RUN;
-    if (!*is_done && !extent->is_shared && divide(&cursor, handle, extent, at, end, true)) {
-        map_tree_note_unwritten(inode, at, end - at, -1);
-        *is_done = true;
+    enum { STEPS_MAX = 4 }; // then a new way down the tree is as cheap
+    struct extent extent;
+    uint64_t from, to;
+    *count = 0;
+    if (!find(context, 0, &from, &to))
+        return 0;
+    TREE_CURSOR(cursor, tree_of(inode, from));
+    int result = seek(inode, &cursor, from, &extent);
+    while (result == 0 && extent.state == EXTENT_UNWRITTEN_RUN && !extent.is_shared &&
+           divide(&cursor, handle, &extent, from, to, true)) {
+        map_tree_note_unwritten(inode, from, to - from, -1);
+        extent = part_of(&extent, to, extent_end(&extent));
+        if (!find(context, ++*count, &from, &to))
+            break;
+        for (unsigned i = 0; result == 0 && i < STEPS_MAX && extent_end(&extent) <= from &&
+                             !tree_cursor_ends_leaf(&cursor);
+             i++)
+            result = next(inode, &cursor, &extent);
     }
-    return result;
+    return result == -ENOENT ? 0 : result;
 }
 
 int extent_map_mark_written(struct inode *inode, struct journal_handle *handle, uint64_t file_block,
@@ -560,8 +569,7 @@ int extent_map_mark_written(struct inode *inode, struct journal_handle *handle, 
     uint64_t at = file_block;
     for (int looked = 0; at < end && looked < EXTENT_MAP_STEP_MAX; looked++) {
         struct extent extent;
-        bool is_done;
-        int result = find_to_mark(inode, handle, at, end, &extent, &is_done);
+        int result = find_before(inode, at, end, &extent);
         if (result == -ENOENT || (result == 0 && extent.file_block >= end)) {
             at = end;
             break;
@@ -570,7 +578,7 @@ int extent_map_mark_written(struct inode *inode, struct journal_handle *handle, 
             return result;
         uint64_t from = extent.file_block > at ? extent.file_block : at;
         uint64_t to = extent_end(&extent) < end ? extent_end(&extent) : end;
-        if (!is_done)
+        if (extent.state == EXTENT_UNWRITTEN_RUN)
             result = write_part(inode, handle, &extent, from, to, false);
         if (result != 0)
             return result;

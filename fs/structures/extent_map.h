@@ -80,6 +80,12 @@ int extent_map_insert(struct inode *inode, struct journal_handle *handle,
 // to do. Extents that lie wholly in the range need no new node.
 int extent_map_mark_written(struct inode *inode, struct journal_handle *handle, uint64_t file_block,
                             uint64_t count, uint64_t *done);
+// Range `index` of ascending ones, as [*from, *to). False: there is none.
+typedef bool extent_map_range_source(void *context, unsigned index, uint64_t *from, uint64_t *to);
+// A short cut for scattered writes. Marks the first `*count` ranges, which may be none: as many as
+// lie in the middle of unwritten extents of one leaf. It takes one credit and no node.
+int extent_map_mark_inside(struct inode *inode, struct journal_handle *handle,
+                           extent_map_range_source *find, void *context, unsigned *count);
 
 // Says of [file_block, file_block + count), which lies in one written extent, whether others may
 // own its blocks.

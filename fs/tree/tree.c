@@ -259,6 +259,11 @@ bool tree_cursor_is_hidden(const struct tree_cursor *cursor)
                                                       cursor->value, cursor->length);
 }
 
+bool tree_cursor_ends_leaf(const struct tree_cursor *cursor)
+{
+    return cursor->path[cursor->depth - 1].index + 1 >= tree_node_count(last_node(cursor));
+}
+
 int tree_cursor_next(struct tree_cursor *cursor)
 {
     return step(cursor, true);

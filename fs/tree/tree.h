@@ -125,6 +125,8 @@ int tree_cursor_seek(struct tree_cursor *cursor, struct tree_key key, enum tree_
 // cursor is not positioned. Waits.
 int tree_cursor_next(struct tree_cursor *cursor);
 int tree_cursor_previous(struct tree_cursor *cursor);
+// Whether the next item, if there is one, lies in another leaf.
+bool tree_cursor_ends_leaf(const struct tree_cursor *cursor);
 
 struct tree_item {
     struct tree_key key;
@@ -134,7 +136,7 @@ struct tree_item {
 
 // A short cut for a replace and inserts: the item at the cursor becomes `count` items, of which the
 // first has its key and length. False, with nothing changed, unless they all belong in its leaf,
-// which has room and is not shared. Does not wait.
+// which has room and is not shared. On true the cursor is at the last of them. Does not wait.
 bool tree_cursor_divide(struct tree_cursor *cursor, struct journal_handle *handle,
                         const struct tree_item *items, unsigned count);
 

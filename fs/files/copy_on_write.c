@@ -22,6 +22,7 @@
 #include "fs/files/past_blocks.h"
 #include "fs/files/spare_blocks.h"
 #include "fs/files/write_offers.h"
+#include "fs/lanes/io_buffers.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_set.h"
 #include "fs/locks/lock_types.h"
@@ -469,18 +470,25 @@ int copy_on_write_transfer(struct open_inode *open, struct copy *copy, uint64_t 
     struct pending_copy pending = {.file_block = copy->first_block, .spare = copy->spare};
     struct data_piece piece = {copy->spare.volume_block, copy->spare.block_count,
                                (void *)(uintptr_t)copy->patch->data};
+    struct io_buffers *buffers = inode_table_buffers(open->table);
+    size_t bytes = copy->spare.block_count * BLOCK_BYTES;
+    void *pooled = NULL;
     int result;
     if (is_replaced_by_patch(copy)) {
         *end = copy->end_block * BLOCK_BYTES;
         result = data_source_write(copy->patch->source, copy->volume, &piece, 1);
     } else {
-        piece.buffer = copy->buffer =
-            block_buffer_new_unfilled(copy->spare.block_count * BLOCK_BYTES);
+        // A huge page is cheaper to transfer.
+        pooled = bytes <= COPY_UNIT_BLOCKS * BLOCK_BYTES ? io_buffers_take(buffers, bytes) : NULL;
+        piece.buffer = copy->buffer = pooled != NULL ? pooled : block_buffer_new_unfilled(bytes);
         result = write_copy(copy, FORMAT_FILE_BYTES_MAX, end);
     }
     if (result == 0)
         open_inode_add_copy(open, &pending, piece.buffer);
-    free(copy->buffer);
+    if (pooled != NULL)
+        io_buffers_give(buffers, pooled, bytes);
+    else
+        free(copy->buffer);
     return result;
 }
 

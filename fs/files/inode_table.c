@@ -21,6 +21,7 @@
 #include "fs/files/past_blocks.h"
 #include "fs/files/reaper.h"
 #include "fs/files/write_offers.h"
+#include "fs/lanes/io_buffers.h"
 #include "fs/lanes/pass_pool.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/freeze.h"
@@ -51,6 +52,7 @@ struct inode_table {
     struct awaited_disks awaited_disks;
     struct claim_witness claim_witness;
     struct pass_pool pass_pool;
+    struct io_buffers *buffers;
 };
 
 // --- life --------------------------------------------------------------------------------------
@@ -62,6 +64,8 @@ struct inode_table *inode_table_new(struct volume *volume)
     struct inode_table *table = calloc(1, sizeof(*table));
     CHECK(table != NULL);
     table->volume = volume;
+    table->buffers = io_buffers_new();
+    CHECK(table->buffers != NULL);
     table->reaper = reaper_new(volume);
     table->past_blocks = past_blocks_new(volume);
     table->flush_timer.fire = on_flush_timer;
@@ -94,6 +98,7 @@ void inode_table_free(struct inode_table *table)
     reaper_free(table->reaper);
     cache_share_with(table->volume->cache, NULL);
     pass_pool_deinit(&table->pass_pool);
+    io_buffers_free(table->buffers);
     free(table);
 }
 
@@ -114,6 +119,11 @@ void inode_table_enter(struct inode_table *table, struct open_inode *open)
 void inode_table_leave(struct inode_table *table, struct open_inode *open)
 {
     HASH_DELETE(by_number, table->by_number, open);
+}
+
+struct io_buffers *inode_table_buffers(struct inode_table *table)
+{
+    return table->buffers;
 }
 
 struct pass_pool *inode_table_pass_pool(struct inode_table *table)

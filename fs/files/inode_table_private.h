@@ -5,12 +5,15 @@
 #include "fs/files/inode_table.h"
 
 struct inode;
+struct io_buffers;
 struct open_inode;
 struct pass_pool;
 
 void inode_table_enter(struct inode_table *table, struct open_inode *open);
 void inode_table_leave(struct inode_table *table, struct open_inode *open);
 
+// For the copies of shared blocks.
+struct io_buffers *inode_table_buffers(struct inode_table *table);
 struct pass_pool *inode_table_pass_pool(struct inode_table *table);
 // A large map may have been dropped: its memory is freed within some seconds.
 void inode_table_sweep_soon(struct inode_table *table);

@@ -121,8 +121,10 @@ int export_state_map_receipts(const uint8_t run_id[16], uint64_t inode, struct r
     char path[RUN_PATH_BYTES];
     path_of(run_id, inode, RECEIPTS_SUFFIX, path);
     CLEANUP_CLOSE int file = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    // Allocated now: where the folder is full a store into the mapping would be a SIGBUS.
-    if (file < 0 || fallocate(file, 0, 0, sizeof(struct receipts_file)) != 0)
+    // Allocated now: where the folder is full a store into the mapping would be a SIGBUS. Only
+    // the kernel stores notes, and it allocates their pages when it gets offers.
+    if (file < 0 || fallocate(file, 0, 0, offsetof(struct receipts_file, ring.all)) != 0 ||
+        ftruncate(file, sizeof(struct receipts_file)) != 0)
         return -errno;
     void *mapped =
         mmap(NULL, sizeof(struct receipts_file), PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);

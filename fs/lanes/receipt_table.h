@@ -48,7 +48,7 @@ struct receipts {
 };
 _Static_assert(sizeof(struct receipts) == 16 + 24 * RECEIPTS_MAX, "the next lunfsd reads it");
 
-enum { RECEIPT_NOTES_MAX = 1023, RECEIPT_NOTES_DUE = 768 };
+enum { RECEIPT_NOTES_MAX = 4095, RECEIPT_NOTES_DUE = 3072 };
 
 // A record without a checksum, of a first write by the kernel (rule 98).
 struct receipt_note {

@@ -178,8 +178,8 @@ enum {
     DIRECT_BLOCK_BYTES = 4096,
     DIRECT_WINDOW_BLOCKS = 256, // an offer lies in one aligned MiB of the disk
     DIRECT_OFFERS_MAX = 16,
-    DIRECT_NOTES_MAX = 1023,
-    DIRECT_NOTES_DUE = 768, // when the ring has so many, one write goes to the session
+    DIRECT_NOTES_MAX = 4095,
+    DIRECT_NOTES_DUE = 3072, // when the ring has so many, one write goes to the session
 };
 
 // `lun_sector` and `place` are those that block 0 of the window would have, modulo 2^64.

@@ -37,6 +37,9 @@
 // A step has so many turns. Each marks the ranges that are easy to mark in one leaf, and one more.
 enum { TURNS_AT_ONCE = 8, RANGES_AT_ONCE = 128 };
 
+// Of more first writes than these, few are likely to be used again soon.
+enum { SHOWN_RANGES_MAX = 256 };
+
 // In a large map each range has a leaf of its own. A fast writer's flushes stay larger than a slow
 // one's, because each of them empties its queue.
 enum { SCATTERED_RANGES_MIN = 32, SCATTERED_RANGES_MAX = 512, DIRTY_BLOCKS_MAX = 128 };
@@ -376,7 +379,9 @@ static int flush_receipts(struct open_inode *open, struct inode *inode)
     struct receipt_counts counts = write_offers_collect_counting(open);
     bool commits = open->written.count > 0 || counts.in_table > 0;
     struct written_ranges hidden;
-    written_ranges_copy(&hidden, &open->written);
+    // I/O threads ask for what they lack, but they would keep what they know of a pending copy.
+    bool is_shown = open->written.count <= SHOWN_RANGES_MAX || open->copies.count > 0;
+    written_ranges_copy(&hidden, is_shown ? &open->written : &(struct written_ranges){0});
     int flushed = flush_all(open, inode), result = 0;
     if (commits && !SABOTAGE(receipt_cleared_early))
         result = journal_commit_ticket(open->volume->journal, open->ticket);
@@ -393,6 +398,7 @@ static int flush_receipts(struct open_inode *open, struct inode *inode)
     }
     if (result == 0)
         result = shown_extents_renew(open, inode, &hidden);
+    open->pass.is_partial |= !is_shown;
     written_ranges_deinit(&hidden);
     write_leaves_behind(open, inode);
     return flushed != 0 ? flushed : result;

@@ -37,6 +37,8 @@ static uint64_t range_end(const struct written_range *range)
 static size_t first_behind(const struct written_ranges *written, uint64_t file_block)
 {
     size_t low = 0, high = written->count;
+    if (high > 0 && range_end(&written->ranges[0]) > file_block) // as a flush removes them
+        return 0;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
         if (range_end(&written->ranges[middle]) <= file_block)

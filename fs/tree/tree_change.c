@@ -399,8 +399,7 @@ bool tree_cursor_divide(struct tree_cursor *cursor, struct journal_handle *handl
         return false;
     change(cursor, leaf, handle);
     tree_node_set_value(node, index, items[0].value, items[0].length);
-    for (unsigned i = 1; i < count; i++)
-        tree_node_insert(node, index + i, items[i].key, items[i].value, items[i].length);
+    tree_node_insert_all(node, index + 1, items + 1, count - 1);
     cursor->path[leaf].index = index + count - 1;
     cursor->key = last;
     cursor->value = tree_node_value(node, index + count - 1);

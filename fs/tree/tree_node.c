@@ -113,21 +113,32 @@ static void set_count(struct tree_node node, unsigned count)
     tree_node_head(node)->item_count = le16_make((uint16_t)count);
 }
 
+void tree_node_insert_all(struct tree_node node, unsigned index, const struct tree_item *items,
+                          unsigned item_count)
+{
+    unsigned count = tree_node_count(node), length = 0;
+    unsigned slot_bytes = item_count * (unsigned)sizeof(struct tree_slot_disk);
+    for (unsigned i = 0; i < item_count; i++)
+        length += items[i].length;
+    CHECK(index <= count && tree_node_used(node) + slot_bytes + length <= tree_node_capacity(node));
+    unsigned offset = take_bytes(node, length, slot_bytes);
+    struct tree_slot_disk *slots = tree_node_slots(node) + index;
+    memmove(slots + item_count, slots, (count - index) * sizeof(*slots));
+    for (unsigned i = 0; i < item_count; offset += items[i++].length) {
+        slots[i] = (struct tree_slot_disk){
+            .key = key_encode(items[i].key),
+            .offset = le16_make(items[i].length > 0 ? (uint16_t)offset : node.area_bytes),
+            .length = le16_make((uint16_t)items[i].length),
+        };
+        memcpy(node.area + offset, items[i].value, items[i].length);
+    }
+    set_count(node, count + item_count);
+}
+
 void tree_node_insert(struct tree_node node, unsigned index, struct tree_key key, const void *value,
                       unsigned length)
 {
-    unsigned count = tree_node_count(node);
-    CHECK(index <= count && tree_node_has_room(node, length));
-    unsigned offset = take_bytes(node, length, sizeof(struct tree_slot_disk));
-    struct tree_slot_disk *slots = tree_node_slots(node);
-    memmove(&slots[index + 1], &slots[index], (count - index) * sizeof(*slots));
-    slots[index] = (struct tree_slot_disk){
-        .key = key_encode(key),
-        .offset = le16_make((uint16_t)offset),
-        .length = le16_make((uint16_t)length),
-    };
-    memcpy(node.area + offset, value, length);
-    set_count(node, count + 1);
+    tree_node_insert_all(node, index, &(struct tree_item){key, value, length}, 1);
 }
 
 void tree_node_remove(struct tree_node node, unsigned index)

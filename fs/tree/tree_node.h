@@ -65,6 +65,9 @@ bool tree_node_has_room(struct tree_node node, unsigned length);
 // The item must fit (tree_node_has_room), its key belong at `index`. `value` is not in the node.
 void tree_node_insert(struct tree_node node, unsigned index, struct tree_key key, const void *value,
                       unsigned length);
+// The same for several, in ascending order.
+void tree_node_insert_all(struct tree_node node, unsigned index, const struct tree_item *items,
+                          unsigned item_count);
 void tree_node_remove(struct tree_node node, unsigned index);
 // A value of another length must fit in the place of the old one and what is free.
 void tree_node_set_value(struct tree_node node, unsigned index, const void *value, unsigned length);

@@ -120,12 +120,11 @@ struct receipt_ring *first_writes_share(struct pass *pass, uint64_t offset,
         return NULL;
     pthread_mutex_lock(&writes->mutex);
     struct receipt_ring *ring = writes->needs_checksums ? NULL : writes->ring;
-    for (*count = 0; ring != NULL && *count < count_max; ++*count) {
-        if (!offer_windows_copy(&writes->offers,
-                                offset / BLOCK_BYTES / OFFER_WINDOW_BLOCKS + *count,
-                                &windows[*count]))
-            break;
-    }
+    uint64_t index = offset / BLOCK_BYTES / OFFER_WINDOW_BLOCKS;
+    *count = ring != NULL && offer_windows_copy(&writes->offers, index, windows);
+    while (ring != NULL && *count < count_max &&
+           offer_windows_copy(&writes->offers, ++index, &windows[*count]))
+        ++*count;
     bool is_shared = *count > 0 && receipts_announce_ring(writes->receipts);
     writes->is_shared |= is_shared;
     pthread_mutex_unlock(&writes->mutex);

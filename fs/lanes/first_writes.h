@@ -51,8 +51,8 @@ bool first_write_begin(struct pass *pass, uint64_t offset, uint64_t length,
 bool first_write_end(struct pass *pass, struct first_write *write, uint32_t checksum);
 void first_write_abandon(struct pass *pass, struct first_write *write);
 
-// Copies the offers of up to `*count` adjacent windows from `offset` on, for the kernel. Returns
-// the ring for its notes; NULL: it gets none.
+// Copies the offers of the window at `offset` and of those that follow it, up to `*count` windows,
+// for the kernel. Returns the ring for its notes; NULL: it gets none.
 struct receipt_ring *first_writes_share(struct pass *pass, uint64_t offset,
                                         struct offer_window *windows, unsigned *count);
 

@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "base/memory.h"
 #include "fs/lanes/pass.h"
@@ -185,20 +184,17 @@ void offer_windows_clear(struct offer_windows *offers)
 
 unsigned offer_window_first(const struct offer_window *window)
 {
-    for (unsigned i = 0; i < WINDOW_WORDS; i++) {
-        if (window->offered[i] != 0)
-            return i * 64 + (unsigned)__builtin_ctzll(window->offered[i]);
-    }
-    return WINDOW_BLOCKS;
+    unsigned word = 0;
+    while (window->offered[word] == 0)
+        word++;
+    return word * 64 + (unsigned)__builtin_ctzll(window->offered[word]);
 }
 
-void offer_window_remove(struct offer_window *window, uint64_t block, uint64_t end_block)
+void offer_window_cut(struct offer_window *window, uint64_t end_block)
 {
-    block = MAX(block, window->index * WINDOW_BLOCKS);
-    end_block = MIN(end_block, (window->index + 1) * WINDOW_BLOCKS);
-    while (block < end_block) {
-        struct word_part part = word_part(block, end_block);
+    while (end_block < WINDOW_BLOCKS) {
+        struct word_part part = word_part(end_block, WINDOW_BLOCKS);
         window->offered[part.word] &= ~part.mask;
-        block = part.end_block;
+        end_block = part.end_block;
     }
 }

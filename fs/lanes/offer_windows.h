@@ -35,7 +35,7 @@ bool offer_windows_find(const struct offer_windows *offers, uint64_t file_block,
 bool offer_windows_copy(const struct offer_windows *offers, uint64_t index,
                         struct offer_window *copy);
 
-// The first offered block, counted within the window. OFFER_WINDOW_BLOCKS: there is none.
+// Blocks are counted within the window here. It has an offered one.
 unsigned offer_window_first(const struct offer_window *window);
-// The range is of file blocks, and may reach beyond the window.
-void offer_window_remove(struct offer_window *window, uint64_t block, uint64_t end_block);
+// Keeps only the blocks before `end_block`.
+void offer_window_cut(struct offer_window *window, uint64_t end_block);

@@ -177,69 +177,29 @@ static bool hold(struct pass_routes *routes, struct pass *pass, bool may_write)
 }
 
 // The kernel acknowledges a write by itself, so the next worker must find the extent (rule 55).
-static void add_held(struct pass_routes *routes, const struct route_miss *miss)
+static void add_held(struct pass_routes *routes, uint64_t offset, bool is_write, bool may_write,
+                     unsigned count_max)
 {
     const struct pass *pass = routes->pass;
     struct route planned[ROUTE_BATCH_MAX];
-    size_t count = plan_routes(routes, miss->offset, miss->count_max, planned);
-    bool may_write = miss->may_write && !atomic_load(&pass->is_unsettled);
+    size_t count = plan_routes(routes, offset, count_max, planned);
+    may_write &= !atomic_load(&pass->is_unsettled);
     for (size_t i = 0; i < count; i++)
         planned[i].is_writable &= may_write;
-    if (count > 0 && (may_write || !miss->is_write))
+    if (count > 0 && (may_write || !is_write))
         routes->table->add(routes->table, planned, count);
 }
 
-// Keeps the blocks that follow the first offered one on its LUN. False: it has none.
-static bool plan_offer(const struct pass_routes *routes, struct route_offer *offer)
-{
-    uint64_t base = offer->window.index * OFFER_WINDOW_BLOCKS, lun_offset;
-    uint64_t first = offer_window_first(&offer->window);
-    if (first == OFFER_WINDOW_BLOCKS)
-        return false;
-    uint64_t block = base + first + offer->window.distance;
-    uint64_t length = (OFFER_WINDOW_BLOCKS - first) * BLOCK_BYTES;
-    offer->descriptor =
-        lun_map_find(routes->volume->luns, block * BLOCK_BYTES, &lun_offset, &length);
-    if (offer->descriptor < 0)
-        return false;
-    offer->lun_offset = (int64_t)(lun_offset - first * BLOCK_BYTES);
-    offer_window_remove(&offer->window, base + first + length / BLOCK_BYTES, UINT64_MAX);
-    return true;
-}
-
-// The grant is held before the offers are read, so that the core finds a holder to take them from.
-static void add_offers(struct pass_routes *routes, struct pass *pass, const struct route_miss *miss)
-{
-    struct offer_window windows[ROUTE_OFFERS_MAX];
-    struct route_offer offers[ROUTE_OFFERS_MAX];
-    unsigned window_count = ROUTE_OFFERS_MAX, count = 0;
-    if (atomic_load(&pass->is_unsettled) || !hold(routes, pass, true))
-        return;
-    struct receipt_ring *ring = first_writes_share(pass, miss->offset, windows, &window_count);
-    for (unsigned i = 0; ring != NULL && i < window_count; i++) {
-        offer_window_remove(&windows[i], miss->offset / BLOCK_BYTES,
-                            howmany(miss->offset + miss->length, BLOCK_BYTES));
-        offers[count].window = windows[i];
-        count += plan_offer(routes, &offers[count]);
-    }
-    if (count == 0)
-        return;
-    routes->has_had_offers = true;
-    routes->table->offer(routes->table, ring, offers, count);
-}
-
-void pass_routes_add(struct pass_routes *routes, struct pass *pass, struct route_miss miss)
+void pass_routes_add(struct pass_routes *routes, struct pass *pass, uint64_t offset, bool is_write,
+                     bool may_write, unsigned count_max)
 {
     uint64_t place, run;
-    if (!lane_enter(routes->volume, pass, miss.is_write ? PASS_WRITE : PASS_READ))
+    if (!lane_enter(routes->volume, pass, is_write ? PASS_WRITE : PASS_READ))
         return;
-    miss.may_write &= (pass_kinds(pass) & PASS_WRITE) != 0;
+    may_write &= (pass_kinds(pass) & PASS_WRITE) != 0;
     pthread_mutex_lock(&routes->mutex);
-    bool is_mapped = pass_translate(pass, miss.is_write, miss.offset, &place, &run);
-    if (is_mapped && hold(routes, pass, miss.may_write))
-        add_held(routes, &miss);
-    else if (!is_mapped && miss.is_write && miss.may_write && miss.may_offer)
-        add_offers(routes, pass, &miss);
+    if (pass_translate(pass, is_write, offset, &place, &run) && hold(routes, pass, may_write))
+        add_held(routes, offset, is_write, may_write, count_max);
     pthread_mutex_unlock(&routes->mutex);
     pass_leave(pass);
 }
@@ -258,6 +218,51 @@ void pass_routes_add_hole(struct pass_routes *routes, struct pass *pass, uint64_
         pass->has_holes = true;
         routes->table->add_hole(routes->table, &hole);
     }
+    pthread_mutex_unlock(&routes->mutex);
+    pass_leave(pass);
+}
+
+// --- adding offers (rule 98) ---------------------------------------------------------------------
+
+// Keeps the blocks that follow the first offered one on its LUN. False: it lies on none.
+static bool plan_offer(const struct pass_routes *routes, struct route_offer *offer)
+{
+    uint64_t first = offer_window_first(&offer->window), lun_offset;
+    uint64_t block = offer->window.index * OFFER_WINDOW_BLOCKS + first + offer->window.distance;
+    uint64_t length = (OFFER_WINDOW_BLOCKS - first) * BLOCK_BYTES;
+    offer->descriptor =
+        lun_map_find(routes->volume->luns, block * BLOCK_BYTES, &lun_offset, &length);
+    if (offer->descriptor < 0)
+        return false;
+    offer->lun_offset = (int64_t)(lun_offset - first * BLOCK_BYTES);
+    offer_window_cut(&offer->window, first + length / BLOCK_BYTES);
+    return true;
+}
+
+static void offer_held(struct pass_routes *routes, uint64_t offset)
+{
+    struct offer_window windows[ROUTE_OFFERS_MAX];
+    struct route_offer offers[ROUTE_OFFERS_MAX];
+    unsigned window_count = ROUTE_OFFERS_MAX, count = 0;
+    struct receipt_ring *ring = first_writes_share(routes->pass, offset, windows, &window_count);
+    for (unsigned i = 0; ring != NULL && i < window_count; i++) {
+        offers[count].window = windows[i];
+        count += plan_offer(routes, &offers[count]);
+    }
+    if (count == 0)
+        return;
+    routes->has_had_offers = true;
+    routes->table->offer(routes->table, ring, offers, count);
+}
+
+// The grant is held before the offers are read, so that the core finds a holder to take them from.
+void pass_routes_add_offers(struct pass_routes *routes, struct pass *pass, uint64_t offset)
+{
+    if (!lane_enter(routes->volume, pass, PASS_WRITE))
+        return;
+    pthread_mutex_lock(&routes->mutex);
+    if (!atomic_load(&pass->is_unsettled) && hold(routes, pass, true))
+        offer_held(routes, offset);
     pthread_mutex_unlock(&routes->mutex);
     pass_leave(pass);
 }

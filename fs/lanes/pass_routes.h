@@ -86,16 +86,12 @@ void pass_routes_add_hole(struct pass_routes *routes, struct pass *pass, uint64_
 
 // --- on one I/O thread ---------------------------------------------------------------------------
 
-struct route_miss {
-    uint64_t offset, length;
-    bool is_write;
-    bool may_write, may_offer; // what the table may be given
-    unsigned count_max;        // of routes; at most ROUTE_BATCH_MAX
-};
-
-// A request had no route. Adds one if the grant allows it, and those that follow. For a first write
-// it adds the offers from there on, without its own blocks.
-void pass_routes_add(struct pass_routes *routes, struct pass *pass, struct route_miss miss);
+// A request at `offset` had no route. Adds one if the grant allows it, and those that follow:
+// `count_max` in all, which is at most ROUTE_BATCH_MAX.
+void pass_routes_add(struct pass_routes *routes, struct pass *pass, uint64_t offset, bool is_write,
+                     bool may_write, unsigned count_max);
+// A write at `offset` has been served. Adds the offers around it, and those that follow.
+void pass_routes_add_offers(struct pass_routes *routes, struct pass *pass, uint64_t offset);
 // So many transfers have ended, the last at this wall-clock time. Before pass_routes_drained.
 void pass_routes_note(struct pass_routes *routes, bool is_write, uint64_t count, uint64_t wall_ns);
 // The transfers from before the barrier have ended.

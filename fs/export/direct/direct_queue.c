@@ -289,15 +289,11 @@ static void receive(struct direct_queue *queue, const struct direct_request *req
         .routes = may_route && queue->is_recent && (unmaps || (is_read && has_no_route))
                       ? queue->routes
                       : NULL};
-    const struct route_miss miss = {
-        .offset = block.offset,
-        .length = block.length,
-        .is_write = is_write,
-        .may_write = common->is_open && !disk->block.is_read_only,
-        .may_offer = queue->is_recent && origin.sender == EXPORT_SENDER_PROGRAM,
-        .count_max = (request->flags & DIRECT_ROUTE_FOLLOWS) != 0 ? GAP_ROUTES : ROUTE_BATCH_MAX};
     if (has_no_route && may_route)
-        pass_routes_add(queue->routes, disk->pass, miss);
+        pass_routes_add(queue->routes, disk->pass, block.offset, is_write,
+                        common->is_open && !disk->block.is_read_only,
+                        (request->flags & DIRECT_ROUTE_FOLLOWS) != 0 ? GAP_ROUTES
+                                                                     : ROUTE_BATCH_MAX);
     if ((is_read || is_write) && !queue->is_active)
         counter_add(&queue->routes->missed_count, 1);
     CHECK(request->tag < BLOCKDEV_QUEUE_DEPTH);
@@ -339,8 +335,13 @@ static int copy_data(const struct blockdev_slot *slot)
 
 static void answer(struct blockdev_slot *slot, int error)
 {
+    const struct direct_queue *queue = QUEUE_OF(slot->queue, common);
+    const struct blockdev_queue *common = slot->queue;
+    if (error == 0 && slot->block.kind == VIRTIO_BLOCK_WRITE && queue->is_recent &&
+        slot->origin.sender == EXPORT_SENDER_PROGRAM && common->is_open && !common->is_failing)
+        pass_routes_add_offers(queue->routes, common->requests->disk->pass, slot->block.offset);
     const struct direct_answer result = {.tag = blockdev_slot_tag(slot), .error = error};
-    CHECK(ioctl(QUEUE_OF(slot->queue, common)->session, DIRECT_ANSWER, &result) == 0);
+    CHECK(ioctl(queue->session, DIRECT_ANSWER, &result) == 0);
 }
 
 // False: the module is that of 0.3.0.

@@ -207,9 +207,7 @@ bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, boo
         place = write.note.volume_block * BLOCK_BYTES;
     }
     if (place == 0) {
-        pass_routes_add(
-            &kernel->routes, pass,
-            (struct route_miss){offset, bytes, is_write, true, !kernel->is_old, ROUTE_BATCH_MAX});
+        pass_routes_add(&kernel->routes, pass, offset, is_write, true, ROUTE_BATCH_MAX);
         return false;
     }
     unsigned epoch = kernel->epoch;

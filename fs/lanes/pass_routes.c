@@ -190,18 +190,20 @@ static void add_held(struct pass_routes *routes, uint64_t offset, bool is_write,
         routes->table->add(routes->table, planned, count);
 }
 
-void pass_routes_add(struct pass_routes *routes, struct pass *pass, uint64_t offset, bool is_write,
+bool pass_routes_add(struct pass_routes *routes, struct pass *pass, uint64_t offset, bool is_write,
                      bool may_write, unsigned count_max)
 {
     uint64_t place, run;
     if (!lane_enter(routes->volume, pass, is_write ? PASS_WRITE : PASS_READ))
-        return;
+        return false;
     may_write &= (pass_kinds(pass) & PASS_WRITE) != 0;
     pthread_mutex_lock(&routes->mutex);
-    if (pass_translate(pass, is_write, offset, &place, &run) && hold(routes, pass, may_write))
+    bool is_mapped = pass_translate(pass, is_write, offset, &place, &run);
+    if (is_mapped && hold(routes, pass, may_write))
         add_held(routes, offset, is_write, may_write, count_max);
     pthread_mutex_unlock(&routes->mutex);
     pass_leave(pass);
+    return is_mapped;
 }
 
 void pass_routes_add_hole(struct pass_routes *routes, struct pass *pass, uint64_t offset,

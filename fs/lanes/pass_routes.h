@@ -87,8 +87,8 @@ void pass_routes_add_hole(struct pass_routes *routes, struct pass *pass, uint64_
 // --- on one I/O thread ---------------------------------------------------------------------------
 
 // A request at `offset` had no route. Adds one if the grant allows it, and those that follow:
-// `count_max` in all, which is at most ROUTE_BATCH_MAX.
-void pass_routes_add(struct pass_routes *routes, struct pass *pass, uint64_t offset, bool is_write,
+// `count_max` in all, which is at most ROUTE_BATCH_MAX. False: the grant has no such extent.
+bool pass_routes_add(struct pass_routes *routes, struct pass *pass, uint64_t offset, bool is_write,
                      bool may_write, unsigned count_max);
 // A write at `offset` has been served. Adds the offers around it, and those that follow.
 void pass_routes_add_offers(struct pass_routes *routes, struct pass *pass, uint64_t offset);

@@ -49,6 +49,7 @@ struct direct_queue {
     bool is_recent; // the module is of version 2 or later
     bool is_active; // the kernel has counts that are not collected
     pid_t writer;
+    bool was_unmapped[DIRECT_TAGS];  // a write for which the grant had no extent of its own
     struct export_transfer *refused; // sends that did not start, linked by their iocb's `data`
 };
 
@@ -289,14 +290,16 @@ static void receive(struct direct_queue *queue, const struct direct_request *req
         .routes = may_route && queue->is_recent && (unmaps || (is_read && has_no_route))
                       ? queue->routes
                       : NULL};
-    if (has_no_route && may_route)
-        pass_routes_add(queue->routes, disk->pass, block.offset, is_write,
-                        common->is_open && !disk->block.is_read_only,
-                        (request->flags & DIRECT_ROUTE_FOLLOWS) != 0 ? GAP_ROUTES
-                                                                     : ROUTE_BATCH_MAX);
+    CHECK(request->tag < BLOCKDEV_QUEUE_DEPTH);
+    bool is_unmapped =
+        has_no_route && may_route &&
+        !pass_routes_add(queue->routes, disk->pass, block.offset, is_write,
+                         common->is_open && !disk->block.is_read_only,
+                         (request->flags & DIRECT_ROUTE_FOLLOWS) != 0 ? GAP_ROUTES
+                                                                      : ROUTE_BATCH_MAX);
+    queue->was_unmapped[request->tag] = is_write && is_unmapped;
     if ((is_read || is_write) && !queue->is_active)
         counter_add(&queue->routes->missed_count, 1);
-    CHECK(request->tag < BLOCKDEV_QUEUE_DEPTH);
     blockdev_queue_receive(&queue->common.slots[request->tag], &block, &origin);
 }
 
@@ -333,13 +336,23 @@ static int copy_data(const struct blockdev_slot *slot)
     return ioctl(QUEUE_OF(slot->queue, common)->session, DIRECT_COPY, &copy) == 0 ? 0 : -EIO;
 }
 
+// Further writes are likely to follow: into the copy that this one has made, or beside a first
+// write.
+static void prepare_for_neighbours(const struct direct_queue *queue,
+                                   const struct blockdev_slot *slot)
+{
+    struct pass *pass = queue->common.requests->disk->pass;
+    if (!pass_routes_add(queue->routes, pass, slot->block.offset, true, true, 1) &&
+        slot->origin.sender == EXPORT_SENDER_PROGRAM && queue->is_recent)
+        pass_routes_add_offers(queue->routes, pass, slot->block.offset);
+}
+
 static void answer(struct blockdev_slot *slot, int error)
 {
     const struct direct_queue *queue = QUEUE_OF(slot->queue, common);
-    const struct blockdev_queue *common = slot->queue;
-    if (error == 0 && slot->block.kind == VIRTIO_BLOCK_WRITE && queue->is_recent &&
-        slot->origin.sender == EXPORT_SENDER_PROGRAM && common->is_open && !common->is_failing)
-        pass_routes_add_offers(queue->routes, common->requests->disk->pass, slot->block.offset);
+    if (error == 0 && queue->was_unmapped[blockdev_slot_tag(slot)] && queue->common.is_open &&
+        !queue->common.is_failing)
+        prepare_for_neighbours(queue, slot);
     const struct direct_answer result = {.tag = blockdev_slot_tag(slot), .error = error};
     CHECK(ioctl(queue->session, DIRECT_ANSWER, &result) == 0);
 }

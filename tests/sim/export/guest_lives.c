@@ -231,8 +231,8 @@ static bool serve(struct guest *guest, const struct request *request, bool zeroe
     bool is_served = serve_in_daemon(guest, request, zeroes ? mode : 0);
     if (is_served && unmaps)
         route_hole(guest, request->offset);
-    if (is_served && !zeroes && guest->is_direct && !guest->kernel.is_old)
-        pass_routes_add_offers(&guest->kernel.routes, open_file_pass(guest->disk), request->offset);
+    if (is_served && !zeroes && guest->is_direct)
+        kernel_routes_follow_write(&guest->kernel, open_file_pass(guest->disk), request->offset);
     kernel_routes_answer(&guest->kernel, true, mark);
     return is_served;
 }

@@ -228,6 +228,12 @@ bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, boo
     return is_done;
 }
 
+void kernel_routes_follow_write(struct kernel_routes *kernel, struct pass *pass, uint64_t offset)
+{
+    if (!pass_routes_add(&kernel->routes, pass, offset, true, true, 1) && !kernel->is_old)
+        pass_routes_add_offers(&kernel->routes, pass, offset);
+}
+
 bool kernel_routes_unmap(const struct kernel_routes *kernel, uint64_t offset, size_t bytes)
 {
     return is_hole(kernel, true, offset, bytes);

@@ -62,6 +62,8 @@ bool kernel_routes_take_forced(const struct kernel_routes *kernel, uint64_t offs
 // In a coroutine. False: the request goes to the daemon, which may have added routes for the next.
 bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, bool is_write,
                             uint64_t offset, void *buffer, size_t bytes);
+// As the I/O thread does before it answers a write.
+void kernel_routes_follow_write(struct kernel_routes *kernel, struct pass *pass, uint64_t offset);
 // A discard, or zeroes that may unmap. True: the kernel has acknowledged it.
 bool kernel_routes_unmap(const struct kernel_routes *kernel, uint64_t offset, size_t bytes);
 // In a coroutine. False: the flush goes to the daemon.

@@ -19,3 +19,5 @@ struct block_exchange {
 // place of a hole. LOCK_INODE is held EXCLUSIVE, and nobody writes to the old blocks. 0;
 // -ERROR_JOURNAL_FULL if these are too many parts; or another error, with nothing changed. Waits.
 int block_exchange_run(const struct block_exchange *exchange);
+// Several of one inode in one transaction, which saves most of their cost. All are owed, or none.
+int block_exchange_run_all(const struct block_exchange *exchanges, unsigned count);

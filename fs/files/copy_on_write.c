@@ -37,6 +37,7 @@ enum {
     COPIES_OF_A_FILLING = 16,
     FILLING_COST_MAX = 256,
     SKIPPED_BLOCKS_MIN = 8, // that are worth two reads around them
+    COPIES_AT_ONCE = 8,     // that one transaction puts into the map
     LOCKED_PARTS_MAX = 6,   // of a copy that is not pending, and so must fit one transaction
     FRAGMENTS_MAX = 3,      // spare runs that one copy passes over
 };
@@ -534,13 +535,43 @@ static int map_pending(struct inode *inode, const struct pending_copy *copy)
     return 0;
 }
 
-int copy_on_write_map_pending(struct open_inode *open, struct inode *inode)
+// Those of the first `*count` copies that each replace a part of one extent, as most do, up to the
+// first that does not.
+static int map_simple(struct inode *inode, const struct pending_copy *copies, unsigned *count)
 {
-    for (size_t i = 0; i < open->copies.count; i++) {
-        int result = map_pending(inode, &open->copies.all[i]);
+    struct block_exchange exchanges[COPIES_AT_ONCE];
+    struct extent old[COPIES_AT_ONCE];
+    unsigned count_max = *count;
+    for (*count = 0; *count < count_max; ++*count) {
+        const struct pending_copy *copy = &copies[*count];
+        int result = file_map_lookup(inode, NULL, copy->file_block, &old[*count]);
         if (result != 0)
             return result;
-        coroutine_pause_in_loop(open->volume->scheduler, i);
+        if (!old[*count].is_shared || old[*count].block_count < copy->spare.block_count)
+            break;
+        old[*count].block_count = copy->spare.block_count;
+        exchanges[*count] =
+            (struct block_exchange){inode, &old[*count], 1, copy->spare, .is_owed = true};
+    }
+    return *count > 0 ? block_exchange_run_all(exchanges, *count) : 0;
+}
+
+int copy_on_write_map_pending(struct open_inode *open, struct inode *inode)
+{
+    unsigned count_max = COPIES_AT_ONCE;
+    for (size_t i = 0; i < open->copies.count;) {
+        unsigned count = (unsigned)MIN(open->copies.count - i, count_max);
+        int result = map_simple(inode, &open->copies.all[i], &count);
+        if (result == -ERROR_JOURNAL_FULL || result == -ENOSPC) {
+            count_max /= 2;
+            count = 0;
+        } else if (result != 0) {
+            return result;
+        }
+        if (count == 0 && (result = map_pending(inode, &open->copies.all[i])) != 0)
+            return result;
+        i += MAX(count, 1);
+        coroutine_pause(open->volume->scheduler);
     }
     if (open->copies.has_replaced) // those blocks become spare again
         wait_for_readers(open);

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash disable=SC2154 # disk and link are block-host's, and daemon is stop_daemon's
+# The cases of block-host that need the direct path on a LUN without a volatile cache (rules 69 and 98).
+
+set_cache() { echo "write $1" > "/sys/block/${LUN#/dev/}/queue/write_cache"; }
+
+# remount_with_cache back|through
+remount_with_cache() {
+    lunfs_umount n1
+    set_cache "$1"
+    mount_volume
+}
+
+# put_block NUMBER [FLAGS]: writes that block of /dev/shm/model to the disk.
+put_block() { dd if=/dev/shm/model of="$link" bs=4k skip="$1" seek="$1" count=1 oflag="direct${2:+,$2}" status=none; }
+has_block() { dd if="$link" bs=4k skip="$1" count=1 iflag=direct status=none | cmp -n 4k -i "0:$(($1 * 4096))" - /dev/shm/model; }
+
+first_writes_need_no_daemon() {
+    local flusher block
+    remount_with_cache through
+    head -c 1M /dev/urandom > /dev/shm/model
+    begin 8M
+    exec 7<> "$link"
+    put_block 0
+    stop_daemon
+    for block in 7 8 200; do put_block "$block"; done &
+    wait_until 10 "writes without the daemon" not kill -0 $! 2> /dev/null
+    sync "$link" &
+    flusher=$!
+    wait_until 10 "their flush to wait" grep -q '^State:.D' "/proc/$flusher/status"
+    kill -KILL "${daemon[1]}"
+    kill -CONT "${daemon[0]}"
+    wait "$flusher"
+    for block in 0 7 8 200; do has_block "$block"; done
+    io n1 "$link" "read -P 0 4k 24k" "read -P 0 36k 764k"
+    exec 7>&-
+    finish
+    remount_with_cache back
+}
+
+copy_is_overwritten_directly() {
+    local forcer block
+    remount_with_cache through
+    head -c 1M /dev/urandom > /dev/shm/model
+    begin 4M
+    fill 1
+    exec 7<> "$link"
+    lunfs clone "$disk" "$MOUNT/template" > /dev/null
+    put_block 100 # its commit brings the spare blocks
+    put_block 0
+    stop_daemon
+    put_block 1 &
+    wait_until 10 "a write into the copy" not kill -0 $! 2> /dev/null
+    put_block 2 dsync &
+    forcer=$!
+    wait_until 10 "a forced write to wait" grep -q '^State:.D' "/proc/$(pgrep -P "$forcer" -x dd || echo "$forcer")/status"
+    kill -KILL "${daemon[1]}"
+    kill -CONT "${daemon[0]}"
+    wait "$forcer"
+    for block in 0 1 2 100; do has_block "$block"; done
+    io n1 "$link" "read -P 1 12k 388k"
+    qemu-io -r -f raw -c "read -P 1 0 4M" "$MOUNT/template" > /dev/null
+    exec 7>&-
+    finish
+    rm "$MOUNT/template"
+    remount_with_cache back
+}
+
+direct_writes() { lunfs export list "$MOUNT" --json | jq '.exports[0].direct_writes'; }
+more_direct_writes() { wait_until 100 "direct writes" shows n1 "$link" ".direct_writes > $(direct_writes) + 200"; }
+
+# Several times as many as the ring holds, at the end of a large disk. Each block is written once.
+first_writes_survive_mishaps() {
+    local writer job=(--name=scatter --rw=randwrite --bs=4k --direct=1 --offset=2047G --size=64M --verify=crc32c --verify_state_save=0)
+    remount_with_cache through
+    begin 2T
+    fio "${job[@]}" --filename="$link" --ioengine=io_uring --iodepth=8 --rate_iops=500 --do_verify=0 > /dev/null &
+    writer=$!
+    more_direct_writes
+    kill_worker n1 "$link"
+    more_direct_writes
+    blkdiscard -f -o 1T -l 1G "$link" 2> /dev/null
+    lunfs restart "$MOUNT"
+    more_direct_writes
+    lunfs clone "$disk" "$MOUNT/clone" > /dev/null
+    set_cache back
+    wait "$writer"
+    kill_worker n1 "$link"
+    finish
+    fio "${job[@]}" --filename="$disk" --verify_only > /dev/null
+    rm "$MOUNT/clone"
+    remount_with_cache back
+}
+
+block_case first_writes_need_no_daemon "first writes need no daemon, and the next worker finds them"
+block_case copy_is_overwritten_directly "a copy is overwritten without the daemon, but not by a forced write"
+block_case first_writes_survive_mishaps "scattered first writes outlast a kill, a restart, a clone and a cache that is turned on"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0 OR GPL-2.0-only
 // A block device whose requests go straight to a LUN where lunfsd has given it a route, and to
-// lunfsd in every other case (rule 64). It knows nothing of the file system.
+// lunfsd in every other case (rules 64 and 98). It knows nothing of the file system.
 //
 //   bio ─► a route or an offer, lease valid? ─► a clone to the LUN ─► done
 //                   │ no                           │ any error

@@ -38,6 +38,7 @@ enum {
     FILLING_COST_MAX = 256,
     SKIPPED_BLOCKS_MIN = 8, // that are worth two reads around them
     COPIES_AT_ONCE = 8,     // that one transaction puts into the map
+    POOLED_COPIES_MIN = 16, // are worth a huge page, which is cheaper to transfer
     LOCKED_PARTS_MAX = 6,   // of a copy that is not pending, and so must fit one transaction
     FRAGMENTS_MAX = 3,      // spare runs that one copy passes over
 };
@@ -479,8 +480,9 @@ int copy_on_write_transfer(struct open_inode *open, struct copy *copy, uint64_t 
         *end = copy->end_block * BLOCK_BYTES;
         result = data_source_write(copy->patch->source, copy->volume, &piece, 1);
     } else {
-        // A huge page is cheaper to transfer.
-        pooled = bytes <= COPY_UNIT_BLOCKS * BLOCK_BYTES ? io_buffers_take(buffers, bytes) : NULL;
+        bool is_pooled =
+            bytes <= COPY_UNIT_BLOCKS * BLOCK_BYTES && open->copies.count >= POOLED_COPIES_MIN;
+        pooled = is_pooled ? io_buffers_take(buffers, bytes) : NULL;
         piece.buffer = copy->buffer = pooled != NULL ? pooled : block_buffer_new_unfilled(bytes);
         result = write_copy(copy, FORMAT_FILE_BYTES_MAX, end);
     }

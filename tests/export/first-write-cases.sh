@@ -21,6 +21,7 @@ first_writes_need_no_daemon() {
     head -c 1M /dev/urandom > /dev/shm/model
     begin 8M
     exec 7<> "$link"
+    put_block 255 # its commit brings the spare blocks
     put_block 0
     stop_daemon
     for block in 7 8 200; do put_block "$block"; done &
@@ -31,7 +32,7 @@ first_writes_need_no_daemon() {
     kill -KILL "${daemon[1]}"
     kill -CONT "${daemon[0]}"
     wait "$flusher"
-    for block in 0 7 8 200; do has_block "$block"; done
+    for block in 0 7 8 200 255; do has_block "$block"; done
     io n1 "$link" "read -P 0 4k 24k" "read -P 0 36k 764k"
     exec 7>&-
     finish

@@ -54,7 +54,7 @@ struct guest {
     struct receipt_ring ring;
     struct sector sectors[ZONES][ZONE_SECTORS];
     uint64_t number;
-    unsigned next_queue, working;
+    unsigned next_queue, working, log_writes;
     struct wait_queue ended;
     struct snapshot snapshot;
     bool is_filling; // this life begins with an empty disk, and neither discards nor shares blocks
@@ -552,6 +552,59 @@ static void share_beside_gaps(void *argument)
         change_sectors(guest, zone, 0, BLOCK_BYTES / SECTOR);
 }
 
+static void share_first_unit(void *argument)
+{
+    struct guest *guest = argument;
+    change_sectors(guest, 0, 0, ZONE_SECTORS);
+    change_sectors(guest, 1, 0, ZONE_SECTORS);
+    snapshot(guest);
+}
+
+// In a dense disk, the second queue writes into the first one's copy while its spare blocks are
+// being committed. The worker dies at the first answer.
+static void write_into_new_copy(void *argument)
+{
+    struct guest *guest = argument;
+    unsigned queue = guest->next_queue++ % QUEUES;
+    while (queue == 1 && guest->disk->inode->copies.count == 0 && !guest->node.is_stopping)
+        environment_sleep(guest->node.volume->environment, 10000);
+    if (queue < 2 && !guest->node.is_stopping) {
+        change_sectors(guest, queue, 0, BLOCK_BYTES / SECTOR);
+        guest->must_die = true;
+    }
+    end_work(guest);
+}
+
+// In a dense disk, the other queues write just when the zeroes ahead of the first one's log begin.
+static void write_beside_zeroes(void *argument)
+{
+    enum { STEP = BLOCK_BYTES / SECTOR };
+    struct guest *guest = argument;
+    struct environment *environment = guest->node.volume->environment;
+    unsigned queue = guest->next_queue++ % QUEUES;
+    for (unsigned first = 0; queue == 0 && first < 5 * STEP && !guest->node.is_stopping;
+         first += STEP) {
+        change_sectors(guest, 0, first, STEP);
+        guest->log_writes++;
+        if (!guest->node.is_stopping)
+            flush(guest);
+    }
+    while (queue != 0 && guest->log_writes < 3 && !guest->node.is_stopping)
+        environment_sleep(environment, 50000);
+    if (queue != 0 && !guest->node.is_stopping)
+        change_sectors(guest, queue, 0, STEP);
+    end_work(guest);
+}
+
+static void copy_twice(void *argument)
+{
+    struct guest *guest = argument;
+    change_sectors(guest, 0, 0, ZONE_SECTORS);
+    snapshot(guest);
+    change_sectors(guest, 0, 0, ZONE_SECTORS);
+    change_sectors(guest, 0, 0, ZONE_SECTORS);
+}
+
 // As a freeze does.
 static void return_spare_blocks(void *argument)
 {
@@ -572,13 +625,35 @@ static void work(struct guest *guest, void (*body)(void *argument), unsigned cou
         CHECK(world_step(&guest->world));
 }
 
+// Timelines that random requests seldom meet.
+static void run_timeline(struct guest *guest)
+{
+    guest->is_filling = true; // no write becomes zeroes
+    guest->dies_early = false;
+    guest->log_writes = 0;
+    ring2_run(&guest->world, discard_all, guest);
+    if (!guest->is_dense) {
+        ring2_run(&guest->world, copy_twice, guest);
+    } else if (draw(guest, 2) == 0) {
+        work(guest, write_beside_zeroes, QUEUES, 1000);
+    } else {
+        ring2_run(&guest->world, share_first_unit, guest);
+        ring2_run(&guest->world, return_spare_blocks, guest);
+        work(guest, write_into_new_copy, QUEUES, 1000);
+    }
+}
+
 // Many lives are short, so that workers die while the first spare blocks are being committed.
 static void run_guest(struct guest *guest)
 {
+    if (draw(guest, guest->is_dense ? 6 : 16) == 0) {
+        run_timeline(guest);
+        return;
+    }
     guest->is_filling = draw(guest, 2) == 0;
     if (guest->is_filling)
         ring2_run(&guest->world, discard_all, guest);
-    if (guest->is_filling && guest->is_dense && draw(guest, 4) == 0) {
+    if (guest->is_filling && guest->is_dense && draw(guest, 2) == 0) {
         ring2_run(&guest->world, share_beside_gaps, guest);
         guest->is_filling = false;
     }

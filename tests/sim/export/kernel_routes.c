@@ -214,7 +214,8 @@ bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, boo
     kernel->transfer_count++;
     if (is_write)
         LIST_INSERT_HEAD(&kernel->writes, &write, link);
-    if (is_write && kernel->write_count++ % 3 == 0) // a LUN may hold it while a whole clone is made
+    // A LUN may hold it while a whole clone is made.
+    if (is_write && kernel->write_count++ % (write.note.block_count > 0 ? 7 : 3) == 2)
         environment_sleep(kernel->environment, 200000000);
     int result = is_write ? block_device_write(kernel->lun, kernel->scheduler, place, buffer, bytes)
                           : block_device_read(kernel->lun, kernel->scheduler, place, buffer, bytes);

@@ -14,6 +14,7 @@
 #include "fs/allocator/allocator.h"
 #include "fs/data/block_exchange.h"
 #include "fs/data/data_source.h"
+#include "fs/data/pending_exchange.h"
 #include "fs/files/file_blocks.h"
 #include "fs/files/file_map.h"
 #include "fs/files/inode_table_private.h"
@@ -37,7 +38,6 @@ enum {
     COPIES_OF_A_FILLING = 16,
     FILLING_COST_MAX = 256,
     SKIPPED_BLOCKS_MIN = 8, // that are worth two reads around them
-    COPIES_AT_ONCE = 8,     // that one transaction puts into the map
     POOLED_COPIES_MIN = 16, // are worth a huge page, which is cheaper to transfer
     LOCKED_PARTS_MAX = 6,   // of a copy that is not pending, and so must fit one transaction
     FRAGMENTS_MAX = 3,      // spare runs that one copy passes over
@@ -495,86 +495,11 @@ int copy_on_write_transfer(struct open_inode *open, struct copy *copy, uint64_t 
     return result;
 }
 
-// The shared extents that follow each other from `block` on, up to `end`. `*count` 0: `parts[0]` is
-// not shared.
-static int find_shared(struct inode *inode, uint64_t block, uint64_t end,
-                       struct extent parts[COPY_PARTS_MAX], unsigned *count)
-{
-    for (*count = 0; *count < COPY_PARTS_MAX && block < end; ++*count) {
-        struct extent *part = &parts[*count];
-        int result = file_map_lookup(inode, NULL, block, part);
-        if (result != 0)
-            return result;
-        part->block_count = MIN(part->block_count, end - block);
-        if (!part->is_shared)
-            break;
-        block = extent_end(part);
-    }
-    return 0;
-}
-
-// Parts that are no longer shared were exchanged by a flush that failed later.
-static int map_pending(struct inode *inode, const struct pending_copy *copy)
-{
-    struct extent old[COPY_PARTS_MAX];
-    uint64_t block = copy->file_block, end = block + copy->spare.block_count;
-    while (block < end) {
-        struct block_exchange exchange = {inode, old, 0, copy->spare, .is_owed = true};
-        exchange.spare.file_block += block - copy->file_block;
-        exchange.spare.volume_block += block - copy->file_block;
-        int result = find_shared(inode, block, end, old, &exchange.count);
-        while (result == 0 && exchange.count > 0) {
-            result = block_exchange_run(&exchange);
-            if (exchange.count == 1 || (result != -ERROR_JOURNAL_FULL && result != -ENOSPC))
-                break;
-            exchange.count /= 2;
-            result = 0;
-        }
-        if (result != 0)
-            return result;
-        block = extent_end(&old[MAX(exchange.count, 1) - 1]);
-    }
-    return 0;
-}
-
-// Those of the first `*count` copies that each replace a part of one extent, as most do, up to the
-// first that does not.
-static int map_simple(struct inode *inode, const struct pending_copy *copies, unsigned *count)
-{
-    struct block_exchange exchanges[COPIES_AT_ONCE];
-    struct extent old[COPIES_AT_ONCE];
-    unsigned count_max = *count;
-    for (*count = 0; *count < count_max; ++*count) {
-        const struct pending_copy *copy = &copies[*count];
-        int result = file_map_lookup(inode, NULL, copy->file_block, &old[*count]);
-        if (result != 0)
-            return result;
-        if (!old[*count].is_shared || old[*count].block_count < copy->spare.block_count)
-            break;
-        old[*count].block_count = copy->spare.block_count;
-        exchanges[*count] =
-            (struct block_exchange){inode, &old[*count], 1, copy->spare, .is_owed = true};
-    }
-    return *count > 0 ? block_exchange_run_all(exchanges, *count) : 0;
-}
-
 int copy_on_write_map_pending(struct open_inode *open, struct inode *inode)
 {
-    unsigned count_max = COPIES_AT_ONCE;
-    for (size_t i = 0; i < open->copies.count;) {
-        unsigned count = (unsigned)MIN(open->copies.count - i, count_max);
-        int result = map_simple(inode, &open->copies.all[i], &count);
-        if (result == -ERROR_JOURNAL_FULL || result == -ENOSPC) {
-            count_max /= 2;
-            count = 0;
-        } else if (result != 0) {
-            return result;
-        }
-        if (count == 0 && (result = map_pending(inode, &open->copies.all[i])) != 0)
-            return result;
-        i += MAX(count, 1);
-        coroutine_pause(open->volume->scheduler);
-    }
+    int result = pending_exchange_run(inode, &open->copies);
+    if (result != 0)
+        return result;
     if (open->copies.has_replaced) // those blocks become spare again
         wait_for_readers(open);
     pending_copies_clear(&open->copies);

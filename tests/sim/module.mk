@@ -88,7 +88,7 @@ endif
 ifneq ($(SABOTAGE),)
 TEST_PROGRAMS += tests/sabotage-export
 tests/sabotage-export_SOURCES   := tests/sim/mutation/sabotage_export.c tests/sim/mutation/sabotage_hunt.c \
-                                   tests/sim/mutation/sabotage_switch.c tests/sim/export/ring_lives.c tests/sim/export/disk_owners.c tests/sim/export/guest_lives.c tests/sim/export/kernel_routes.c tests/sim/export/migrations.c \
+                                   tests/sim/mutation/sabotage_switch.c tests/sim/export/ring_lives.c tests/sim/export/disk_owners.c tests/sim/export/guest_lives.c tests/sim/export/guest_requests.c tests/sim/export/kernel_routes.c tests/sim/export/migrations.c \
                                    tests/sim/node/ring2_fsck.c tests/sim/node/ring2_interrupt.c tests/sim/node/ring2_node.c \
                                    tests/sim/lib/disk.c tests/sim/lib/disk_pages.c tests/sim/lib/world.c
 tests/sabotage-export_LIBRARIES := mkfs fsck fs dlm journal base

@@ -642,7 +642,7 @@ tests/unit/test_virtio_ring_LIBRARIES := fs base
 tests/unit/test_virtio_ring_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_operation_claim
-tests/unit/test_operation_claim_SOURCES   := tests/unit/fs/operations/test_operation_claim.c tests/sim/export/disk_owners.c tests/sim/export/guest_lives.c tests/sim/export/kernel_routes.c tests/sim/export/migrations.c \
+tests/unit/test_operation_claim_SOURCES   := tests/unit/fs/operations/test_operation_claim.c tests/sim/export/disk_owners.c tests/sim/export/guest_lives.c tests/sim/export/guest_requests.c tests/sim/export/kernel_routes.c tests/sim/export/migrations.c \
                                              $(filter-out tests/unit/%,$(OPERATION_WORLD))
 tests/unit/test_operation_claim_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_claim_LDLIBS    := -lcmocka -lz

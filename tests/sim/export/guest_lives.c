@@ -11,242 +11,20 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
-#include "fs/data/data_source.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/receipts.h"
-#include "fs/lanes/first_writes.h"
-#include "fs/lanes/pass.h"
 #include "fs/operations/defragment.h"
 #include "fs/operations/operation.h"
 #include "journal/journal.h"
-#include "tests/sim/export/kernel_routes.h"
+#include "tests/sim/export/guest_requests.h"
 #include "tests/sim/node/ring2_fsck.h"
 #include "tests/sim/node/ring2_node.h"
 
-// A zone is one queue's. There is one at the beginning of each MiB, or in a dense disk one for each
-// queue, so that the queues write to the same extents and copy the same blocks.
-enum { SECTOR = 512, ZONE_SECTORS = 64, ZONE_STRIDE = 1 << 20, ZONES = 12, QUEUES = 3 };
-enum { LIVES = 5, VOLUME_BYTES = 136 << 20, ZONE_BYTES = ZONE_SECTORS * SECTOR, OTHER_BYTE = 0xee };
-
-struct sector {
-    uint64_t answered, asked; // the number at its beginning; 0: zeroes
-    // Changes are numbered, also those to zeroes: the last answered, zeroing and flushed one.
-    uint64_t change, zeroing, flushed;
-};
-
-// What a snapshot held when it was made.
-struct snapshot {
-    uint64_t inode; // 0: there is none
-    uint32_t checksum;
-};
-
-struct guest {
-    struct world world;
-    struct ring2_node node;
-    struct random random;
-    char *failure;
-    uint64_t inode, other; // the disk; the file that is written beside it
-    struct open_file *disk;
-    struct disk_claim claim;
-    struct receipts receipts;
-    struct receipt_ring ring;
-    struct sector sectors[ZONES][ZONE_SECTORS];
-    uint64_t number;
-    unsigned next_queue, working, log_writes;
-    struct wait_queue ended;
-    struct snapshot snapshot;
-    bool is_filling; // this life begins with an empty disk, and neither discards nor shares blocks
-    bool dies_early, must_die; // at an answer while an early batch of spare blocks is not durable
-    bool is_served, has_lost_cache, is_dense;
-    bool is_calm;   // in this life one queue writes a log, or overwrites, and flushes often
-    bool is_direct; // the disk is on the direct path
-    struct kernel_routes kernel;
-};
-
-struct request {
-    uint64_t offset;
-    size_t bytes;
-    uint8_t *buffer;
-    bool overwrites; // data that was answered
-};
-
 static const struct credentials root = {.uid = 0};
 
-static unsigned draw(struct guest *guest, unsigned bound)
-{
-    return (unsigned)random_below(&guest->random, bound);
-}
-
-static uint64_t zone_offset(const struct guest *guest, unsigned zone)
-{
-    unsigned place = guest->is_dense ? zone % QUEUES : 0;
-    return (uint64_t)(zone - place) * ZONE_STRIDE + place * ZONE_BYTES;
-}
-
-// --- requests, as fs/export serves them ----------------------------------------------------------
-
-static bool write_lun(struct guest *guest, uint64_t place, const struct request *request)
-{
-    return block_device_write(guest->node.path, guest->node.volume->scheduler, place,
-                              request->buffer, request->bytes) == 0;
-}
-
-static bool write_first(struct guest *guest, struct pass *pass, const struct request *request)
-{
-    struct first_write write;
-    if (!first_write_begin(pass, request->offset, request->bytes, &write))
-        return false;
-    if (request->overwrites && (write.needs_checksum || !guest->is_direct))
-        snprintf(guest->failure, GUEST_LIVES_FAILURE_BYTES, "a written block was offered");
-    if (write_lun(guest, write.volume_block * BLOCK_BYTES, request))
-        return first_write_end(pass, &write, crc32c(0, request->buffer, request->bytes));
-    first_write_abandon(pass, &write);
-    return false;
-}
-
-// Some requests have buffers that an I/O thread cannot use.
-static bool write_as_lane(struct guest *guest, const struct request *request)
-{
-    struct pass *pass = open_file_pass(guest->disk);
-    uint64_t place, run;
-    if (draw(guest, 5) == 0 || !pass_enter(pass, PASS_WRITE))
-        return false;
-    bool is_done = pass_translate(pass, true, request->offset, &place, &run)
-                       ? run >= request->bytes && write_lun(guest, place, request)
-                       : write_first(guest, pass, request);
-    pass_leave(pass);
-    return is_done && !atomic_load(&pass->is_unsettled);
-}
-
-static bool read_as_lane(struct guest *guest, const struct request *request)
-{
-    struct pass *pass = open_file_pass(guest->disk);
-    uint64_t place, run;
-    if (!pass_enter(pass, PASS_READ))
-        return false;
-    bool is_done = pass_translate(pass, false, request->offset, &place, &run) &&
-                   run >= request->bytes &&
-                   block_device_read(guest->node.path, guest->node.volume->scheduler, place,
-                                     request->buffer, request->bytes) == 0;
-    pass_leave(pass);
-    return is_done;
-}
-
-static bool transfer_in_kernel(struct guest *guest, const struct request *request, bool is_write)
-{
-    return guest->is_direct &&
-           kernel_routes_transfer(&guest->kernel, open_file_pass(guest->disk), is_write,
-                                  request->offset, request->buffer, request->bytes);
-}
-
-// The buffer that the core is given holds other bytes until it is loaded.
-struct source {
-    struct data_source common; // first
-    struct guest *guest;
-    const struct request *request;
-    uint8_t *buffer;
-};
-
-static int load(struct data_source *common)
-{
-    const struct source *source = (struct source *)common;
-    memcpy(source->buffer, source->request->buffer, source->request->bytes);
-    return 0;
-}
-
-static bool send_pieces(struct data_source *common, const struct data_piece *pieces, size_t count)
-{
-    const struct source *source = (struct source *)common;
-    struct pass *pass = open_file_pass(source->guest->disk);
-    if (draw(source->guest, 8) == 0 || !pass_enter(pass, PASS_WRITE))
-        return false;
-    bool is_sent = true;
-    for (size_t i = 0; i < count && is_sent; i++) {
-        const struct request part = {.bytes = pieces[i].block_count * BLOCK_BYTES,
-                                     .buffer = source->request->buffer +
-                                               ((uint8_t *)pieces[i].buffer - source->buffer)};
-        is_sent = write_lun(source->guest, pieces[i].volume_block * BLOCK_BYTES, &part);
-    }
-    pass_leave(pass);
-    return is_sent;
-}
-
-static ssize_t write_in_core(struct guest *guest, const struct request *request)
-{
-    struct source source = {{load, send_pieces},
-                            guest,
-                            request,
-                            memset(block_buffer_new(ZONE_BYTES), OTHER_BYTE, ZONE_BYTES)};
-    ssize_t result = operation_write_from(guest->node.volume, guest->disk, request->offset,
-                                          source.buffer, &source.common, request->bytes);
-    free(source.buffer);
-    return result;
-}
-
-static void route_hole(struct guest *guest, uint64_t offset)
-{
-    if (guest->is_direct && !guest->kernel.is_old)
-        operation_route_hole(guest->node.volume, guest->disk, offset, &guest->kernel.routes);
-}
-
-static bool serve_in_daemon(struct guest *guest, const struct request *request, int zero_mode)
-{
-    struct volume *volume = guest->node.volume;
-    if (zero_mode == 0 && write_as_lane(guest, request))
-        return true;
-    uint64_t write_count = guest->kernel.write_count;
-    ssize_t result = zero_mode != 0
-                         ? operation_allocate(volume, guest->disk, zero_mode | FALLOC_FL_KEEP_SIZE,
-                                              request->offset, request->bytes)
-                         : write_in_core(guest, request);
-    if (zero_mode != 0 && result == 0 && !guest->node.is_stopping &&
-        kernel_routes_has_write_before(&guest->kernel, write_count))
-        snprintf(guest->failure, GUEST_LIVES_FAILURE_BYTES, "a write outlasts a discard");
-    return result >= 0 && operation_settle_file(volume, guest->disk) == 0;
-}
-
-// It is answered before its commit, and leaves open what the sectors read until they are changed.
-static void discard(struct guest *guest, const struct request *request)
-{
-    uint64_t mark = kernel_routes_fetch(&guest->kernel, true);
-    if (operation_allocate(guest->node.volume, guest->disk,
-                           FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, request->offset,
-                           request->bytes) == 0)
-        route_hole(guest, request->offset);
-    kernel_routes_answer(&guest->kernel, true, mark);
-}
-
-static bool serve(struct guest *guest, const struct request *request, bool zeroes)
-{
-    int mode = draw(guest, 2) == 0 ? FALLOC_FL_PUNCH_HOLE : FALLOC_FL_ZERO_RANGE;
-    bool unmaps = zeroes && mode == FALLOC_FL_PUNCH_HOLE && guest->is_direct;
-    if (unmaps && draw(guest, 2) == 0)
-        discard(guest, request);
-    if (zeroes ? unmaps && kernel_routes_unmap(&guest->kernel, request->offset, request->bytes)
-               : transfer_in_kernel(guest, request, true))
-        return true;
-    uint64_t mark = kernel_routes_fetch(&guest->kernel, true);
-    bool is_served = serve_in_daemon(guest, request, zeroes ? mode : 0);
-    if (is_served && unmaps)
-        route_hole(guest, request->offset);
-    if (is_served && !zeroes && guest->is_direct)
-        kernel_routes_follow_write(&guest->kernel, open_file_pass(guest->disk), request->offset);
-    kernel_routes_answer(&guest->kernel, true, mark);
-    return is_served;
-}
-
-static bool serve_flush(struct guest *guest)
-{
-    if (guest->is_direct && kernel_routes_flush(&guest->kernel))
-        return true;
-    uint64_t mark = kernel_routes_fetch(&guest->kernel, false);
-    bool is_flushed = operation_sync_file(guest->node.volume, guest->disk, true) == 0;
-    if (is_flushed)
-        kernel_routes_answer(&guest->kernel, false, mark);
-    return is_flushed;
-}
+// --- the guest -----------------------------------------------------------------------------------
 
 // What was answered before it must outlast a loss of the LUN's cache.
 static void flush(struct guest *guest)
@@ -256,7 +34,7 @@ static void flush(struct guest *guest)
     uint64_t *before = memory_new(COUNT * sizeof(*before));
     for (unsigned i = 0; i < COUNT; i++)
         before[i] = sectors[i].change;
-    bool is_flushed = serve_flush(guest) && !guest->node.is_stopping;
+    bool is_flushed = guest_serve_flush(guest) && !guest->node.is_stopping;
     for (unsigned i = 0; i < COUNT && is_flushed; i++)
         sectors[i].flushed = before[i] > sectors[i].flushed ? before[i] : sectors[i].flushed;
     free(before);
@@ -285,7 +63,7 @@ static void change_sectors(struct guest *guest, unsigned zone, unsigned first, u
     // Each write is forced on a LUN without a cache, if it takes a route that forced ones may take.
     bool is_forced = number != 0 && !guest->node.path->has_volatile_cache &&
                      kernel_routes_take_forced(&guest->kernel, request.offset, request.bytes);
-    CHECK(serve(guest, &request, number == 0) || guest->node.is_stopping);
+    CHECK(guest_serve_change(guest, &request, number == 0) || guest->node.is_stopping);
     for (unsigned i = 0; i < count && !guest->node.is_stopping; i++) {
         sectors[i].answered = number;
         sectors[i].change = change;
@@ -315,12 +93,7 @@ static void read_back(struct guest *guest, unsigned zone)
     struct request request = {zone_offset(guest, zone) + index * SECTOR, SECTOR,
                               block_buffer_new(ZONE_BYTES), false};
     uint64_t number, answered = guest->sectors[zone][index].answered;
-    bool is_read = transfer_in_kernel(guest, &request, false) || read_as_lane(guest, &request);
-    if (!is_read) {
-        is_read = operation_read(guest->node.volume, guest->disk, request.offset, request.buffer,
-                                 SECTOR) == SECTOR;
-        route_hole(guest, request.offset);
-    }
+    bool is_read = guest_serve_read(guest, &request);
     memcpy(&number, request.buffer, sizeof(number));
     if (is_read && !guest->node.is_stopping && number != answered)
         snprintf(guest->failure, GUEST_LIVES_FAILURE_BYTES,

@@ -93,6 +93,18 @@ first_writes_survive_mishaps() {
     remount_with_cache back
 }
 
+# Of 4,352 writes, 256 find their offer evicted and one asks for a commit. The other 4,095 fill the ring. A second write has
+# no offer, but for the one that asked.
+offers_have_limits() {
+    local lun
+    truncate -s 1M /dev/shm/small
+    lun=$(losetup --find --show /dev/shm/small)
+    LUN=$lun set_cache through
+    expect_equal "writes without a note, and notes" "$("$TESTS/many_routes" "$lun" offers | xargs)" "257 4095 4351 4096"
+    losetup --detach "$lun"
+}
+
+block_case offers_have_limits "beyond 2^16 offers each new one evicts one, and the ring asks for a commit"
 block_case first_writes_need_no_daemon "first writes need no daemon, and the next worker finds them"
 block_case copy_is_overwritten_directly "a copy is overwritten without the daemon, but not by a forced write"
 block_case first_writes_survive_mishaps "scattered first writes outlast a kill, a restart, a clone and a cache that is turned on"

@@ -32,6 +32,7 @@ struct subject {
     uint64_t number;
     struct mapped model[FILE_BLOCKS];
     uint64_t mapped_count;
+    unsigned long_marks; // of extent_map_mark_inside, with several ranges
 };
 
 // --- one change, as an operation makes it --------------------------------------------------------
@@ -130,6 +131,43 @@ static void mark_range(struct subject *subject, uint64_t file_block, uint64_t co
                 subject->model[file_block].state = EXTENT_WRITTEN_RUN;
         }
     }
+}
+
+// Single blocks, `count` apart.
+static bool find_scattered(void *context, unsigned index, uint64_t *from, uint64_t *to)
+{
+    const struct step *step = context;
+    *from = step->file_block + index * step->count;
+    *to = *from + 1;
+    return *to <= FILE_BLOCKS;
+}
+
+static int mark_inside_body(struct structure_change *change, struct journal_handle *handle)
+{
+    struct step *step = (struct step *)change;
+    unsigned count;
+    inode_change(&step->subject->inode, handle);
+    int result =
+        extent_map_mark_inside(&step->subject->inode, handle, find_scattered, step, &count);
+    step->done = count;
+    return finish(step, result);
+}
+
+static void mark_scattered(struct subject *subject, uint64_t file_block)
+{
+    struct step step;
+    step_init(&step, subject, (struct tree_cost){.credits = 2});
+    step.file_block = file_block;
+    step.count = 2 + random_below(&subject->random, 6);
+    step.change.body = mark_inside_body;
+    int result = step_run(&step);
+    assert_true(result == 0 || result == -ECANCELED);
+    for (uint64_t i = 0; result == 0 && i < step.done; i++) {
+        struct mapped *mapped = &subject->model[file_block + i * step.count];
+        assert_int_equal(mapped->state, EXTENT_UNWRITTEN_RUN);
+        mapped->state = EXTENT_WRITTEN_RUN;
+    }
+    subject->long_marks += result == 0 && step.done > 1;
 }
 
 static int remove_body(struct structure_change *change, struct journal_handle *handle)
@@ -257,6 +295,7 @@ static void run_history(void *argument)
             map_hole(subject, at);
             break;
         case 2:
+            mark_scattered(subject, random_below(random, FILE_BLOCKS));
             mark_range(subject, at, count);
             break;
         default:
@@ -268,6 +307,7 @@ static void run_history(void *argument)
             check_whole(subject);
     }
     check_whole(subject);
+    assert_true(subject->long_marks > 0);
     inode_unload(&subject->inode);
 }
 

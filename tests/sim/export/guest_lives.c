@@ -323,6 +323,7 @@ static void share_beside_gaps(void *argument)
     snapshot(guest);
     for (unsigned zone = QUEUES - 1; zone < ZONES; zone += QUEUES)
         change_sectors(guest, zone, 0, BLOCK_BYTES / SECTOR);
+    change_sectors(guest, QUEUES - 1, BLOCK_BYTES / SECTOR, BLOCK_BYTES / SECTOR);
 }
 
 static void share_first_unit(void *argument)
@@ -369,6 +370,16 @@ static void write_beside_zeroes(void *argument)
     end_work(guest);
 }
 
+// After share_beside_gaps.
+static void write_into_gap(void *argument)
+{
+    struct guest *guest = argument;
+    unsigned queue = guest->next_queue++ % QUEUES;
+    if (queue < 2)
+        change_sectors(guest, queue, 0, BLOCK_BYTES / SECTOR);
+    end_work(guest);
+}
+
 static void copy_twice(void *argument)
 {
     struct guest *guest = argument;
@@ -407,6 +418,9 @@ static void run_timeline(struct guest *guest)
     ring2_run(&guest->world, discard_all, guest);
     if (!guest->is_dense) {
         ring2_run(&guest->world, copy_twice, guest);
+    } else if (draw(guest, 3) == 0) {
+        ring2_run(&guest->world, share_beside_gaps, guest);
+        work(guest, write_into_gap, QUEUES, 1000);
     } else if (draw(guest, 2) == 0) {
         work(guest, write_beside_zeroes, QUEUES, 1000);
     } else {
@@ -426,7 +440,7 @@ static void run_guest(struct guest *guest)
     guest->is_filling = draw(guest, 2) == 0;
     if (guest->is_filling)
         ring2_run(&guest->world, discard_all, guest);
-    if (guest->is_filling && guest->is_dense && draw(guest, 2) == 0) {
+    if (guest->is_filling && guest->is_dense && draw(guest, 4) == 0) {
         ring2_run(&guest->world, share_beside_gaps, guest);
         guest->is_filling = false;
     }

@@ -140,19 +140,54 @@ handoff_print() {
 
 # --- VM work -------------------------------------------------------------------------------------------
 
-vm_prepare() { call h1 peers image_make "/mnt/$TARGET/template" "$TEMPLATE_MIB"; }
+_module_load() { call "$1" peers module_load; }
+
+vm_prepare() {
+    call h1 peers image_make "/mnt/$TARGET/template" "$TEMPLATE_MIB"
+    [ "$TARGET" != lunfs ] || each _module_load "${HOSTS[@]}"
+}
+
+# _guests_of HOST: their numbers.
+_guests_of() { seq $((${1#h} - 1)) "${#HOSTS[@]}" $((GUEST_COUNT - 1)); }
+
+# _disk_folder: where the guests open the images of $IMAGE_FOLDER.
+_disk_folder() { if [ "$TARGET" = lunfs ]; then echo /run/guests; else echo "$IMAGE_FOLDER"; fi; }
 
 # _images_make HOST: those of its guests in $IMAGE_FOLDER, as clones of $TEMPLATE unless that is empty.
 _images_make() {
     local numbers
-    mapfile -t numbers < <(seq $((${1#h} - 1)) "${#HOSTS[@]}" $((GUEST_COUNT - 1)))
-    call "$1" peers guest_images "$TARGET" "$IMAGE_FOLDER" "$TEMPLATE" "${numbers[@]}"
+    mapfile -t numbers < <(_guests_of "$1")
+    call "$1" peers timed "${#numbers[@]}" guest_images "$TARGET" "$IMAGE_FOLDER" "$TEMPLATE" "${numbers[@]}"
 }
 
+# _exports_end HOST DISKS REQUESTS: fails unless the disks of $IMAGE_FOLDER were direct. The daemon collects the module's
+# counters half a second after a transfer.
+_exports_end() {
+    local status=0 counters
+    [ "$TARGET" = lunfs ] || return 0
+    sleep 2
+    counters=$(call "$1" peers guests_were_direct "$IMAGE_FOLDER" "$2" "$3") || status=$?
+    echo "$counters" >> "$LOGS/exports"
+    call "$1" peers guests_unexport "$IMAGE_FOLDER"
+    [ "$status" -eq 0 ] || fail "$1: $counters"
+}
+
+_guests_end() { _exports_end "$1" "$(_guests_of "$1" | wc -l)" 1; }
+
+# _guests_run JOB TEMPLATE
+_guests_run() {
+    local IMAGE_FOLDER=$FOLDER/$1 TEMPLATE=$2
+    measure "$1-disks" s each _images_make "${HOSTS[@]}"
+    counted "$1" s job "${HOSTS[*]}" "$1" "$(_disk_folder)" "$GUEST_COUNT"
+    each _guests_end "${HOSTS[@]}"
+}
+
+# Each write of this guest is to a shared block, so the daemon may have served all of them.
 _disk_in_use() {
-    local results
-    call h1 peers clone "$TARGET" "/mnt/$TARGET/template" "$FOLDER/vm/disk"
-    RESULTS=$(call h1 peers in_use "$TARGET" "$FOLDER/vm/disk" "$FOLDER/clone") || fail "a disk in use: $RESULTS"
+    local results IMAGE_FOLDER=$FOLDER/vm
+    call h1 peers guest_images "$TARGET" "$IMAGE_FOLDER" "/mnt/$TARGET/template" disk
+    RESULTS=$(call h1 peers in_use "$TARGET" "$IMAGE_FOLDER/disk" "$FOLDER/clone" "$(_disk_folder)/disk") || fail "a disk in use: $RESULTS"
+    _exports_end h1 1 0
     mapfile -t results <<< "$RESULTS"
     record snapshot ms "${results[0]}"
     record clone ms "${results[1]}"
@@ -161,23 +196,25 @@ _disk_in_use() {
 
 vm_turn() {
     call h1 mkdir "$FOLDER"/{install,boot,vm}
-    IMAGE_FOLDER=$FOLDER/install TEMPLATE='' each _images_make "${HOSTS[@]}"
-    measure install s job "${HOSTS[*]}" install "$FOLDER/install" "$GUEST_COUNT"
-    IMAGE_FOLDER=$FOLDER/boot TEMPLATE=/mnt/$TARGET/template each _images_make "${HOSTS[@]}"
-    measure boot s job "${HOSTS[*]}" boot "$FOLDER/boot" "$GUEST_COUNT"
+    _guests_run install ''
+    _guests_run boot "/mnt/$TARGET/template"
     _disk_in_use
     call h1 peers images_remove "$TARGET" "$FOLDER"
 }
 
 vm_print() {
-    table_head "VM work" lunfs "GFS2, with copies" "OCFS2, with reflinks"
-    table_rows "install $GUEST_COUNT guests install at once, s" "boot $GUEST_COUNT clones boot at once, s" \
+    table_head "VM work" "lunfs, on the direct path" "GFS2, with copies" "OCFS2, with reflinks"
+    table_rows "install $GUEST_COUNT guests install at once, s" "install-disks Preparing their thin disks, s" \
+        "boot $GUEST_COUNT clones boot at once, s" "boot-disks Preparing their clones, s" \
         "clone Clone of a disk of $TEMPLATE_MIB MiB in use, ms" "snapshot Snapshot of that disk, ms" "longest-write Its guest's longest write meanwhile, ms"
+    costs_print "install A guest that installs" "boot A clone that boots"
+    profile_print "install A guest that installs" "boot A clone that boots"
     cat << END
 
 No guest runs here: each is a qemu-io with cache=none that plays a fixed pattern at depth 1, and they are spread over the three hosts.
 An installation writes 8 MiB to a thin image in requests of 256 KiB, with a write of 4 KiB and a flush after each MiB.
-A boot makes 64 scattered reads of 64 KiB and 8 writes of 4 KiB in a new clone of a template of $TEMPLATE_MIB MiB; making the clones is not timed.
+A boot makes 64 scattered reads of 64 KiB and 8 writes of 4 KiB in a new clone of a template of $TEMPLATE_MIB MiB.
+Both are timed from when all guests have opened their disks until the last has ended. Preparing the disks includes lunfs's block exports.
 The disk in use is another such clone, and gets a write of 4 KiB every 20 ms. Clone and snapshot include the start of the command.
 GFS2 has no reflinks, so it copies with cp. That takes longer for a larger disk, and the copy is not of one instant.
 END

@@ -91,10 +91,12 @@ static void turn_begin(struct event_environment *self)
     }
 }
 
-// False: the event is left alone, and fires again at the next look.
+// False: the event is left alone, and fires again at the next look. Posts are run after the look,
+// so those of its callbacks need no wake-up.
 static bool begin_event(struct event_environment *self)
 {
     turn_lock_reclaim(&self->turn_lock);
+    atomic_store(&self->is_asleep, false);
     if (self->defers_events)
         return false;
     turn_begin(self);

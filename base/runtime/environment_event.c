@@ -49,6 +49,7 @@ struct event_environment {
     bool has_visitor;
     bool defers_events; // a visitor has changed a watch, or has left coroutines that must run first
     bool may_stay_awake, stays_awake;          // for a moment behind its work
+    bool has_slept;                            // just before this turn
     uint64_t looked_ns;                        // at descriptors and timers
     uint64_t turn_began_ns;                    // first callback of this turn; 0: none yet
     uint64_t cpu_sample_ns, cpu_sampled_at_ns; // the thread's CPU time, and when it was read
@@ -399,10 +400,12 @@ static void stay_awake(struct event_environment *self, uint64_t until_ns)
     }
 }
 
-static void sleep_until_woken(struct event_environment *self)
+// False if it has not served descriptors and timers.
+static bool sleep_until_woken(struct event_environment *self)
 {
     atomic_store(&self->is_asleep, true);
-    if (post_list_is_empty(&self->posts)) {
+    bool sleeps = post_list_is_empty(&self->posts);
+    if (sleeps) {
         turn_lock_offer(&self->turn_lock);
         look(self, EVLOOP_ONCE);
     }
@@ -410,7 +413,9 @@ static void sleep_until_woken(struct event_environment *self)
     if (self->defers_events) {
         self->defers_events = false;
         turn_end(self); // a coroutine that was woken runs before the next event
+        return false;
     }
+    return sleeps;
 }
 
 // To be woken takes longer than most of what the core is asked for. So it stays awake for a moment
@@ -419,15 +424,17 @@ static void sleep_until_woken(struct event_environment *self)
 static void wait_for_work(struct event_environment *self)
 {
     uint64_t began_ns = environment_event_now_ns();
+    bool may_skip_look = self->has_slept && !post_list_is_empty(&self->posts) &&
+                         !scheduler_has_ready(self->environment.scheduler);
     if (self->stays_awake)
         stay_awake(self, began_ns + AWAKE_NS);
-    if (!has_work(self))
-        sleep_until_woken(self);
+    self->has_slept = !has_work(self) && sleep_until_woken(self);
     uint64_t now_ns = environment_event_now_ns();
     bool has_refused_visitor = atomic_exchange(&self->has_refused_visitor, false);
     self->stays_awake = self->may_stay_awake && !has_refused_visitor &&
                         now_ns - began_ns < AWAKE_NS && !post_list_is_empty(&self->posts);
-    if (now_ns - self->looked_ns >= LOOK_NS)
+    // What the first turn after a sleep has posted, such as its lock messages, runs without delay.
+    if (now_ns - self->looked_ns >= LOOK_NS && !may_skip_look)
         look(self, EVLOOP_ONCE | EVLOOP_NONBLOCK);
 }
 

@@ -32,6 +32,9 @@ enum {
     VISITOR_TURNS_MAX = 4, // its own post, lock messages, and what others post meanwhile
 };
 
+// Makes the timerfd be set again, which clears its expiration as a read would.
+#define TIMER_EXPIRED (UINT64_MAX - 1)
+
 struct event_environment {
     struct environment environment; // first: the environment is this
     struct event_base *base;
@@ -41,6 +44,7 @@ struct event_environment {
     int post_fd;
     struct timer_heap timers;
     uint64_t timer_set_ns; // what the timerfd stands at; 0: off
+    bool is_firing;        // timers: the timerfd is set once, afterwards
     struct post_list posts;
     _Atomic bool is_asleep; // or about to: whoever posts wakes it
     _Atomic bool is_stopping;
@@ -141,7 +145,7 @@ static void turn_end(struct event_environment *self)
 static void timer_set(struct event_environment *self)
 {
     uint64_t at_ns = timer_heap_next_ns(&self->timers); // 0 switches the timerfd off
-    if (at_ns == self->timer_set_ns)
+    if (at_ns == self->timer_set_ns || self->is_firing)
         return;
     self->timer_set_ns = at_ns;
     struct itimerspec spec = {.it_value = {.tv_sec = (time_t)(at_ns / 1000000000u),
@@ -171,12 +175,10 @@ static void timer_disarm(struct environment *environment, struct environment_tim
 static void timers_fire(evutil_socket_t fd, short what, void *argument)
 {
     struct event_environment *self = argument;
-    (void)what;
+    (void)fd, (void)what;
     if (!begin_event(self))
         return;
-    uint64_t expirations;
-    if (read(fd, &expirations, sizeof(expirations)) == sizeof(expirations))
-        self->timer_set_ns = 0;
+    self->is_firing = true;
     uint64_t now_ns = environment_event_now_ns();
     struct environment_timer *timer;
     for (size_t left = self->timers.count; left > 0; left--) {
@@ -184,6 +186,8 @@ static void timers_fire(evutil_socket_t fd, short what, void *argument)
             break;
         timer->fire(timer);
     }
+    self->is_firing = false;
+    self->timer_set_ns = TIMER_EXPIRED;
     timer_set(self);
 }
 

@@ -150,6 +150,7 @@ static void wind_down(void *argument)
     struct fuse_server *server = argument;
     struct fuse_handle *handle;
     server->is_stopping = true;
+    wait_queue_wake_all(server->volume->scheduler, &server->commit_gap);
     fuse_server_end_lending(server);
     fuse_request_wake_gate(server);
     fuse_server_cancel_locks(server);
@@ -233,6 +234,7 @@ static void server_init(struct fuse_server *server, const struct fuse_server_con
     LIST_INIT(&server->handles);
     wait_queue_init(&server->gate_waiters);
     wait_queue_init(&server->idle_waiters);
+    wait_queue_init(&server->commit_gap);
     fuse_remains_init(&server->remains);
     fuse_server_recall_init(server);
     inode_table_watch_losses(volume->inodes, fuse_handles_note_loss, server);

@@ -11,13 +11,23 @@
 #include "fs/volume/volume.h"
 
 static const uint64_t commit_gap_ns = 100000000;
-static const uint64_t stop_poll_ns = 10000000;
+
+static void end_gap(struct environment_timer *timer)
+{
+    struct fuse_server *server =
+        (struct fuse_server *)((char *)timer - offsetof(struct fuse_server, commit_timer));
+    wait_queue_wake_all(server->volume->scheduler, &server->commit_gap);
+}
 
 static void wait_for_gap(struct fuse_server *server)
 {
     struct environment *environment = server->volume->environment;
-    while (!server->is_stopping && environment_boot_ns(environment) < server->next_commit_ns)
-        environment_sleep(environment, stop_poll_ns);
+    if (environment_boot_ns(environment) < server->next_commit_ns) {
+        server->commit_timer.fire = end_gap;
+        environment_timer_arm(environment, &server->commit_timer, server->next_commit_ns);
+        wait_queue_wait(server->volume->scheduler, &server->commit_gap);
+        environment_timer_disarm(environment, &server->commit_timer);
+    }
     server->next_commit_ns = environment_boot_ns(environment) + commit_gap_ns;
 }
 

@@ -269,6 +269,8 @@ struct fuse_server {
     struct lock_waiters *lock_waiters;
     bool needs_commit, is_committing; // fuse_server_commit.c
     uint64_t next_commit_ns;
+    struct environment_timer commit_timer;
+    struct wait_queue commit_gap;            // until that timer fires or the server stops
     TAILQ_HEAD(, fuse_handle) young_handles; // the oldest first
     struct fuse_handle *maturing_handle;     // is not released meanwhile
     bool is_maturing;

@@ -280,6 +280,9 @@ void inode_table_quiesce(struct volume *volume, struct cluster_lock *lock, enum 
     open->has_aside = false; // whoever writes next finds them
     open->unread_past_end = 0;
     open->has_written = false;
+    if (open->write_count > 0)
+        open->wrote_once = open->write_count == 1;
+    open->write_count = 0;
     if (keep == RIGHT_NONE)
         open->ahead_first = open->ahead_end = 0; // others may allocate there
     open->has_late_time = atomic_load(&open->pass.modified_ns) != 0;

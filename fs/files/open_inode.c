@@ -456,6 +456,14 @@ void open_inode_grow(struct open_inode *open, const struct inode *inode, uint64_
     inode_table_note_dirty(open->table);
 }
 
+void open_inode_grow_unrecorded(struct open_inode *open, uint64_t size)
+{
+    open->has_size = true;
+    open->size = size;
+    pass_grow(&open->pass, size);
+    inode_table_note_dirty(open->table);
+}
+
 void open_inode_note_aside(struct open_inode *open)
 {
     open->has_aside = true;

@@ -87,6 +87,8 @@ struct open_inode {
     uint64_t tail_size;     // at which the last, partial block got a record of its own; 0: none
     bool may_have_flag;     // the last close must look
     bool has_written;       // since this node got LOCK_INODE: the intent flag is its own
+    uint64_t write_count;   // of the metadata thread, since this node got LOCK_INODE
+    bool wrote_once;        // the last time that it had the lock and wrote
     struct spare_batch spare_batch;
     struct map_debt map_debt;
     struct log_stream log;
@@ -175,6 +177,8 @@ void open_inode_add_copy(struct open_inode *open, const struct pending_copy *cop
                          const void *data);
 // The file reaches `size` at least.
 void open_inode_grow(struct open_inode *open, const struct inode *inode, uint64_t size);
+// The same without a write-intent record.
+void open_inode_grow_unrecorded(struct open_inode *open, uint64_t size);
 // The inode has blocks aside that are to be given back.
 void open_inode_note_aside(struct open_inode *open);
 // A write or read of the core took place now.

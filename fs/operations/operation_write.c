@@ -70,6 +70,7 @@ struct writing {
     bool has_failed_to_fill;
     bool has_met_shared; // it has come to one
     bool extends_tail;   // appends to a last block that has a record of its own
+    bool commits;        // instead of leaving write-intent records
     bool is_unlocked;    // the lock went before the data
     struct extent runs[RUNS_MAX];
     unsigned run_count;
@@ -432,6 +433,10 @@ static void note_first_write(struct writing *w, struct extent run)
 {
     struct open_inode *open = w->open;
     struct extent tail = run;
+    if (w->commits) {
+        open_inode_add_written(open, &run, NULL);
+        return;
+    }
     bool has_tail = open->receipts != NULL && w->is_growing && end_of(w) % BLOCK_BYTES != 0 &&
                     run.file_block + run.block_count == w->end_block;
     run.block_count -= has_tail;
@@ -466,8 +471,11 @@ static void note_written(struct writing *w)
 static int finish_locked(struct writing *w)
 {
     struct open_inode *open = w->open;
-    open_inode_grow(open, &w->inode, end_of(w));
-    return open_inode_is_long(open) ? open_inode_flush(open, &w->inode) : 0;
+    if (w->commits)
+        open_inode_grow_unrecorded(open, end_of(w));
+    else
+        open_inode_grow(open, &w->inode, end_of(w));
+    return w->commits || open_inode_is_long(open) ? open_inode_flush(open, &w->inode) : 0;
 }
 
 static int end_unlocked(struct writing *w, int result)
@@ -580,6 +588,16 @@ static bool leaves_records(const struct writing *w, bool is_shared)
     return leaves;
 }
 
+// Records cost a commit for the intent flag and another to remove it (rule 76). If nodes take turns
+// with one append each, it is cheaper to commit the append itself.
+static bool should_commit(const struct writing *w)
+{
+    const struct open_inode *open = w->open;
+    return open->receipts != NULL && open->wrote_once && open->write_count == 1 &&
+           w->offset == w->size && !w->extends_tail && open_inode_has_rivals(open) &&
+           !inode_is_claimed(&w->inode) && !intent_flag_is_set(&w->inode);
+}
+
 static int write_range(struct writing *w)
 {
     bool is_shared = false;
@@ -593,7 +611,8 @@ static int write_range(struct writing *w)
     if (result == 0 && is_shared && w->defers_copy)
         w->defers_copy = spare_blocks_cover(&w->inode, w->open, SPARE_BLOCKS_ITEMS_OF_A_RECORD);
     w->has_met_shared = is_shared;
-    if (result == 0 && leaves_records(w, is_shared))
+    w->commits = !is_shared && should_commit(w);
+    if (result == 0 && !w->commits && leaves_records(w, is_shared))
         result = intent_flag_raise(w->open, &w->inode);
     if (result == 0 && !is_shared)
         result = offer_neighbours(w);
@@ -690,6 +709,7 @@ static int write_inline(struct writing *w)
 static int write_locked(struct writing *w)
 {
     w->open->has_written = true;
+    w->open->write_count++;
     int result = file_size_settle(&w->inode);
     if (result == 0)
         result = file_can_be_inline(&w->inode, end_of(w));

@@ -11,9 +11,11 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "fs/files/receipts.h"
 #include "fs/locks/cluster_lock.h"
 #include "fs/locks/lock_types.h"
 #include "fs/operations/operation.h"
+#include "fs/operations/resume.h"
 #include "tests/sim/node/handoff_races.h"
 #include "tests/sim/node/handoff_world.h"
 
@@ -186,6 +188,53 @@ static void test_appends_in_turn_share_extents(void **state)
     assert_in_range(trial.found, ROUNDS, ROUNDS * 5 / 4 + 1);
 }
 
+// As through a mount: each append is committed or has write-intent records when it is acknowledged.
+static void append_with_records(struct trial *trial, unsigned appends_in_a_turn)
+{
+    struct handoff_world *w = trial->w;
+    void *block = block_buffer_new(BLOCK_BYTES);
+    struct receipts *receipts = calloc(2, sizeof(*receipts));
+    struct open_file *files[2];
+    make_file(trial, A, 0);
+    for (unsigned node = A; node <= B; node++) {
+        files[node] = handoff_open(w, node, 0, O_WRONLY | O_APPEND);
+        CHECK(operation_attach_receipts(w->nodes[node].volume, files[node], &receipts[node]) == 0);
+    }
+    for (unsigned i = 0; i < ROUNDS * appends_in_a_turn; i++) {
+        unsigned node = i / appends_in_a_turn % 2;
+        struct volume *volume = w->nodes[node].volume;
+        CHECK(operation_write(volume, files[node], 0, block, BLOCK_BYTES) == BLOCK_BYTES);
+        CHECK(operation_settle_file(volume, files[node]) == 0);
+        trial->found += receipts[node].count == 0;
+        CHECK(receipts[node].count > 0 || operation_is_committed(volume, files[node]));
+    }
+    for (unsigned node = A; node <= B; node++) {
+        operation_detach_receipts(w->nodes[node].volume, files[node]);
+        handoff_close(w, node, files[node]);
+    }
+    free(receipts);
+    free(block);
+}
+
+static void append_once_a_turn(struct trial *trial)
+{
+    append_with_records(trial, 1);
+}
+
+static void append_twice_a_turn(struct trial *trial)
+{
+    append_with_records(trial, 2);
+}
+
+static void test_a_single_append_in_a_turn_costs_one_commit(void **state)
+{
+    (void)state;
+    struct trial once = {.measured = append_once_a_turn}, twice = {.measured = append_twice_a_turn};
+    assert_in_range(run(&once).commits, ROUNDS, ROUNDS * 11 / 10);
+    run(&twice);
+    assert_in_range(twice.found, 0, 2); // appends without records
+}
+
 // --- many files of another node ------------------------------------------------------------------
 
 static void stat_on_b(struct trial *trial)
@@ -280,6 +329,7 @@ int main(void)
         cmocka_unit_test(test_strict_turns_are_not_delayed),
         cmocka_unit_test(test_fua_replaces_the_flushes_of_a_release),
         cmocka_unit_test(test_appends_in_turn_share_extents),
+        cmocka_unit_test(test_a_single_append_in_a_turn_costs_one_commit),
         cmocka_unit_test(test_stats_without_a_listing_are_fetched_ahead),
         cmocka_unit_test(test_a_few_busy_files_leave_the_others_alone),
         cmocka_unit_test(test_removals_share_their_commits),

@@ -168,8 +168,8 @@ static void blocker_queue(struct blocker *blocker, struct operation *operation)
     pthread_mutex_lock(&blocker->mutex);
     TAILQ_INSERT_TAIL(&blocker->queued, operation, link);
     pthread_mutex_unlock(&blocker->mutex);
-    pthread_cond_signal(
-        &blocker->wake); // under the mutex, the thread would wake only to wait for it
+    // Under the mutex, the thread would wake only to wait for it.
+    pthread_cond_signal(&blocker->wake);
 }
 
 static void blocker_start(struct blocker *blocker, struct block_device_aio *aio,

@@ -254,7 +254,8 @@ static int restore_notes(struct open_inode *open, struct inode *inode,
 int receipts_redeem(struct open_inode *open, struct inode *inode, const struct receipt_ring *ring)
 {
     int result = receipts_restore(open, inode);
-    if (result == 0 && ring != NULL && !SABOTAGE(route_note_forgotten))
+    if (result == 0 && ring != NULL && receipts_have_ring(open->receipts) &&
+        !SABOTAGE(route_note_forgotten))
         result = restore_notes(open, inode, ring);
     return result != 0 ? result : open_inode_flush(open, inode);
 }

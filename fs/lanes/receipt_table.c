@@ -60,9 +60,14 @@ void receipts_drop(struct receipts *receipts, uint32_t count)
     receipts->block_count = block_count;
 }
 
+bool receipts_have_ring(const struct receipts *receipts)
+{
+    return atomic_load(&receipts->count) > 0 && receipts->version == RECEIPTS_VERSION;
+}
+
 bool receipts_announce_ring(struct receipts *receipts)
 {
-    return (atomic_load(&receipts->count) > 0 && receipts->version == RECEIPTS_VERSION) ||
+    return receipts_have_ring(receipts) ||
            receipts_add(receipts, &(struct receipt){.flags = RECEIPT_UNCHECKED});
 }
 

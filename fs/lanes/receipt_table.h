@@ -70,8 +70,10 @@ bool receipts_are_full(const struct receipts *receipts);
 bool receipts_are_due(const struct receipts *receipts);
 // Removes the first `count` records, whose writes are committed. The others have RECEIPT_SETTLED.
 void receipts_drop(struct receipts *receipts, uint32_t count);
-// Makes a release that does not know the ring refuse the table. False: there is no room.
+// The ring's notes count only while the table announces it, which also makes a release that does
+// not know the ring refuse the table. False: there is no room.
 bool receipts_announce_ring(struct receipts *receipts);
+bool receipts_have_ring(const struct receipts *receipts);
 // As receipts_drop, but the table never stops announcing its ring.
 void receipts_drop_beside_ring(struct receipts *receipts, uint32_t count);
 void receipts_clear(struct receipts *receipts);

@@ -138,6 +138,9 @@ static int take(struct open_inode *open, struct inode *inode, struct claim_wish 
     if (!is_ours && expected == NULL && !may_take(wish, &found))
         return refuse(wish, &found);
     wish->claim.generation = is_ours ? found.generation : found.generation + 1;
+    // A next worker that found the new claim would take them for its own (rule 43).
+    if (!wish->resumes && wish->receipts != NULL && !SABOTAGE(receipt_outlives_ownership))
+        receipts_clear(wish->receipts);
     int result = is_ours ? 0 : write_claim(inode, &wish->claim);
     if (result != 0)
         return result;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/sim/export/guest_lives.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/falloc.h>
 #include <stdio.h>
@@ -257,11 +258,35 @@ static void resume(void *argument)
     struct guest *guest = argument;
     struct claim_wish wish = {
         .claim = guest->claim, .resumes = true, .receipts = &guest->receipts, .ring = &guest->ring};
-    guest->is_served =
-        operation_open(guest->node.volume, guest->inode, O_RDONLY, &guest->disk) == 0 &&
-        operation_claim(guest->node.volume, guest->disk, &wish) == 0;
+    struct claim_wish again = wish;
+    again.resumes = false;
+    int result = operation_open(guest->node.volume, guest->inode, O_RDONLY, &guest->disk);
+    if (result == 0)
+        result = operation_claim(guest->node.volume, guest->disk, &wish);
+    if (result == -EBUSY && guest->was_elsewhere) // the new ownership is not on the LUN
+        result = operation_claim(guest->node.volume, guest->disk, &again);
+    guest->is_served = result == 0;
     CHECK(guest->is_served || guest->node.is_stopping);
     end_work(guest);
+}
+
+// Another host takes the disk of the dead worker, zeroes it without moving a block, and lets it go.
+static void zero_elsewhere(void *argument)
+{
+    struct guest *guest = argument;
+    struct volume *volume = guest->node.volume;
+    struct claim_wish wish = {.claim = {.node_id = 2, .export_id = {2}}, .is_forced = true};
+    struct open_file *file;
+    CHECK(operation_open(volume, guest->inode, O_RDONLY, &file) == 0);
+    CHECK(operation_claim(volume, file, &wish) == 0);
+    for (unsigned zone = 0; zone < ZONES; zone++)
+        CHECK(operation_allocate(volume, file, FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE,
+                                 zone_offset(guest, zone), ZONE_BYTES) == 0);
+    CHECK(operation_end_claim(file, false) == 0 && operation_release(volume, file) == 0);
+    CHECK(operation_sync_volume(volume) == 0);
+    memset(guest->sectors, 0, sizeof(guest->sectors));
+    guest->claim.generation = wish.claim.generation + 1;
+    guest->was_elsewhere = true;
 }
 
 static void verify_sector(struct guest *guest, unsigned zone, unsigned index, const uint8_t *bytes)
@@ -475,7 +500,11 @@ static void live(struct guest *guest, struct sim_disk *lun, unsigned lives_left)
     if (guest->inode == 0)
         ring2_run(&guest->world, make_disk, guest);
     ring2_run(&guest->world, write_other, guest);
-    work(guest, resume, 1, lives_left > 0 && draw(guest, 4) == 0 ? draw(guest, 20) : UINT32_MAX);
+    bool is_short = lives_left > 0 && draw(guest, 4) == 0;
+    bool goes_elsewhere = is_short && guest->receipts.count > 0 && draw(guest, 2) == 0;
+    if (goes_elsewhere)
+        ring2_run(&guest->world, zero_elsewhere, guest);
+    work(guest, resume, 1, is_short ? draw(guest, goes_elsewhere ? 6 : 20) : UINT32_MAX);
     if (guest->is_served)
         ring2_run(&guest->world, verify, guest);
     if (lives_left == 0) {
@@ -489,9 +518,6 @@ static void live(struct guest *guest, struct sim_disk *lun, unsigned lives_left)
     guest->has_lost_cache = loses_host || (lives_left == 1 && guest->node.path->has_volatile_cache);
     guest->node.spares_disk = lives_left != 1;
     ring2_crash(&guest->node, let_go, guest);
-    if (guest->ring.added_count != guest->ring.ended_count &&
-        (guest->receipts.count == 0 || guest->receipts.version != RECEIPTS_VERSION))
-        snprintf(guest->failure, GUEST_LIVES_FAILURE_BYTES, "0.3.0 would overlook the notes");
     if (loses_host) {
         memset(&guest->receipts, 0, sizeof(guest->receipts));
         memset(&guest->ring, 0, sizeof(guest->ring));

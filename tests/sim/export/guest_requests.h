@@ -43,8 +43,9 @@ struct guest {
     bool is_filling; // this life begins with an empty disk, and neither discards nor shares blocks
     bool dies_early, must_die; // at an answer while an early batch of spare blocks is not durable
     bool is_served, has_lost_cache, is_dense;
-    bool is_calm;   // in this life one queue writes a log, or overwrites, and flushes often
-    bool is_direct; // the disk is on the direct path
+    bool is_calm;       // in this life one queue writes a log, or overwrites, and flushes often
+    bool was_elsewhere; // another host has owned the disk in between
+    bool is_direct;     // the disk is on the direct path
     struct kernel_routes kernel;
 };
 

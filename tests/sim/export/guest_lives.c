@@ -477,6 +477,17 @@ static void run_guest(struct guest *guest)
     work(guest, run_queue, QUEUES, guest->dies_early ? 100 : draw(guest, steps_max));
 }
 
+// It leaves the kernel with offers, and the disk clean.
+static void write_and_flush(void *argument)
+{
+    struct guest *guest = argument;
+    guest->is_filling = true;
+    discard_all(guest);
+    for (unsigned i = 0; i < 3; i++)
+        change_sectors(guest, 0, i * BLOCK_BYTES / SECTOR, BLOCK_BYTES / SECTOR);
+    CHECK(operation_sync_file(guest->node.volume, guest->disk, false) == 0);
+}
+
 static void let_go(void *argument)
 {
     struct guest *guest = argument;
@@ -508,8 +519,10 @@ static void live(struct guest *guest, struct sim_disk *lun, unsigned lives_left)
     if (guest->is_served)
         ring2_run(&guest->world, verify, guest);
     if (lives_left == 0) {
+        ring2_run(&guest->world, write_and_flush, guest);
         ring2_run(&guest->world, let_go, guest);
         CHECK(ring2_unmount(&guest->node, 1) == 0);
+        CHECK(guest->receipts.count == 0);
         return;
     }
     if (guest->is_served)

@@ -32,7 +32,8 @@ uint64_t log_stream_blocks_to_copy(const struct open_inode *open, const struct i
                : 0;
 }
 
-// They need no record, because they read the same whether or not the commit comes.
+// They need no record, because they read the same whether or not the commit comes. A write over
+// them does, if the flush fails.
 static int write_zeroes(struct open_inode *open, struct inode *inode, uint64_t block)
 {
     struct extent run;
@@ -50,6 +51,7 @@ static int write_zeroes(struct open_inode *open, struct inode *inode, uint64_t b
         return 0; // a thin LUN may be full, which must not fail the flush
     written_ranges_add(&open->written, block, run.block_count);
     open->written_changes++;
+    open->lacks_receipts = true;
     open->log.end_block = block + run.block_count;
     return 0;
 }

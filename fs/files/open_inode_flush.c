@@ -265,6 +265,7 @@ static int fill_with_zeros(struct open_inode *open, struct inode *inode, uint64_
             return result;
         written_ranges_add(&open->written, block, run.block_count);
         open->written_changes++;
+        open->lacks_receipts = true;  // for a write over them, if the flush fails
         open->pass.is_partial = true; // I/O threads learn of the blocks when they ask
     }
     return 0;

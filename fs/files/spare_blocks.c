@@ -10,7 +10,7 @@
 #include "fs/files/inode_table.h"
 #include "fs/files/open_inode.h"
 #include "fs/files/past_blocks.h"
-#include "fs/lanes/receipt_table.h"
+#include "fs/files/receipts.h"
 #include "fs/structures/map_reserve.h"
 #include "fs/structures/map_tree.h"
 #include "fs/structures/transaction.h"
@@ -180,12 +180,14 @@ static int grow_reserve(struct inode *inode, struct open_inode *open, uint64_t n
     return count >= needed ? 0 : -ENOSPC;
 }
 
-// The next worker repeats a placing record by record, so a table of them bounds the items too.
+// The next worker repeats a placing record by record, so the table and the ring bound the items
+// too.
 bool spare_blocks_cover(struct inode *inode, struct open_inode *open, uint64_t item_count)
 {
-    struct map_debt debt = {open->map_debt.place_count + 1,
-                            MIN(open->map_debt.item_count + item_count,
-                                (uint64_t)SPARE_BLOCKS_ITEMS_OF_A_RECORD * RECEIPTS_MAX)};
+    uint64_t record_count = RECEIPTS_MAX + (receipts_need_checksums(open) ? 0 : RECEIPT_NOTES_MAX);
+    struct map_debt debt = {
+        open->map_debt.place_count + 1,
+        MIN(open->map_debt.item_count + item_count, SPARE_BLOCKS_ITEMS_OF_A_RECORD * record_count)};
     uint64_t needed = map_reserve_need(inode, debt.place_count, debt.item_count);
     uint64_t owed_ticket = open->owed_ticket;
     if (!SABOTAGE(space_no_map_reserve) && grow_reserve(inode, open, needed) != 0)

@@ -18,15 +18,17 @@
 #include "fs/files/receipts.h"
 #include "fs/protocol/run_lock.h"
 
-enum { STATE_BYTES_MAX = 32768, RING_ALIGNMENT = 4096 };
+enum { STATE_BYTES_MAX = 32768, RING_OFFSET = 128 << 10 };
 
 #define STATE_SUFFIX    ".export"
 #define RECEIPTS_SUFFIX ".receipts"
 
-// The file of the receipts. That of 0.3.0 ends after the table.
+// The file of the receipts. That of 0.3.0 ends after the table. The ring begins at a page of any
+// size.
 struct receipts_file {
     struct receipts table;
-    _Alignas(RING_ALIGNMENT) struct receipt_ring ring;
+    uint8_t unused[RING_OFFSET - sizeof(struct receipts)];
+    struct receipt_ring ring;
 };
 
 static void path_of(const uint8_t run_id[16], uint64_t inode, const char *ending,
@@ -123,7 +125,8 @@ int export_state_map_receipts(const uint8_t run_id[16], uint64_t inode, struct r
     CLEANUP_CLOSE int file = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     // Allocated now: where the folder is full a store into the mapping would be a SIGBUS. Only
     // the kernel stores notes, and it allocates their pages when it gets offers.
-    if (file < 0 || fallocate(file, 0, 0, offsetof(struct receipts_file, ring.all)) != 0 ||
+    if (file < 0 || fallocate(file, 0, 0, sizeof(struct receipts)) != 0 ||
+        fallocate(file, 0, RING_OFFSET, offsetof(struct receipt_ring, all)) != 0 ||
         ftruncate(file, sizeof(struct receipts_file)) != 0)
         return -errno;
     void *mapped =

@@ -31,6 +31,9 @@ bool tool_file_open(const char *name, int flags, struct tool_file *file)
         return true;
     if (errno == ENXIO)
         tool_fail(0, "%s is not a regular file", name);
+    else if (errno == EBUSY)
+        tool_fail(0, "%s: %s: it is an exported disk; stop its VM or delete its export first", name,
+                  strerror(EBUSY));
     else
         tool_fail(0, "%s: %s", name, path_beneath_error_text(-errno));
     if (file->descriptor >= 0)

@@ -96,14 +96,25 @@ reader_sees_a_copy() {
     rm "$MOUNT/template"
 }
 
-# goes_on_alone COMMAND...: it ends although the daemon is stopped.
-goes_on_alone() {
-    stop_daemon
-    "$@" &
-    wait_until 10 "'$*' without the daemon" not kill -0 $! 2> /dev/null
-    kill -CONT "${daemon[@]}"
-    wait $!
+# ends_alone PREPARE COMMAND: COMMAND ends although the daemon is stopped, which it stays. A timer of the daemon may take
+# away what PREPARE has given the kernel, so this has three tries.
+ends_alone() {
+    for _ in 1 2 3; do
+        "$1"
+        stop_daemon
+        "$2" &
+        if timeout 15 tail --pid=$! --sleep-interval=0.1 -f /dev/null; then
+            wait $!
+            return
+        fi
+        kill -CONT "${daemon[@]}"
+        wait $!
+    done
+    fail "$2 needs the daemon"
 }
+
+settle_and_route() { io n1 "$link" "write -P 1 0 4k" flush "read -P 0 4M 4k" "write -P 1 0 4k" flush; }
+flush_and_read_hole() { io n1 "$link" "write -P 2 0 4k" flush "write -f -P 3 4k 4k" "read -P 0 5M 1M"; }
 
 # Rule 96
 flushes_need_no_daemon() {
@@ -111,8 +122,8 @@ flushes_need_no_daemon() {
     begin 8M
     exec 7<> "$link"
     fill 1
-    io n1 "$link" "read -P 0 4M 4k" "write -P 1 0 4k" flush
-    goes_on_alone io n1 "$link" "write -P 2 0 4k" flush "write -f -P 3 4k 4k" "read -P 0 5M 1M"
+    ends_alone settle_and_route flush_and_read_hole
+    kill -CONT "${daemon[@]}"
     wait_until 10 "the flushes to be counted" shows n1 "$link" '.direct_flushes > 0'
     dd if=/dev/urandom of="$link" bs=4k seek=1536 count=1 oflag=direct status=none
     stop_daemon

@@ -15,17 +15,22 @@ remount_with_cache() {
 put_block() { dd if=/dev/shm/model of="$link" bs=4k skip="$1" seek="$1" count=1 oflag="direct${2:+,$2}" status=none; }
 has_block() { dd if="$link" bs=4k skip="$1" count=1 iflag=direct status=none | cmp -n 4k -i "0:$(($1 * 4096))" - /dev/shm/model; }
 
+# The first write waits for the commit of the spare blocks, and the second brings the offers.
+get_offers() {
+    exec 7>&-
+    begin 8M
+    exec 7<> "$link"
+    put_block 255
+    put_block 0
+}
+
+take_offers() { for block in 7 8 200; do put_block "$block"; done; }
+
 first_writes_need_no_daemon() {
     local flusher block
     remount_with_cache through
     head -c 1M /dev/urandom > /dev/shm/model
-    begin 8M
-    exec 7<> "$link"
-    put_block 255 # its commit brings the spare blocks
-    put_block 0
-    stop_daemon
-    for block in 7 8 200; do put_block "$block"; done &
-    wait_until 10 "writes without the daemon" not kill -0 $! 2> /dev/null
+    ends_alone get_offers take_offers
     sync "$link" &
     flusher=$!
     wait_until 10 "their flush to wait" grep -q '^State:.D' "/proc/$flusher/status"
@@ -39,19 +44,24 @@ first_writes_need_no_daemon() {
     remount_with_cache back
 }
 
-copy_is_overwritten_directly() {
-    local forcer block
-    remount_with_cache through
-    head -c 1M /dev/urandom > /dev/shm/model
+get_pending_copy() {
+    exec 7>&-
+    rm -f "$MOUNT/template"
     begin 4M
     fill 1
     exec 7<> "$link"
     lunfs clone "$disk" "$MOUNT/template" > /dev/null
-    put_block 100 # its commit brings the spare blocks
+    put_block 100
     put_block 0
-    stop_daemon
-    put_block 1 &
-    wait_until 10 "a write into the copy" not kill -0 $! 2> /dev/null
+}
+
+write_into_copy() { put_block 1; }
+
+copy_is_overwritten_directly() {
+    local forcer block
+    remount_with_cache through
+    head -c 1M /dev/urandom > /dev/shm/model
+    ends_alone get_pending_copy write_into_copy
     put_block 2 dsync &
     forcer=$!
     wait_until 10 "a forced write to wait" grep -q '^State:.D' "/proc/$(pgrep -P "$forcer" -x dd || echo "$forcer")/status"

@@ -37,6 +37,7 @@ my $HEALTH_WAIT_S   = 2;    # covers `lunfs restart`
 my $STATUS_WAIT_S   = 8;
 my $DISK_MODE       = oct 640;    # as Proxmox's tasks create disks
 my $DEVICE_LINKS    = '/run/lunfs-proxmox';
+my $TPM_BYTES_MAX   = 4 << 20;    # as Proxmox allocates the state of a TPM
 
 # A stream with snapshots begins with this. Other storages take it for a size that no disk can have.
 my $STREAM_MAGIC         = "lunfs1:\xff";
@@ -330,7 +331,7 @@ sub _release {
 
 # Returns the device's link, or nothing if the file serves better on this node.
 sub _ensure_export {
-    my ($class, $storeid, $scfg, $volname) = @_;
+    my ($class, $storeid, $scfg, $volname, $is_efi_disk) = @_;
     my $link = _device_link($storeid, $volname) // return;
     my $path = $class->filesystem_path($scfg, $volname);
     my ($inode, $size) = (stat $path)[1, 7] or die "cannot read '$path': $!\n";
@@ -341,7 +342,9 @@ sub _ensure_export {
         return $link if $export && $export->{inode} == $inode;
         _delete_export($storeid, $scfg, $volname);
     }
-    return if $size % 512;    # the state of a TPM, which swtpm has cut
+
+    # Only its size marks the state of a TPM. swtpm may cut it during a backup, whose reads would then fail.
+    return if $size % 512 || ($size <= $TPM_BYTES_MAX && !$is_efi_disk);
     return if !decode_json(_run_lunfs('info', '--json', '--', $scfg->{path}))->{block_exports};
     _make_directory($DEVICE_LINKS);
     my @options = ("--block=$link", qw(--migratable --no-image-lock --transient --json));
@@ -356,7 +359,8 @@ sub qemu_blockdev_options {
     my ($scfg, $storeid, $volname, undef, $options) = @arguments;
     if (!$options->{'snapshot-name'} && $class->_can_be_exported($volname)) {
         my $link;
-        eval { $link = ($scfg->{'lunfs-block'} // 1) && $class->_ensure_export($storeid, $scfg, $volname); 1 }
+        my @disk = ($storeid, $scfg, $volname, $options->{hints}{'efi-disk'});
+        eval { $link = ($scfg->{'lunfs-block'} // 1) && $class->_ensure_export(@disk); 1 }
             or print {*STDERR} "lunfs: '$volname' is served through the mount: $@";
         return { driver => 'host_device', filename => $link } if $link;
 

@@ -65,8 +65,7 @@ static void send_parts(struct send *send, struct block_device *device,
     struct blk_plug plug;
     struct bio *bio;
     blk_start_plug(&plug);
-    bio_list_for_each(bio, &send->request->bios)
-    {
+    bio_list_for_each (bio, &send->request->bios) {
         sector_t from = max(first, bio->bi_iter.bi_sector), to = min(end, bio_end_sector(bio));
         if (from < to)
             send_part(send, device, bio, from - bio->bi_iter.bi_sector, to - from,
@@ -82,8 +81,7 @@ static bool can_send(const struct fetched *request, struct block_device *device,
     sector_t sectors = bio_end_sector(request->bios.tail) - request->bios.head->bi_iter.bi_sector;
     u64 bits = (wanted->lun_sector | wanted->first_sector | wanted->sectors) << SECTOR_SHIFT;
     struct bio *bio;
-    bio_list_for_each(bio, &request->bios)
-    {
+    bio_list_for_each (bio, &request->bios) {
         if (!transfer_is_aligned(bio, mask))
             return false;
     }

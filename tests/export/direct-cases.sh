@@ -7,9 +7,13 @@ used_kib() { du -k "$disk" | cut -f 1; }
 uptime_s() { cut -d . -f 1 /proc/uptime; }
 is_past() { [ "$(uptime_s)" -gt "$1" ]; }
 
-stop_daemon() {
+find_daemon() {
     daemon=("$(lunfs_guard n1)" "$(lunfs_worker n1)")
     trap 'kill -CONT "${daemon[@]}" 2> /dev/null || true' EXIT
+}
+
+stop_daemon() {
+    find_daemon
     kill -STOP "${daemon[@]}"
 }
 
@@ -99,9 +103,10 @@ reader_sees_a_copy() {
 # ends_alone PREPARE COMMAND: COMMAND ends although the daemon is stopped, which it stays. A timer of the daemon may take
 # away what PREPARE has given the kernel, so this has three tries.
 ends_alone() {
+    find_daemon
     for _ in 1 2 3; do
         "$1"
-        stop_daemon
+        kill -STOP "${daemon[@]}"
         "$2" &
         if timeout 15 tail --pid=$! --sleep-interval=0.1 -f /dev/null; then
             wait $!

@@ -2,7 +2,13 @@
 # shellcheck shell=bash disable=SC2154 # disk and link are block-host's, and daemon is stop_daemon's
 # The cases of block-host that need the direct path on a LUN without a volatile cache (rules 69 and 98).
 
-set_cache() { echo "write $1" > "/sys/block/${LUN#/dev/}/queue/write_cache"; }
+# Of all LUNs, because an earlier case may have added one.
+set_cache() {
+    local lun
+    for lun in $(losetup --noheadings --output NAME); do
+        [ "$lun" = "$SLOW_MEDIUM" ] || echo "write $1" > "/sys/block/${lun#/dev/}/queue/write_cache"
+    done
+}
 
 # remount_with_cache back|through
 remount_with_cache() {
@@ -109,7 +115,7 @@ offers_have_limits() {
     local lun
     truncate -s 1M /dev/shm/small
     lun=$(losetup --find --show /dev/shm/small)
-    LUN=$lun set_cache through
+    echo "write through" > "/sys/block/${lun#/dev/}/queue/write_cache"
     expect_equal "writes without a note, and notes" "$("$TESTS/many_routes" "$lun" offers | xargs)" "257 4095 4351 4096"
     losetup --detach "$lun"
 }

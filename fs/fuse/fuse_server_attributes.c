@@ -8,6 +8,7 @@
 
 #include "fs/fuse/fuse_caller.h"
 #include "fs/protocol/file_identity.h"
+#include "fs/protocol/persistent_id.h"
 #include "fs/volume/volume.h"
 
 // --- run: in a coroutine of the core ---------------------------------------------------------
@@ -124,29 +125,54 @@ static bool is_label(const struct fuse_request *request)
     return strcmp(request->name, "security.selinux") == 0;
 }
 
-// For kernels that do not ask for birth times (rule 74).
-static int run_get_birth(struct fuse_request *request)
+static ssize_t give_text(const struct text *text, void *value, size_t size)
+{
+    if (size > 0 && size < text->length)
+        return -ERANGE;
+    if (size > 0)
+        memcpy(value, text->bytes, text->length);
+    return (ssize_t)text->length;
+}
+
+static int add_persistent_id(struct volume *volume, const struct attributes *file,
+                             struct text *text)
+{
+    char given[PERSISTENT_ID_VALUE_BYTES];
+    struct persistent_id id;
+    TEXT(name, sizeof(PERSISTENT_ID_PREFIX) + PERSISTENT_ID_BYTES);
+    persistent_id_native(volume->geometry.uuid,
+                         &(struct file_identity){file->stat.st_ino, file->created}, &id);
+    text_add(&name, PERSISTENT_ID_PREFIX "%s", id.text);
+    ssize_t length = operation_get_xattr(volume, file->inode, name.bytes, given, sizeof(given));
+    if (length < 0 && length != -ENODATA && length != -ERANGE)
+        return (int)length;
+    if (length > 0)
+        persistent_id_decode(given, (size_t)length, &id);
+    persistent_id_encode(&id, text);
+    return 0;
+}
+
+// The birth time is for kernels that do not ask for it (rule 74).
+ssize_t fuse_request_get_xattr(struct volume *volume, uint64_t inode, const char *name, void *value,
+                               size_t size)
 {
     struct attributes found;
-    TEXT(value, FILE_IDENTITY_TEXT_BYTES);
-    int result =
-        operation_get_attributes(request->server->volume, fuse_request_inode(request), &found);
-    if (result != 0)
-        return result;
-    text_add(&value, "%lld.%09ld", (long long)found.created.tv_sec, found.created.tv_nsec);
-    if (request->in.xattr.size > 0 && request->in.xattr.size < value.length)
-        return -ERANGE;
-    if (request->in.xattr.size > 0)
-        memcpy(request->buffer, value.bytes, value.length);
-    return take_count(request, (ssize_t)value.length);
+    TEXT(text, PERSISTENT_ID_VALUE_BYTES);
+    bool is_birth = strcmp(name, FILE_IDENTITY_BIRTH_NAME) == 0;
+    if (!is_birth && strcmp(name, PERSISTENT_ID_NAME) != 0)
+        return operation_get_xattr(volume, inode, name, value, size);
+    int result = operation_get_attributes(volume, inode, &found);
+    if (result == 0 && is_birth)
+        text_add(&text, "%lld.%09ld", (long long)found.created.tv_sec, found.created.tv_nsec);
+    else if (result == 0)
+        result = add_persistent_id(volume, &found, &text);
+    return result != 0 ? result : give_text(&text, value, size);
 }
 
 static int run_get_xattr(struct fuse_request *request)
 {
-    if (strcmp(request->name, FILE_IDENTITY_BIRTH_NAME) == 0)
-        return run_get_birth(request);
-    ssize_t result = operation_get_xattr(request->server->volume, fuse_request_inode(request),
-                                         request->name, request->buffer, request->in.xattr.size);
+    ssize_t result = fuse_request_get_xattr(request->server->volume, fuse_request_inode(request),
+                                            request->name, request->buffer, request->in.xattr.size);
     if (result == -ENODATA && is_label(request))
         result = -EOPNOTSUPP;
     return take_count(request, result);

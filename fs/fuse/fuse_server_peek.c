@@ -62,9 +62,9 @@ static ssize_t look_into(struct fuse_request *request, const struct question *qu
     case PEEK_CONTENT:
         return operation_read_whole(volume, inode, answer->bytes, room);
     case PEEK_ATTRIBUTE:
-        return room == 0
-                   ? -EFBIG
-                   : operation_get_xattr(volume, inode, question->attribute, answer->bytes, room);
+        return room == 0 ? -EFBIG
+                         : fuse_request_get_xattr(volume, inode, question->attribute, answer->bytes,
+                                                  room);
     case PEEK_LOCK:
         return test_lock(request, inode, answer);
     case PEEK_OWNER:

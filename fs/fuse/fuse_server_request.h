@@ -534,3 +534,6 @@ void fuse_server_handle_peek(fuse_req_t fuse, fuse_ino_t node, const void *in);
 // Core, in the request's coroutine: F_GETLK for `in.lock.lock`. Sets `in.lock.unlocks` if the range
 // is free, and else `out.conflict`.
 int fuse_request_test_lock(struct fuse_request *request);
+// operation_get_xattr, with the attributes that the daemon computes.
+ssize_t fuse_request_get_xattr(struct volume *volume, uint64_t inode, const char *name, void *value,
+                               size_t size);

@@ -16,12 +16,13 @@
 #include "fs/protocol/changes.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/file_identity.h"
+#include "fs/protocol/persistent_id.h"
 #include "fs/replicate/states.h"
 #include "fs/trees/tool_clone_tree.h"
 
 bool contents_is_carried(const char *attribute)
 {
-    if (strcmp(attribute, FILE_IDENTITY_MARK_NAME) == 0)
+    if (strcmp(attribute, FILE_IDENTITY_MARK_NAME) == 0 || persistent_id_is_attribute(attribute))
         return false;
     return strncmp(attribute, "user.", 5) == 0 || strncmp(attribute, "trusted.", 8) == 0 ||
            strcmp(attribute, "system.posix_acl_access") == 0 ||

@@ -15,6 +15,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "fs/protocol/file_identity.h"
+#include "fs/protocol/persistent_id.h"
 #include "fs/trees/tool_path.h"
 
 #define WRITE_BITS_NAME "user.lunfs.write_bits" // in octal
@@ -130,7 +131,8 @@ static int copy_xattrs(int from, int to, bool (*is_wanted)(const char *name))
         return errno == EOPNOTSUPP ? 0 : -1;
     for (const char *name = names; name < names + size; name += strlen(name) + 1) {
         if (is_wanted(name) && strcmp(name, WRITE_BITS_NAME) != 0 &&
-            strcmp(name, FILE_IDENTITY_MARK_NAME) != 0 && copy_xattr(from, to, name) != 0)
+            strcmp(name, FILE_IDENTITY_MARK_NAME) != 0 && !persistent_id_is_attribute(name) &&
+            copy_xattr(from, to, name) != 0)
             return -1;
     }
     return 0;

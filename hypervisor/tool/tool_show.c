@@ -93,6 +93,8 @@ static void print(const struct vm *vm, const struct vm_runner *runner, const cha
     unsigned baseline = machine->hardware.cpu_features.baseline;
     escape_printf("vm       %s\nstate    %s%s%s\n", vm->directory, state,
                   runner->is_running ? " on " : "", runner->is_running ? runner->node : "");
+    if (*vm->id != '\0')
+        printf("id       %s\n", vm->id);
     print_memory(vm);
     printf("vcpus    %u\n", machine->vcpu_count);
     if (machine->vsock_cid != 0)
@@ -183,6 +185,7 @@ static int show(struct vm *vm, const struct tool_options *options)
     }
     struct json_object *json = vm_describe(vm);
     json_object_object_add(json, "disk_capacity_bytes", tool_disk_capacities(vm));
+    json_add_text(json, "id", *vm->id != '\0' ? vm->id : NULL);
     json_add_text(json, "directory", vm->directory);
     json_add_text(json, "state", state.bytes);
     json_add_text(json, "status", status);

@@ -20,11 +20,28 @@
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_labels.h"
 #include "hypervisor/vm/vm_remains.h"
+
+// Between the search and the load, the VM that an ID has named may have left its path to another.
+static bool note_id(struct vm *vm, const struct cli_call *call, struct text *why)
+{
+    char named[PERSISTENT_ID_BYTES];
+    struct persistent_id id;
+    const char *operand = call != NULL && call->operand_count > 0 ? call->operands[0] : "";
+    bool is_by_id = persistent_id_parse(operand, named) && strcmp(operand, vm->name) != 0;
+    if (!vm_id_read(vm, &id, why))
+        return !is_by_id && why->code == CODE_OTHER_RELEASE;
+    text_copy(vm->id, sizeof(vm->id), id.text);
+    if (!is_by_id || strcmp(named, id.text) == 0)
+        return true;
+    text_fail(why, CODE_BUSY, "%s: another command has renamed this VM; try again", named);
+    return false;
+}
 
 int tool_on_target(const struct tool_options *options,
                    int (*work)(struct vm *vm, const struct tool_options *options))
@@ -43,7 +60,8 @@ int tool_on_target(const struct tool_options *options,
                                "interrupted, remove it with `lunvm delete`"
                              : "");
     command_event_note_vm(vm.directory);
-    int status = work(&vm, options);
+    int status =
+        note_id(&vm, options->call, &why) ? work(&vm, options) : tool_fail_why(CODE_FAILED, &why);
     vm_unload(&vm);
     return status;
 }

@@ -17,6 +17,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "fs/protocol/persistent_id.h"
 #include "hypervisor/vm/hardware/machine_options.h"
 
 struct json_object;
@@ -68,6 +69,8 @@ struct vm {
     char directory[PATH_MAX]; // without links
     const char *name;         // its last part
     uint64_t inode;
+    // Of the VM that the command has first loaded, or "". vm_reload refuses any other (rule 99).
+    char id[PERSISTENT_ID_BYTES];
     struct vm_origin origin;
     struct machine_options machine; // but for the sockets of its disks
     const char *disks[MACHINE_DISKS_MAX];
@@ -140,6 +143,7 @@ uint64_t vm_demand_bytes(const struct vm *vm);
 #define VM_NOTES         "vm.notes"
 #define VM_SNAPSHOT_TREE "snapshots.json"
 #define VM_LABELS        "labels.json"
+#define VM_DISK_LIST     "disks.json"
 #define VM_TOLERANCE     "tolerance.json"
 
 // Extended attributes of VM_LOCK (hypervisor/vm/status/run_record.h).

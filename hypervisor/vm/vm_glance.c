@@ -18,6 +18,7 @@ static const struct {
     const char *name, *attribute;
 } questions[] = {
     {PEEK_STATUS, "", ""},
+    {PEEK_ATTRIBUTE, "", PERSISTENT_ID_NAME},
     {PEEK_CONTENT, VM_DESCRIPTION, ""},
     {PEEK_LOCK, VM_LOCK, ""},
     {PEEK_CONTENT, VM_LOCK, ""},

@@ -244,16 +244,26 @@ bool vm_take(struct vm *vm, struct text *why)
     return vm_take_even_template(vm, why) && vm_check_no_template(vm, why);
 }
 
+// An inode number is used again after a deletion.
+static bool has_id(const struct vm *vm, const char *id)
+{
+    struct persistent_id found;
+    return *id == '\0' ||
+           (persistent_id_read_path(vm->directory, &found) == 0 && strcmp(found.text, id) == 0);
+}
+
 bool vm_reload(struct vm *vm, struct text *why)
 {
-    char directory[PATH_MAX];
+    char directory[PATH_MAX], id[PERSISTENT_ID_BYTES];
     uint64_t inode = vm->inode;
     int file = vm->lock;
     vm->lock = -1;
     text_copy(directory, sizeof(directory), vm->directory);
+    text_copy(id, sizeof(id), vm->id);
     vm_unload(vm);
     bool is_loaded = vm_load(vm, directory, why);
-    if (is_loaded && vm->inode != inode) {
+    text_copy(vm->id, sizeof(vm->id), id);
+    if (is_loaded && (vm->inode != inode || !has_id(vm, id))) {
         text_fail(why, CODE_BUSY, "%s: another command has replaced this VM; try again", directory);
         vm_unload(vm);
         is_loaded = false;

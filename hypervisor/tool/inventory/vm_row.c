@@ -9,6 +9,7 @@
 #include "hypervisor/manage/tolerance/standby_status.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_engine.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/files/vm_notes.h"
 #include "hypervisor/vm/vm_glance.h"
 #include "hypervisor/vm/vm_labels.h"
@@ -45,6 +46,13 @@ static void add_labels(struct json_object *row, const struct vm *vm)
     vm_labels_describe(&labels, row);
 }
 
+static void add_id(struct json_object *row, const struct vm *vm)
+{
+    struct persistent_id id;
+    TEXT(ignored, 1); // a daemon of an older release may not tell it
+    json_add_text(row, "id", vm_id_read(vm, &id, &ignored) ? id.text : NULL);
+}
+
 struct json_object *vm_row_describe(const char *directory, struct json_object *survey,
                                     struct vm_glance *glance)
 {
@@ -57,10 +65,13 @@ struct json_object *vm_row_describe(const char *directory, struct json_object *s
     if (!vm_glance_load(glance, &vm, directory, &why)) {
         json_add_text(row, "problem", why.bytes);
         json_add_text(row, "status", "unknown");
-        if (vm_find(&vm, directory, &why))
+        if (vm_find(&vm, directory, &why)) {
+            add_id(row, &vm);
             add_labels(row, &vm);
+        }
         return row;
     }
+    add_id(row, &vm);
     add_state(row, &vm, survey);
     standby_status_summarize(&vm, row);
     json_add_number(row, "memory_bytes", vm.machine.memory_bytes);

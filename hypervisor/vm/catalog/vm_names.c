@@ -11,6 +11,7 @@
 #include "base/host/mount_type.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_search.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
@@ -224,12 +225,33 @@ static bool explain_denial(const struct paths *volumes, const char *name, struct
     return false;
 }
 
+// An ID comes before a name, so that no VM can be named after another one's ID to stand in for it.
+// Only if no VM has the ID is it taken for a name.
+static bool resolve_id(const char *name, char directory[PATH_MAX], bool *is_settled,
+                       struct text *why)
+{
+    char id[PERSISTENT_ID_BYTES];
+    TEXT(problem, 3 * PATH_MAX);
+    *is_settled = false;
+    if (!persistent_id_parse(name, id))
+        return false;
+    bool is_found = vm_id_find(id, NULL, directory, &problem);
+    *is_settled = is_found || (problem.code != CODE_NO_VM && problem.code != CODE_NO_VOLUME);
+    if (!is_found && *is_settled)
+        text_fail(why, problem.code, "%s", problem.bytes);
+    return is_found;
+}
+
 static bool resolve(const char *name, const char *near, bool creates, char directory[PATH_MAX],
                     struct text *why)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     CLEANUP_PATHS struct paths found = {.count = 0};
     struct text out;
+    bool is_settled;
+    bool is_by_id = resolve_id(name, directory, &is_settled, why);
+    if (is_settled)
+        return is_by_id;
     text_init(&out, directory, PATH_MAX);
     if (is_path(name)) {
         text_add(&out, "%s", name);

@@ -10,11 +10,12 @@
 
 struct text;
 
-// The directory that `name` stands for: itself if it is a path, or names a machine in the working
-// directory; else that machine of any volume that is mounted here. If there is none, and `near` is
-// not NULL, where it is to be made: on the volume that has the file `near`, or the only one; vms/
-// is made for it. With a NULL `near`, the remains of a VM (vm_remains.h) are found too. False
-// with a sentence in `why`, also for the replica of a VM at another site.
+// The directory that `name` stands for: that of the VM with this ID; itself if it is a path, or
+// names a machine in the working directory; else that machine of any volume that is mounted here.
+// If there is none, and `near` is not NULL, where it is to be made: on the volume that has the file
+// `near`, or the only one; vms/ is made for it. With a NULL `near`, the remains of a VM
+// (vm_remains.h) are found too. False with a sentence in `why`, also for the replica of a VM at
+// another site.
 bool vm_name_resolve(const char *name, const char *near, char directory[PATH_MAX],
                      struct text *why);
 // The same, but it creates no folder for a new name.

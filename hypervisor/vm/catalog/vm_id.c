@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/vm/catalog/vm_id.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/host/mount_type.h"
+#include "base/host/path_beneath.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/vm/catalog/vm_search.h"
+#include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_glance.h"
+
+// A link for each VM that this host has found, which spares the next command the search.
+#define HINTS "/run/lunvm-ids"
+
+static bool check(int result, const char *directory, struct text *why)
+{
+    if (result == -EOPNOTSUPP)
+        text_fail(why, CODE_OTHER_RELEASE,
+                  "%s: the daemon does not tell the VM's ID; complete the upgrade with 'lunfs "
+                  "restart'",
+                  directory);
+    else if (result != 0)
+        text_fail(why, code_of_errno(result), "%s: %s", directory, path_beneath_error_text(result));
+    return result == 0;
+}
+
+bool vm_id_read(const struct vm *vm, struct persistent_id *id, struct text *why)
+{
+    const struct peek_answer *seen =
+        vm->glance != NULL
+            ? peek_find(&vm->glance->files, PEEK_ATTRIBUTE, vm->name, "", PERSISTENT_ID_NAME)
+            : NULL;
+    if (seen != NULL && persistent_id_decode(seen->bytes, seen->length, id))
+        return true;
+    return check(vm->is_pinned ? persistent_id_read(vm->folder, id)
+                               : persistent_id_read_path(vm->directory, id),
+                 vm->directory, why);
+}
+
+bool vm_id_read_directory(const char *directory, struct persistent_id *id, struct text *why)
+{
+    return check(persistent_id_read_path(directory, id), directory, why);
+}
+
+// --- finding -------------------------------------------------------------------------------------
+
+// A hidden directory may be a VM that is being made or removed.
+static bool take_hint(const char *id, const char *hint, char directory[PATH_MAX])
+{
+    struct persistent_id found;
+    CLEANUP_CLOSE int folder = hint != NULL ? open(hint, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
+    return folder >= 0 && persistent_id_read(folder, &found) == 0 && strcmp(found.text, id) == 0 &&
+           faccessat(folder, VM_DESCRIPTION, F_OK, 0) == 0 &&
+           path_of_found(folder, directory) == 0 && strstr(directory, "/.") == NULL;
+}
+
+static void leave_hint(const char *link, const char *directory)
+{
+    mkdir(HINTS, 0700);
+    unlink(link);
+    (void)!symlink(directory, link);
+}
+
+static bool search(const char *id, struct paths *found, struct text *why)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    CLEANUP_PATHS struct paths all = {.count = 0};
+    mount_type_list_volumes(&volumes);
+    if (volumes.count == 0) {
+        text_fail(why, CODE_NO_VOLUME, "no lunfs volume is mounted on this node");
+        return false;
+    }
+    for (size_t i = 0; i < volumes.count; i++) {
+        if (!vm_search(volumes.each[i], &all, why))
+            return false;
+    }
+    for (size_t i = 0; i < all.count; i++) {
+        struct persistent_id each;
+        int result = persistent_id_read_path(all.each[i], &each);
+        if (result == 0 && strcmp(each.text, id) == 0)
+            paths_add(found, all.each[i]);
+        if (result != -ENOENT && result != -ESTALE && !check(result, all.each[i], why))
+            return false;
+    }
+    return true;
+}
+
+bool vm_id_find(const char *id, const char *hint, char directory[PATH_MAX], struct text *why)
+{
+    CLEANUP_PATHS struct paths found = {.count = 0};
+    char valid[PERSISTENT_ID_BYTES];
+    TEXT(link, sizeof(HINTS) + PERSISTENT_ID_BYTES);
+    if (!persistent_id_parse(id, valid)) {
+        text_fail(why, CODE_NO_VM, "invalid ID '%.80s' of a VM", id);
+        return false;
+    }
+    text_add(&link, HINTS "/%s", valid);
+    if (take_hint(valid, hint, directory) || take_hint(valid, link.bytes, directory))
+        return true;
+    // One search misses a VM that is renamed or moved meanwhile.
+    if (!search(valid, &found, why) || (found.count == 0 && !search(valid, &found, why)))
+        return false;
+    if (found.count == 0)
+        text_fail(why, CODE_NO_VM, "%s: no VM has this ID; `lunvm list` shows the VMs", valid);
+    else if (found.count > 1)
+        text_fail(why, CODE_AMBIGUOUS, "%s: two VMs have this ID; give the path, %s or %s", valid,
+                  found.each[0], found.each[1]);
+    if (found.count != 1)
+        return false;
+    text_copy(directory, PATH_MAX, found.each[0]);
+    leave_hint(link.bytes, directory);
+    return true;
+}

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+// A VM's ID is the persistent ID of its directory (rule 99). Whatever is kept for a VM outside that
+// directory names the ID, and a path only as a hint. What returns false has put one sentence into
+// `why`.
+#pragma once
+
+#include <limits.h>
+#include <stdbool.h>
+
+#include "fs/protocol/persistent_id.h"
+
+struct text;
+struct vm;
+
+// `vm` need only have been found (vm_find).
+bool vm_id_read(const struct vm *vm, struct persistent_id *id, struct text *why);
+bool vm_id_read_directory(const char *directory, struct persistent_id *id, struct text *why);
+// The directory of the VM with this ID, on any mounted volume. `hint` is where it was last, or
+// NULL. The code in `why` is CODE_NO_VM only if all volumes were searched.
+bool vm_id_find(const char *id, const char *hint, char directory[PATH_MAX], struct text *why);

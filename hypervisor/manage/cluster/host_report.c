@@ -16,6 +16,7 @@
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/memory/pool.h"
+#include "hypervisor/manage/records/record_answer.h"
 #include "hypervisor/vm/hardware/bridge.h"
 
 enum { MILLI = 1000, NS_PER_MS = 1000000, ANSWER_MS = 5000, LINE_BYTES = 512, DECIMAL = 10 };
@@ -187,6 +188,7 @@ struct json_object *host_report_make(uint64_t measure_ms, const char *directory)
     json_add_flag(report, "plans", true);
     json_object_object_add(report, "volumes", list_volumes());
     json_object_object_add(report, "bridges", bridge_list());
+    json_object_object_add(report, "abilities", record_abilities());
     if (directory != NULL)
         add_objection(report, directory);
     if (measure_ms > 0)

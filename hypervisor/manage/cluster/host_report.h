@@ -6,6 +6,7 @@
 //   plans           it follows the restart plan   objection  what it lacks for the VM in question
 //   volumes         by mount point, whether it can use each; absent up to release 8e960478
 //   bridges         as bridge_list has them
+//   abilities       as record_abilities has them; absent up to release 0.3.0
 //   standbys        by directory, the bytes of each standby; absent if it cannot take any
 //   cpu_milli       thousandths of a CPU in use                     } only with a measurement
 //   vms             by directory: cpu_milli, memory_bytes, disk_bytes_per_s }

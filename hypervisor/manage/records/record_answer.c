@@ -8,6 +8,7 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "fs/protocol/abilities.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/records/host_log.h"
 #include "hypervisor/manage/records/local_tasks.h"
@@ -83,6 +84,22 @@ static struct json_object *tell_bridge(struct json_object *request, struct text 
     return answer;
 }
 
+struct json_object *record_abilities(void)
+{
+    struct json_object *abilities = abilities_list();
+    json_append_text(abilities, ABILITY_VM_IDS);
+    return abilities;
+}
+
+static struct json_object *tell_abilities(struct json_object *request, struct text *why)
+{
+    struct json_object *answer = json_object_new_object();
+    (void)request;
+    (void)why;
+    json_object_object_add(answer, "abilities", record_abilities());
+    return answer;
+}
+
 static answerer *find(const char *what)
 {
     static const struct {
@@ -92,7 +109,7 @@ static answerer *find(const char *what)
         {"samples", tell_samples},       {"log", tell_log},
         {"vm-log", tell_vm_log},         {"tasks", tell_tasks},
         {"conditions", tell_conditions}, {"volumes", tell_volumes},
-        {"bridge", tell_bridge},
+        {"bridge", tell_bridge},         {"abilities", tell_abilities},
     };
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
         if (strcmp(table[i].what, what) == 0)

@@ -8,6 +8,7 @@
 //   {"what": "conditions"}                                         RECORD_REPORT, if it is current
 //   {"what": "volumes", "volume": V}                               {"volumes"} as it would report
 //   {"what": "bridge", "name": B, "vlan": N}                       {"warnings": bridge.h}
+//   {"what": "abilities"}                                          {"abilities": record_abilities}
 #pragma once
 
 #include <stdbool.h>
@@ -15,6 +16,12 @@
 struct json_object;
 
 #define RECORD_REPORT "report.json" // of hypervisor/manage/alerts/survey.h
+
+// The abilities that come with this release.
+#define ABILITY_VM_IDS "vm-ids" // knows a VM by its ID, also after a rename or a move
+
+// An array of those and of fs/protocol/abilities.h; the caller's.
+struct json_object *record_abilities(void);
 
 bool record_answer_exists(const char *what);
 // The caller's. After a failure it has only "error" and "code".

@@ -130,7 +130,8 @@ static void add_report(struct json_object *row, struct json_object *report, bool
     if (report == NULL && is_local)
         report = host_report_make(0, NULL);
     copy_members(row, report,
-                 (const char *const[]){"cpus", "memory_bytes", "shutting_down", "bridges", NULL});
+                 (const char *const[]){"cpus", "memory_bytes", "shutting_down", "bridges",
+                                       "abilities", NULL});
     add_standbys(row, json_object_object_get(report, "standbys"));
     json_object_array_add(reports, report);
 }

@@ -24,8 +24,9 @@ static const uint64_t time_ms_max = 253402300799999; // the end of the year 9999
 enum { PAGE_EVENTS = 250 }; // of one reply: the metadata thread must not be held up
 
 static const char *const text_names[EVENT_TEXT_COUNT] = {
-    [EVENT_TEXT_NODE] = "node", [EVENT_TEXT_KIND] = "kind", [EVENT_TEXT_MESSAGE] = "message",
-    [EVENT_TEXT_VM] = "vm",     [EVENT_TEXT_USER] = "user", [EVENT_TEXT_ORIGIN] = "origin",
+    [EVENT_TEXT_NODE] = "node",   [EVENT_TEXT_KIND] = "kind", [EVENT_TEXT_MESSAGE] = "message",
+    [EVENT_TEXT_VM] = "vm",       [EVENT_TEXT_USER] = "user", [EVENT_TEXT_ORIGIN] = "origin",
+    [EVENT_TEXT_VM_ID] = "vm_id",
 };
 
 // --- posting ---------------------------------------------------------------------------------

@@ -8,7 +8,7 @@
 
 enum { NAME_LENGTH_MAX = 95, KIND_LENGTH_MAX = 47, MESSAGE_LENGTH_MAX = 639 };
 
-_Static_assert(sizeof(struct event_record_disk) + 4 * NAME_LENGTH_MAX + KIND_LENGTH_MAX +
+_Static_assert(sizeof(struct event_record_disk) + 5 * NAME_LENGTH_MAX + KIND_LENGTH_MAX +
                        MESSAGE_LENGTH_MAX + EVENT_TEXT_COUNT <=
                    EVENT_RECORD_BYTES_MAX,
                "every record can be encoded");
@@ -43,6 +43,8 @@ size_t event_record_encode(const struct event_record *record, uint32_t seed,
     CHECK(record->level < EVENT_LEVEL_COUNT);
     for (enum event_text i = 0; i < EVENT_TEXT_COUNT; i++) {
         const char *text = record->texts[i] != NULL ? record->texts[i] : "";
+        if (i == EVENT_TEXT_VM_ID && text[0] == '\0')
+            break;
         size_t text_length = stored_length(text, i);
         memcpy(bytes + length, text, text_length);
         length += text_length;
@@ -79,6 +81,10 @@ size_t event_record_decode(const uint8_t *bytes, size_t available, uint32_t seed
     };
     for (enum event_text i = 0; i < EVENT_TEXT_COUNT; i++) {
         const uint8_t *end = memchr(bytes + offset, '\0', length - offset);
+        if (end == NULL && i == EVENT_TEXT_VM_ID) {
+            record->texts[i] = (const char *)bytes + offset - 1; // the zero before it
+            break;
+        }
         if (end == NULL)
             return 0;
         record->texts[i] = (const char *)bytes + offset;

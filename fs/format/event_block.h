@@ -56,6 +56,7 @@ enum event_text {
     EVENT_TEXT_VM,
     EVENT_TEXT_USER,
     EVENT_TEXT_ORIGIN,
+    EVENT_TEXT_VM_ID, // stored only if there is one; earlier releases ignore it
     EVENT_TEXT_COUNT,
 };
 

@@ -11,10 +11,12 @@
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "fs/protocol/command_warning.h"
+#include "fs/protocol/persistent_id.h"
 #include "fs/protocol/run_lock.h"
 
 // The rest of a message is kept for the error.
 enum { SENTENCE_BYTES = 400 };
+enum { OPERANDS_SHOWN = 3 };
 
 // The value of COMMAND_EVENT_NESTED_VARIABLE below a command that records an event.
 #define RECORDED "recorded"
@@ -26,6 +28,8 @@ struct command {
     bool posts_warnings;
     char errors[EVENT_MESSAGE_BYTES];
     char vm_directory[PATH_MAX];
+    struct persistent_id vm_id;
+    char named_directory[PATH_MAX]; // of the VM whose ID is the first operand
     char socket[RUN_PATH_BYTES];
     char host[EVENT_NAME_BYTES];
 };
@@ -146,7 +150,15 @@ void command_event_note_error(const char *sentence)
 
 void command_event_note_vm(const char *directory)
 {
-    text_copy(this_command()->vm_directory, PATH_MAX, directory);
+    struct command *command = this_command();
+    char named[PERSISTENT_ID_BYTES];
+    text_copy(command->vm_directory, PATH_MAX, directory);
+    if (!command->posts_warnings || persistent_id_read_path(directory, &command->vm_id) != 0)
+        command->vm_id.text[0] = '\0';
+    else if (command->call->operand_count > 0 &&
+             persistent_id_parse(command->call->operands[0], named) &&
+             strcmp(named, command->vm_id.text) == 0)
+        text_copy(command->named_directory, PATH_MAX, directory);
 }
 
 void command_event_note_socket(const char *control_socket)
@@ -218,13 +230,30 @@ static const char *name_vm(const struct command *command, char directory[PATH_MA
     return has_vm ? basename(directory) : NULL;
 }
 
-static void post(const struct command *command, bool has_succeeded)
+static const char *identify_vm(const struct command *command)
+{
+    return (command->row->flags & COMMAND_OF_VM) != 0 ? command->vm_id.text : NULL;
+}
+
+// People know a VM by its name, also where the command has got its ID.
+static void describe(struct command *command, bool has_succeeded, struct text *sentence)
+{
+    struct cli_call call = *command->call;
+    char *operands[OPERANDS_SHOWN] = {command->named_directory};
+    for (int i = 1; i < call.operand_count && i < OPERANDS_SHOWN; i++)
+        operands[i] = call.operands[i];
+    if (command->named_directory[0] != '\0')
+        call.operands = operands;
+    command_event_describe(command->row, &call, has_succeeded, sentence);
+}
+
+static void post(struct command *command, bool has_succeeded)
 {
     const struct command_event_row *row = command->row;
     char directory[PATH_MAX];
     TEXT(sentence, SENTENCE_BYTES);
     TEXT(message, EVENT_MESSAGE_BYTES);
-    command_event_describe(row, command->call, has_succeeded, &sentence);
+    describe(command, has_succeeded, &sentence);
     text_add(&message, "%s%s", sentence.bytes, sentence.truncated ? "..." : "");
     if (has_succeeded && command->host[0] != '\0')
         text_add(&message, " (runs on %s)", command->host);
@@ -233,6 +262,7 @@ static void post(const struct command *command, bool has_succeeded)
     deliver(command, &(struct event_post){.kind = row->kind,
                                           .message = message.bytes,
                                           .vm = name_vm(command, directory),
+                                          .vm_id = identify_vm(command),
                                           .level = has_succeeded ? EVENT_INFO : EVENT_WARNING});
 }
 
@@ -247,6 +277,7 @@ static void post_warnings(const struct command *command)
         deliver(command, &(struct event_post){.kind = "command.warning",
                                               .message = message.bytes,
                                               .vm = name_vm(command, directory),
+                                              .vm_id = identify_vm(command),
                                               .level = EVENT_WARNING});
     }
 }
@@ -254,6 +285,9 @@ static void post_warnings(const struct command *command)
 void command_event_end(bool has_succeeded)
 {
     struct command *command = this_command();
+    if (command->posts_warnings && has_succeeded && command->vm_directory[0] != '\0' &&
+        command->vm_id.text[0] == '\0')
+        (void)persistent_id_read_path(command->vm_directory, &command->vm_id);
     if (command->posts_warnings)
         post_warnings(command);
     if (command->is_due && !(command->has_steps && (command->row->flags & COMMAND_IN_STEPS) != 0))

@@ -46,7 +46,8 @@ void command_event_end(bool has_succeeded);
 
 // These do nothing outside of a command.
 void command_event_note_error(const char *sentence);
-// A later call replaces an earlier one.
+// Reads the VM's ID, or at the end that of one that is being made. A later call replaces an earlier
+// one.
 void command_event_note_vm(const char *directory);
 void command_event_note_socket(const char *control_socket);
 void command_event_note_host(const char *host); // that did the work, if it is not this one

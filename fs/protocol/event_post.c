@@ -78,6 +78,7 @@ static struct json_object *request_of(const struct event_post *event)
     add_member(arguments, "level", event_level_name(event->level));
     add_member(arguments, "message", event->message);
     add_member(arguments, "vm", event->vm);
+    add_member(arguments, "vm_id", event->vm_id);
     add_member(arguments, "user", event->user != NULL ? event->user : user.bytes);
     add_member(arguments, "origin",
                event->origin != NULL ? event->origin : variable(EVENT_ORIGIN_VARIABLE));

@@ -28,6 +28,7 @@ struct event_post {
     const char *kind;    // lowercase letters, digits, '.' and '-': "vm.migrate"
     const char *message; // one sentence, without secrets
     const char *vm;      // or NULL
+    const char *vm_id;   // the same
     const char *user;    // NULL: that of event_post_add_user; "": no user caused the event
     const char *origin;  // NULL: $LUNFS_ORIGIN; "": none
     enum event_level level;

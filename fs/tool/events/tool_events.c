@@ -13,6 +13,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/protocol/persistent_id.h"
 #include "fs/tool/events/event_feed.h"
 #include "fs/tool/events/event_time.h"
 
@@ -31,7 +32,8 @@ static const char *const titles[COLUMN_COUNT] = {"TIME", "VOLUME", "NODE", "LEVE
                                                  "KIND", "VM",     "USER", "MESSAGE"};
 
 struct listing {
-    const char *vm, *kind; // or NULL
+    const char *vm, *kind;           // or NULL
+    char vm_id[PERSISTENT_ID_BYTES]; // or ""
     uint64_t since_ms, last;
     bool follows, is_json;
     bool shows_volume, has_titles;
@@ -111,11 +113,17 @@ static void print_table(struct listing *listing, struct json_object *events)
 
 // --- selecting -------------------------------------------------------------------------------
 
+static bool is_of_vm(const struct listing *listing, struct json_object *event)
+{
+    const char *vm = json_string(event, "vm"), *id = json_string(event, "vm_id");
+    if (listing->vm_id[0] != '\0' && (id != NULL || listing->vm == NULL))
+        return id != NULL && strcmp(id, listing->vm_id) == 0;
+    return listing->vm == NULL || (vm != NULL && strcmp(vm, listing->vm) == 0);
+}
+
 static bool is_selected(const struct listing *listing, struct json_object *event)
 {
-    const char *vm = json_text_or(event, "vm", NULL);
-    return json_number(event, "time_ms") >= listing->since_ms &&
-           (listing->vm == NULL || (vm != NULL && strcmp(vm, listing->vm) == 0)) &&
+    return json_number(event, "time_ms") >= listing->since_ms && is_of_vm(listing, event) &&
            (listing->kind == NULL ||
             strncmp(json_text(event, "kind"), listing->kind, strlen(listing->kind)) == 0);
 }
@@ -154,6 +162,13 @@ static bool parse_options(const struct cli_call *call, struct listing *listing, 
         .follows = cli_has(call, "follow"),
         .is_json = cli_has(call, "json"),
     };
+    const char *id = cli_value(call, "vm-id");
+    if (id == NULL && listing->vm != NULL)
+        persistent_id_parse(listing->vm, listing->vm_id);
+    if (id != NULL && !persistent_id_parse(id, listing->vm_id)) {
+        text_add(why, "invalid --vm-id '%.80s'; `lunvm show` prints a VM's ID", id);
+        return false;
+    }
     listing->last = listing->follows && since == NULL ? FOLLOW_LAST_DEFAULT : UINT64_MAX;
     return (last == NULL || value_parse_number(last, &rule, &listing->last, why)) &&
            (since == NULL || event_time_parse(since, now_ms, &listing->since_ms, why));
@@ -266,26 +281,33 @@ const struct cli_command tool_events_command = {
     .examples = "lunfs events --since 2h\n"
                 "lunfs events /vm --vm web --last 20\n"
                 "lunfs events --follow --json --kind node.\n",
-    .options = {CLI_OPTIONS({.name = "follow",
-                             .letters = "f",
-                             .help = "Print new events until interrupted",
-                             .details = "With --json, each event is one object on one line."},
-                            {.name = "last",
-                             .letters = "n",
-                             .value = "N",
-                             .help = "Begin with the last N events (default: all, or 10 with "
-                                     "--follow and without --since)"},
-                            {.name = "since",
-                             .value = "TIME",
-                             .help = "Only events since TIME: 2h, yesterday, 14:30, "
-                                     "'2025-03-01 14:30'",
-                             .details = "Times are local unless they have a zone. ISO 8601, and "
-                                        "seconds or milliseconds since 1970, are also accepted."},
-                            {.name = "vm", .value = "VM", .help = "Only events of this VM"},
-                            {.name = "kind",
-                             .value = "PREFIX",
-                             .help = "Only kinds that begin with PREFIX, such as vm. or "
-                                     "node.fenced"}),
-                cli_json_options},
+    .options =
+        {CLI_OPTIONS(
+             {.name = "follow",
+              .letters = "f",
+              .help = "Print new events until interrupted",
+              .details = "With --json, each event is one object on one line."},
+             {.name = "last",
+              .letters = "n",
+              .value = "N",
+              .help = "Begin with the last N events (default: all, or 10 with "
+                      "--follow and without --since)"},
+             {.name = "since",
+              .value = "TIME",
+              .help = "Only events since TIME: 2h, yesterday, 14:30, "
+                      "'2025-03-01 14:30'",
+              .details = "Times are local unless they have a zone. ISO 8601, and "
+                         "seconds or milliseconds since 1970, are also accepted."},
+             {.name = "vm", .value = "VM", .help = "Only events with this VM name or ID"},
+             {.name = "vm-id",
+              .value = "ID",
+              .help = "Only events of this VM, under any name",
+              .details =
+                  "With --vm, also those that have that name and no ID, as from release 0.3.0."},
+             {.name = "kind",
+              .value = "PREFIX",
+              .help = "Only kinds that begin with PREFIX, such as vm. or "
+                      "node.fenced"}),
+         cli_json_options},
     .run = run_events,
 };

@@ -32,10 +32,13 @@ const struct route routes_service[] = {
      .fields = {ROUTE_FIELDS({FIELD("vms", FLAG, "Also 'vms', with the changes of /inventory")})}},
     {ROUTE("GET", "/events", "listEvents", VIEWER, QUERY), .is_filtered = true,
      .summary = "List the cluster's events", .command = "lunfs events --json", .schema = "Events",
-     .fields = {ROUTE_FIELDS({FIELD("last", NUMBER, "Only so many of the newest")},
-                             {FIELD("since", TEXT, "Only from this time on, or of this period")},
-                             {FIELD("vm", TEXT, "Only of this VM")},
-                             {FIELD("kind", TEXT, "Only kinds that begin with this")})}},
+     .fields = {ROUTE_FIELDS(
+         {FIELD("last", NUMBER, "Only so many of the newest")},
+         {FIELD("since", TEXT, "Only from this time on, or of this period")},
+         {FIELD("vm", TEXT, "Only with this VM name or ID")},
+         {FIELD("vm_id", TEXT,
+                "Only of this VM; with vm, also older events with that name and no ID")},
+         {FIELD("kind", TEXT, "Only kinds that begin with this")})}},
 
     {ROUTE("GET", "/tasks", "listTasks", VIEWER, TASKS), .is_filtered = true,
      .summary = "List this node's tasks, newest first", .schema = "Tasks"},

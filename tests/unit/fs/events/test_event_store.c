@@ -109,7 +109,7 @@ static int add(struct world *world, uint32_t slot, const char *kind, unsigned co
 {
     struct event_record records[32];
     char message[128] = "";
-    memset(message, 'x', 150 - 33 - EVENT_TEXT_COUNT - strlen(kind));
+    memset(message, 'x', 150 - 33 - EVENT_TEXT_VM_ID - strlen(kind));
     assert_int_equal(event_store_refresh(world->stores[slot]), 0);
     while (count > 0) {
         uint32_t batch = count < 32 ? count : 32;
@@ -168,6 +168,22 @@ static void test_long_texts_are_cut_between_characters(void **state)
         assert_int_equal(event_record_decode(bytes, length, 9, &got), 0);
         bytes[bit / 8] ^= (uint8_t)(1 << bit % 8);
     }
+}
+
+static void test_a_record_needs_no_vm_id(void **state)
+{
+    (void)state;
+    uint8_t bytes[EVENT_RECORD_BYTES_MAX];
+    struct event_record record = {.texts[EVENT_TEXT_ORIGIN] = "HA"}, got;
+    size_t length = event_record_encode(&record, 9, bytes);
+    assert_int_equal(length, 33 + 6 + strlen("HA")); // as release 0.3.0 writes it
+    assert_int_equal(event_record_decode(bytes, length, 9, &got), length);
+    assert_string_equal(got.texts[EVENT_TEXT_VM_ID], "");
+    record.texts[EVENT_TEXT_VM_ID] = "id";
+    length = event_record_encode(&record, 9, bytes);
+    assert_int_equal(event_record_decode(bytes, length, 9, &got), length);
+    assert_string_equal(got.texts[EVENT_TEXT_ORIGIN], "HA");
+    assert_string_equal(got.texts[EVENT_TEXT_VM_ID], "id");
 }
 
 static void test_archive_is_unused_space_however_the_volume_grows(void **state)
@@ -294,6 +310,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_long_texts_are_cut_between_characters),
+        cmocka_unit_test(test_a_record_needs_no_vm_id),
         cmocka_unit_test(test_archive_is_unused_space_however_the_volume_grows),
         cmocka_unit_test(test_archive_sizes),
         cmocka_unit_test(test_nodes_that_see_each_other_share_no_block),

@@ -201,7 +201,8 @@ static void on_panic(struct keeper *keeper, bool is_dumping)
 {
     bool ends = keeper->outcome.panic_ends && !is_dumping;
     announce_action(keeper, "GUEST_PANICKED", ends ? "poweroff" : "run");
-    vm_event(keeper->vm->directory, EVENT_ERROR, "vm.panic", "had a guest kernel panic%s",
+    vm_event(keeper->vm->directory, keeper->vm->id, EVENT_ERROR, "vm.panic",
+             "had a guest kernel panic%s",
              ends         ? " and is powered off"
              : is_dumping ? " and writes a crash dump"
                           : "");
@@ -212,7 +213,8 @@ static void on_panic(struct keeper *keeper, bool is_dumping)
 static void on_watchdog(struct keeper *keeper)
 {
     announce_action(keeper, "WATCHDOG", keeper->outcome.watchdog_ends ? "poweroff" : "reset");
-    vm_event(keeper->vm->directory, EVENT_ERROR, "vm.watchdog", "is %s: its watchdog expired",
+    vm_event(keeper->vm->directory, keeper->vm->id, EVENT_ERROR, "vm.watchdog",
+             "is %s: its watchdog expired",
              keeper->outcome.watchdog_ends ? "powered off" : "reset");
     if (keeper->outcome.watchdog_ends)
         keeper_outcome_crash(keeper, RUN_WATCHDOG, "the guest's watchdog expired");
@@ -265,8 +267,8 @@ static void find_generation(struct keeper *keeper)
     if (!keeper->has_generation)
         vm_generation_recall(keeper->vm);
     else if (!vm_generation_settle(keeper->vm, &why))
-        vm_event(keeper->vm->directory, EVENT_WARNING, "vm.generation", "starts, but %s",
-                 why.bytes);
+        vm_event(keeper->vm->directory, keeper->vm->id, EVENT_WARNING, "vm.generation",
+                 "starts, but %s", why.bytes);
 }
 
 static void live(struct keeper *keeper)

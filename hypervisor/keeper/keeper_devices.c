@@ -14,6 +14,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/hardware/pci_places.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_drives.h"
@@ -246,7 +247,7 @@ static bool add_card(struct keeper *keeper, struct json_object *arguments, struc
         return false;
     bool is_taken = card_hold(&card, 0, why) && card_open(&files, &card, 0, why) &&
                     take_card(keeper, &card, why);
-    bool is_done = is_taken && card_pool_claim(keeper->vm, why) && save(keeper, why) &&
+    bool is_done = is_taken && card_pool_claim(keeper->vm, vm_id_find, why) && save(keeper, why) &&
                    send_plug(keeper, keeper->change.slot, &card, &files, why);
     card_close(&files);
     if (!is_taken)

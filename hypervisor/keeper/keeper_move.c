@@ -104,7 +104,7 @@ static void end_departure(struct keeper *keeper, const char *whereabouts)
     // The command records the migration, unless it was killed or its host has died.
     if (!control_socket_settle(keeper->control, KEEPER_MOVE_ANSWER) &&
         wish.kind == DEPARTURE_MIGRATES)
-        vm_event(keeper->vm->directory, EVENT_INFO, "vm.migrate",
+        vm_event(keeper->vm->directory, keeper->vm->id, EVENT_INFO, "vm.migrate",
                  "has migrated to %s; the command that began this had ended before", wish.name);
 }
 

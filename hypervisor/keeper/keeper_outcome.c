@@ -67,11 +67,14 @@ void keeper_outcome_post(const struct keeper *keeper)
     if (!outcome->is_recorded || keeper->move.has_left)
         return;
     if (outcome->reason != NULL && outcome->end == RUN_CRASHED)
-        vm_event(directory, EVENT_ERROR, "vm.crash", "crashed: %s", outcome->reason);
+        vm_event(directory, keeper->vm->id, EVENT_ERROR, "vm.crash", "crashed: %s",
+                 outcome->reason);
     else if (!keeper->is_cut && keeper->status != 0)
-        vm_event(directory, EVENT_ERROR, "vm.crash", "crashed: the VM process died");
+        vm_event(directory, keeper->vm->id, EVENT_ERROR, "vm.crash",
+                 "crashed: the VM process died");
     else if (!keeper->is_cut)
-        vm_event(directory, EVENT_INFO, "vm.poweroff", "was powered off by its guest");
+        vm_event(directory, keeper->vm->id, EVENT_INFO, "vm.poweroff",
+                 "was powered off by its guest");
 }
 
 // After a live migration the record is the destination's. If that has died, the run stays open.

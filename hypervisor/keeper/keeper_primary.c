@@ -84,7 +84,7 @@ static void continue_alone(struct keeper *keeper)
     if (departure->epochs.count > 0 && why.code != CODE_CANCELLED && why.code != CODE_VM_OFF) {
         primary->loss_count++;
         text_copy(primary->last_loss, sizeof(primary->last_loss), why.bytes);
-        vm_event(keeper->vm->directory, EVENT_WARNING, "ft.lost",
+        vm_event(keeper->vm->directory, keeper->vm->id, EVENT_WARNING, "ft.lost",
                  "has lost its standby on %s, and continues alone: %s", departure->wish.name,
                  why.bytes);
     }
@@ -237,7 +237,8 @@ static void become_ready(struct keeper *keeper)
     const char *standby = keeper->primary.departure->wish.name;
     set_state(keeper, PRIMARY_READY);
     vm_log("the standby on %s is ready", standby);
-    vm_event(keeper->vm->directory, EVENT_INFO, "ft.ready", "has a standby on %s", standby);
+    vm_event(keeper->vm->directory, keeper->vm->id, EVENT_INFO, "ft.ready", "has a standby on %s",
+             standby);
     control_socket_settle(keeper->control, KEEPER_PRIMARY_READY);
 }
 

@@ -52,7 +52,7 @@ static void take_over(struct keeper *keeper)
     unlinkat(keeper->vm->here, VM_RUN_STANDBY, 0);
     keeper->primary.since_s = time(NULL);
     vm_log("the standby has taken over from %s", keeper->move.arrival->name);
-    vm_event(keeper->vm->directory, EVENT_WARNING, "ft.failover",
+    vm_event(keeper->vm->directory, keeper->vm->id, EVENT_WARNING, "ft.failover",
              "continues on this host, where its standby has taken over");
 }
 

@@ -15,6 +15,7 @@
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/hardware/pci_places.h"
 #include "hypervisor/vm/machine_files.h"
@@ -65,7 +66,7 @@ static bool attach_all(struct vm *vm, const struct tool_options *options,
     }
     for (unsigned i = 0; i < wanted->card_count && is_done; i++)
         is_done = vm_add_card(vm, &wanted->cards[i], why);
-    return is_done && card_pool_claim(vm, why) && vm_save(vm, vm->directory, why);
+    return is_done && card_pool_claim(vm, vm_id_find, why) && vm_save(vm, vm->directory, why);
 }
 
 static bool attach_resting(struct vm *vm, const struct tool_options *options, struct text *why)

@@ -17,6 +17,7 @@
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_revision.h"
 #include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/hardware/pci_places.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
@@ -122,8 +123,8 @@ static bool replace(const char *directory, int input, const char *file, const st
     complete_slots(&vm);
     bool is_saved = has_files(&vm, why) && vm_check_description(&vm, why) &&
                     tool_engine_check(&vm.machine, why) && check_memory(&vm, why) &&
-                    vm_access_grant_new(&vm, edited, why) && card_pool_claim(&vm, why) &&
-                    vm_save(&vm, directory, why);
+                    vm_access_grant_new(&vm, edited, why) &&
+                    card_pool_claim(&vm, vm_id_find, why) && vm_save(&vm, directory, why);
     vm_unload(&vm);
     return is_saved;
 }

@@ -172,6 +172,7 @@ static void record_migration(const struct watch *watch, const char *node, const 
                        &(struct event_post){.kind = "vm.migrate",
                                             .message = message.bytes,
                                             .vm = watch->vm->name,
+                                            .vm_id = watch->vm->id,
                                             .level = why != NULL ? EVENT_WARNING : EVENT_INFO});
 }
 

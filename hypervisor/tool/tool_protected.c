@@ -14,6 +14,7 @@
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/manage/placement/layout.h"
 #include "hypervisor/tool/tool_engine.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm_labels.h"
 
@@ -292,7 +293,7 @@ int tool_protected_stop(struct vm *vm, const struct tool_options *options, tool_
     int status = cancels_restart ? TOOL_EXIT_OK : stop(vm, options);
     if (status != TOOL_EXIT_OK)
         return status;
-    if (!ha_update_off(cib_get(protection.resource, CIB_PARAMETERS, "directory"), "user", &why))
+    if (!ha_update_off(resources_get_key(protection.resource), "user", &why))
         return tool_fail(code_or(&why, CODE_HA), "%s may be restarted: %s", vm->name, why.bytes);
     bool has_caught_up = protection_await(protection.resource, NULL, &why);
     vm_find_runner(vm, &runner);
@@ -321,6 +322,7 @@ static int migrate_one(struct inventory *inventory, const struct cib *cib, size_
                          "this host; use another host",
                          inventory->model.vms[index].name);
     }
+    vm_id_note(&vm);
     if (inventory->resources[index] != NULL)
         protection_clear_failures(cib, inventory->resources[index]);
     int status = tool_move_to(&vm, TOOL_TO_NODE, inventory->model.hosts[host].name, options, stop);
@@ -451,22 +453,4 @@ int tool_protected_migrate(const struct vm *vm, const char *host,
         tool_warn("warning: the cluster no longer tolerates %d failed host%s: %s", tolerance,
                   plural_s((uint64_t)tolerance), why.bytes);
     return status;
-}
-
-// --- rename and delete ---------------------------------------------------------------------------
-
-void tool_protected_follow(struct protection *protection, const char *old, const char *directory)
-{
-    struct cib *cib = &protection->cib;
-    TEXT(why, WHY_BYTES);
-    if (cib->root == NULL)
-        return;
-    bool is_kept = directory != NULL && xml_can_hold(directory);
-    if (is_kept && resources_is_excluded(cib, old))
-        resources_set_exclusion(cib, directory, resources_get_exclusion(cib, old));
-    resources_set_exclusion(cib, old, NULL);
-    if (is_kept && protection->resource != NULL)
-        cib_set(cib, protection->resource, CIB_PARAMETERS, "directory", directory);
-    if (!(is_kept ? cib_commit(cib, &why) : protection_remove(protection, &why)))
-        warn(basename(old), &why);
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Start, stop, migrate, rename and delete where Pacemaker may have the VM
+// Start, stop and migrate where Pacemaker may have the VM
 // (hypervisor/manage/ha/protection.h). Each returns the exit status, and with --no-ha only does the
 // work.
 #pragma once
@@ -34,6 +34,3 @@ bool tool_announce_moves(struct inventory *inventory, struct cib *cib, struct te
 // Both.
 int tool_migrate_group(struct inventory *inventory, struct cib *cib, size_t vm, int host,
                        const struct tool_options *options, struct stop_request *stop);
-
-// After the VM in `old` has been renamed to `directory`, or deleted if that is NULL.
-void tool_protected_follow(struct protection *protection, const char *old, const char *directory);

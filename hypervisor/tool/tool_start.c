@@ -23,6 +23,7 @@
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/events/vm_event.h"
 #include "hypervisor/vm/hardware/bridge.h"
@@ -122,7 +123,8 @@ static bool settle(struct vm *vm, struct text *why)
 {
     return tool_engine_check_start(&vm->machine, why) && check_no_revert(vm, why) &&
            vm_access_check_all(vm, why) && maintenance_admits(vm, why) && vm_settle_here(vm, why) &&
-           memory_pool_admit(vm, why) && card_pool_claim(vm, why) && tool_settle_baseline(vm, why);
+           memory_pool_admit(vm, why) && card_pool_claim(vm, vm_id_find, why) &&
+           tool_settle_baseline(vm, why);
 }
 
 // A supervisor that died with its host, or was killed, could not say so itself.
@@ -131,7 +133,7 @@ static void record_lost_run(const struct vm *vm)
     struct run_record record;
     run_record_read(vm, &record);
     if (record.end == RUN_OPEN)
-        vm_event(vm->directory, EVENT_ERROR, "vm.crash",
+        vm_event(vm->directory, vm->id, EVENT_ERROR, "vm.crash",
                  "had crashed on %s: that host failed, or the VM's supervisor was killed",
                  record.node);
 }

@@ -145,7 +145,7 @@ int tool_make_machine(const char *target,
     if (!machine_directory_make(target, fill, context, &why) || !vm_load(&vm, target, &why))
         return tool_fail_why(CODE_FAILED, &why);
     command_event_note_vm(vm.directory);
-    bool is_done = vm_check_devices(&vm, &why) && card_pool_claim(&vm, &why);
+    bool is_done = vm_check_devices(&vm, &why) && card_pool_claim(&vm, vm_id_find, &why);
     if (is_done) {
         tool_warn_if_hidden(&vm);
         tool_firmware_warn_of_bus(&vm);

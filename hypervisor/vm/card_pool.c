@@ -19,6 +19,8 @@
 struct pool {
     char volume[PATH_MAX]; // where it is mounted here
     int directory, lock;
+    struct persistent_id id; // of the VM that claims; empty if it cannot be read
+    card_owner_finder *find;
 };
 
 // --- the pool of a volume ------------------------------------------------------------------------
@@ -28,6 +30,8 @@ static bool find_volume(const char *directory, char volume[PATH_MAX])
 {
     struct stat here, above;
     text_copy(volume, PATH_MAX, directory);
+    if (access(volume, F_OK) != 0 && errno == ENOENT)
+        *strrchr(volume, '/') = '\0';
     if (stat(volume, &here) != 0)
         return false;
     for (char *slash = strrchr(volume, '/'); slash != NULL; slash = strrchr(volume, '/')) {
@@ -85,21 +89,25 @@ static bool open_pool(struct pool *pool, const struct vm *vm)
 
 // --- one address ---------------------------------------------------------------------------------
 
+enum { CLAIM_BYTES = PATH_MAX + 32 + PERSISTENT_ID_BYTES };
+
 struct owner {
     uint64_t inode; // 0: nobody
     char path[PATH_MAX];
+    char id[PERSISTENT_ID_BYTES]; // empty from release 0.3.0
 };
 
 static void read_owner(const struct pool *pool, const char *mac, struct owner *owner)
 {
-    char *end, bytes[PATH_MAX + 32] = "";
+    char *end, bytes[CLAIM_BYTES] = "";
     int file = path_beneath_open(pool->directory, mac, O_RDONLY, 0);
-    ssize_t count = file >= 0 ? read(file, bytes, sizeof(bytes) - 1) : 0;
+    ssize_t count = file >= 0 ? read(file, bytes, sizeof(bytes) - 2) : 0;
     if (file >= 0)
         close(file);
     bytes[count > 0 ? count : 0] = '\0';
     owner->inode = strtoull(bytes, &end, 10);
     snprintf(owner->path, sizeof(owner->path), "%s%s", pool->volume, *end == ' ' ? end + 1 : "");
+    text_copy(owner->id, sizeof(owner->id), bytes + strlen(bytes) + 1);
 }
 
 static bool has_card(const struct vm *vm, const uint8_t mac[CARD_MAC_BYTES])
@@ -112,12 +120,16 @@ static bool has_card(const struct vm *vm, const uint8_t mac[CARD_MAC_BYTES])
 }
 
 // A machine whose description cannot be read may have any card.
-static bool is_in_use(const struct owner *owner, const uint8_t mac[CARD_MAC_BYTES])
+static bool is_in_use(const struct pool *pool, struct owner *owner,
+                      const uint8_t mac[CARD_MAC_BYTES])
 {
     static struct vm vm;
     TEXT(description, PATH_MAX + 16);
     TEXT(ignored, PATH_MAX + 300);
-    if (owner->inode == 0 || !vm_find(&vm, owner->path, &ignored) || vm.inode != owner->inode)
+    bool is_in_place =
+        owner->inode != 0 && vm_find(&vm, owner->path, &ignored) && vm.inode == owner->inode;
+    if (!is_in_place &&
+        (owner->id[0] == '\0' || !pool->find(owner->id, NULL, owner->path, &ignored)))
         return false;
     text_add(&description, "%s/vm.json", owner->path);
     if (access(description.bytes, F_OK) != 0)
@@ -131,8 +143,9 @@ static bool is_in_use(const struct owner *owner, const uint8_t mac[CARD_MAC_BYTE
 
 static bool write_owner(const struct pool *pool, const char *mac, const struct vm *vm)
 {
-    TEXT(line, PATH_MAX + 32);
-    text_add(&line, "%" PRIu64 " %s", vm->inode, vm->directory + strlen(pool->volume));
+    TEXT(line, CLAIM_BYTES);
+    text_add(&line, "%" PRIu64 " %s%c%s", vm->inode, vm->directory + strlen(pool->volume), '\0',
+             pool->id.text);
     int file = path_beneath_open(pool->directory, mac, O_WRONLY | O_CREAT | O_TRUNC, 0644);
     bool is_written = file >= 0 && write(file, line.bytes, line.length) == (ssize_t)line.length;
     if (file >= 0)
@@ -147,7 +160,9 @@ static bool claim(const struct pool *pool, const struct vm *vm, const uint8_t ma
     TEXT(name, 20);
     card_add_mac(&name, mac);
     read_owner(pool, name.bytes, &owner);
-    if (owner.inode != vm->inode && is_in_use(&owner, mac))
+    bool is_own =
+        owner.inode == vm->inode || (owner.id[0] != '\0' && strcmp(owner.id, pool->id.text) == 0);
+    if (!is_own && is_in_use(pool, &owner, mac))
         text_fail(why, CODE_MAC_IN_USE, "%s: this MAC address is already used by a NIC of %s",
                   name.bytes, owner.path);
     else if (!write_owner(pool, name.bytes, vm))
@@ -167,7 +182,7 @@ static bool is_twice(const struct machine_options *machine, unsigned index)
     return false;
 }
 
-bool card_pool_claim(const struct vm *vm, struct text *why)
+bool card_pool_claim(const struct vm *vm, card_owner_finder *find, struct text *why)
 {
     struct pool pool;
     const struct machine_options *machine = &vm->machine;
@@ -178,6 +193,8 @@ bool card_pool_claim(const struct vm *vm, struct text *why)
                   path_beneath_error_text(-errno));
         return false;
     }
+    pool.find = find;
+    (void)persistent_id_read_path(vm->directory, &pool.id);
     for (unsigned i = 0; i < machine->card_count && why->length == 0; i++) {
         if (is_twice(machine, i))
             text_fail(why, CODE_MAC_IN_USE, "%s: two of its NICs have the same MAC address",
@@ -199,7 +216,8 @@ void card_pool_release(const struct vm *vm)
         TEXT(name, 20);
         card_add_mac(&name, vm->machine.cards[i].mac);
         read_owner(&pool, name.bytes, &owner);
-        if (owner.inode == vm->inode)
+        bool has_ids = owner.id[0] != '\0' && vm->id[0] != '\0';
+        if (has_ids ? strcmp(owner.id, vm->id) == 0 : owner.inode == vm->inode)
             unlinkat(pool.directory, name.bytes, 0);
     }
     close_pool(&pool);

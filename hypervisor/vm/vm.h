@@ -129,7 +129,8 @@ uint64_t vm_demand_bytes(const struct vm *vm);
 
 #define VM_RUN           "/run/lunvm"
 #define VM_RUN_LINK      "directory" // in the run folder of a running VM, to its directory
-#define VM_RUN_IDENTITY  "identity"  // the same, to that directory's identity
+#define VM_RUN_IDENTITY  "identity"  // the same, to the `first` of its ID
+#define VM_RUN_ID        "id"        // the same, to the VM's ID
 #define VM_RUN_STANDBY   "standby"   // a file there, while the supervisor is a standby
 #define VM_FOLDER        "vms"       // in a volume's root: where a VM is made that is given no path
 #define VM_DESCRIPTION   "vm.json"

@@ -84,11 +84,13 @@ static void record_boot(const struct agent *agent, const struct sighting *seen)
 {
     const struct run_record *record = &seen->record;
     if (!seen->is_known || seen->is_saved || record->end == RUN_STOPPED || seen->is_unrecorded) {
-        vm_event(agent->directory, EVENT_INFO, "ha.start", "was started on this host by HA");
+        vm_event(agent->directory, agent->vm_id, EVENT_INFO, "ha.start",
+                 "was started on this host by HA");
         return;
     }
     host_counters_add_ha_restart();
-    vm_event(agent->directory, EVENT_WARNING, "ha.restart", "was restarted on this host by HA: %s",
+    vm_event(agent->directory, agent->vm_id, EVENT_WARNING, "ha.restart",
+             "was restarted on this host by HA: %s",
              record->end == RUN_OPEN ? "its host or its supervisor failed" : record->reason);
 }
 
@@ -109,7 +111,7 @@ static bool may_stay(const struct agent *agent, const struct sighting *seen)
     TEXT(ignored, 1);
     unsigned node = nodes_read(&nodes, &ignored) ? nodes_find_host(&nodes, seen->node) : NODES_MAX;
     return node != NODES_MAX && !seen->is_here && cib_read(&cib, &ignored) &&
-           ha_plan_may_stay(&cib, resources_find_vm(&cib, agent->directory), nodes.each[node].name);
+           ha_plan_may_stay(&cib, resources_find_vm(&cib, agent->key), nodes.each[node].name);
 }
 
 // A fault-tolerant VM whose primary has failed is neither started nor migrated: its standby takes
@@ -180,7 +182,7 @@ struct admission {
 static void admit(struct cib *cib, void *context)
 {
     struct admission *admission = context;
-    struct xml *resource = resources_find_vm(cib, admission->agent->directory);
+    struct xml *resource = resources_find_vm(cib, admission->agent->key);
     if (resource == NULL || !resources_are_planned(cib))
         return;
     text_init(admission->why, admission->why->bytes, admission->why->capacity);
@@ -208,8 +210,9 @@ static int refuse_start(const struct agent *agent, const char *reason)
     agent_look(agent, AGENT_ANSWER_MS, &seen);
     if (seen.is_running)
         agent_record_host(agent, &seen, false);
-    vm_event(agent->directory, EVENT_ERROR, "ha.failed", "cannot be %s this host by HA: %s",
-             seen.is_running ? "migrated to" : "started on", reason);
+    vm_event(agent->directory, agent->vm_id, EVENT_ERROR, "ha.failed",
+             "cannot be %s this host by HA: %s", seen.is_running ? "migrated to" : "started on",
+             reason);
     return agent_fail(OCF_ERROR, "%s", reason);
 }
 
@@ -252,7 +255,7 @@ static int start(struct agent *agent)
     if (!is_off && !bring_here(agent, &why))
         return refuse_start(agent, why.bytes);
     if (admission.is_marked)
-        ha_update_home(agent->directory, admission.host, &why);
+        ha_update_home(agent->key, admission.host, &why);
     begin_run(agent);
     if (!was_here && !(seen.is_tolerant && seen.is_running) && agent->folder[0] != '\0')
         local_vm_wait_gone(agent->folder,
@@ -348,6 +351,19 @@ static bool read_parameters(struct agent *agent, char directory[PATH_MAX], struc
     return is_valid;
 }
 
+static void identify_vm(struct agent *agent, bool is_monitor)
+{
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    const char *id = agent_parameter("vm_id");
+    TEXT(ignored, 1); // the directory then has to do
+    if (*id == '\0' && !is_monitor && *agent_parameter("CRM_meta_on_node") != '\0' &&
+        cib_read(&cib, &ignored))
+        id = cib_get(xml_find(cib.resources, "primitive", "id", agent->id), CIB_META,
+                     RESOURCE_VM_ID);
+    agent->key =
+        id != NULL && persistent_id_parse(id, agent->vm_id) ? agent->vm_id : agent->directory;
+}
+
 int agent_run(const char *action)
 {
     static struct agent agent;
@@ -363,6 +379,7 @@ int agent_run(const char *action)
                               directory);
         if (!is_valid && actions[i].is_strict)
             return agent_fail(OCF_NOT_CONFIGURED, "%s", why.bytes);
+        identify_vm(&agent, actions[i].run == monitor);
         return directory[0] == '/' ? actions[i].run(&agent) : OCF_SUCCESS;
     }
     return OCF_UNIMPLEMENTED;

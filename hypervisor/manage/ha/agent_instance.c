@@ -24,6 +24,7 @@
 #include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/manage/host/local_vms.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/files/vm_tolerance.h"
 #include "hypervisor/vm/vm_access.h"
 
@@ -37,6 +38,18 @@ const char *agent_parameter(const char *name)
     text_add(&variable, "OCF_RESKEY_%s", name);
     const char *value = getenv(variable.bytes);
     return value != NULL ? value : "";
+}
+
+bool agent_find_vm(const struct agent *agent, struct vm *vm)
+{
+    char directory[PATH_MAX];
+    TEXT(ignored, 1); // the command that starts it says why
+    if (agent->vm_id[0] == '\0')
+        return vm_find(vm, agent->directory, &ignored);
+    if (!vm_id_find(agent->vm_id, agent->directory, directory, &ignored))
+        return false;
+    vm_id_remember(agent->vm_id, directory);
+    return vm_find(vm, directory, &ignored);
 }
 
 // --- the instance --------------------------------------------------------------------------------
@@ -74,8 +87,11 @@ bool agent_find_instance(struct agent *agent)
     local_vms_list(&folders);
     agent->folder[0] = '\0';
     for (size_t i = 0; i < folders.count; i++) {
+        char id[PERSISTENT_ID_BYTES];
         link_old_instance(agent, folders.each[i]);
-        if (local_vm_is_named(folders.each[i], agent->directory))
+        if (local_vm_is_named(folders.each[i], local_vm_read_id(folders.each[i], id)
+                                                   ? agent->key
+                                                   : agent->directory))
             text_copy(agent->folder, sizeof(agent->folder), folders.each[i]);
     }
     return agent->folder[0] != '\0';
@@ -90,12 +106,15 @@ void agent_kill(struct agent *agent)
     TEXT(control, PATH_MAX);
     TEXT(link, PATH_MAX);
     text_add(&control, "%s/control", agent->folder);
+    TEXT(id, PATH_MAX);
     text_add(&link, "%s/" VM_RUN_LINK, agent->folder);
+    text_add(&id, "%s/" VM_RUN_ID, agent->folder);
     CLEANUP_CLOSE int socket = local_socket_connect(control.bytes);
     if (socket >= 0 && getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &length) == 0 &&
         peer.pid > 1)
         kill(-peer.pid, SIGKILL);
     if (!local_vm_wait_gone(agent->folder, clock_now_ms(CLOCK_MONOTONIC) + GONE_MS)) {
+        unlink(id.bytes);
         unlink(link.bytes);
         (void)!symlink("killed", link.bytes);
     }
@@ -158,7 +177,7 @@ static bool uses_volume(const struct agent *agent, const char *volume)
     CLEANUP_CIB struct cib cib = {.root = NULL};
     TEXT(ignored, 1);
     return cib_read(&cib, &ignored) &&
-           resources_uses_volume(&cib, resources_find_vm(&cib, agent->directory), volume);
+           resources_uses_volume(&cib, resources_find_vm(&cib, agent->key), volume);
 }
 
 void agent_read_health(struct agent *agent, struct mount_health *health)
@@ -195,13 +214,12 @@ void agent_leave_stalled_volumes(const struct agent *agent, const char *host)
     }
 }
 
-static struct json_object *look(const void *directory)
+static struct json_object *look(const void *agent)
 {
     static struct vm vm;
     struct vm_runner runner;
     struct run_record record;
-    TEXT(ignored, 1);
-    if (!vm_find(&vm, directory, &ignored))
+    if (!agent_find_vm(agent, &vm))
         return NULL;
     vm_find_runner(&vm, &runner);
     if (runner.error != 0)
@@ -221,7 +239,7 @@ static struct json_object *look(const void *directory)
 
 void agent_look(const struct agent *agent, uint64_t limit_ms, struct sighting *sighting)
 {
-    struct json_object *seen = background_run(look, agent->directory, limit_ms);
+    struct json_object *seen = background_run(look, agent, limit_ms);
     *sighting = (struct sighting){.is_known = seen != NULL};
     if (seen == NULL)
         return;
@@ -239,13 +257,13 @@ void agent_look(const struct agent *agent, uint64_t limit_ms, struct sighting *s
 }
 
 // {"node": the host whose supervisor has answered for the guest}
-static struct json_object *reach_guest(const void *directory)
+static struct json_object *reach_guest(const void *agent)
 {
     static struct vm vm;
     struct vm_runner before, after;
     struct json_object *answer = NULL;
     TEXT(ignored, 1);
-    if (!vm_find(&vm, directory, &ignored))
+    if (!agent_find_vm(agent, &vm))
         return NULL;
     vm_find_runner(&vm, &before);
     int socket = vm_connect(&vm, "control", &ignored);
@@ -262,8 +280,7 @@ static struct json_object *reach_guest(const void *directory)
 
 bool agent_reaches_guest(const struct agent *agent, const struct sighting *seen)
 {
-    CLEANUP_JSON struct json_object *result =
-        background_run(reach_guest, agent->directory, AGENT_ANSWER_MS);
+    CLEANUP_JSON struct json_object *result = background_run(reach_guest, agent, AGENT_ANSWER_MS);
     return strcmp(json_text(result, "node"), seen->node) == 0;
 }
 
@@ -275,15 +292,15 @@ bool agent_record_host(const struct agent *agent, const struct sighting *seen, b
         return false;
     unsigned node = seen->is_here ? nodes.own : nodes_find_host(&nodes, seen->node);
     return node != NODES_MAX && (revives ? ha_update_running : ha_update_home)(
-                                    agent->directory, nodes.each[node].name, &ignored);
+                                    agent->key, nodes.each[node].name, &ignored);
 }
 
 bool agent_start_here(const struct agent *agent, bool is_saved, struct command_end *end,
                       struct text *why)
 {
-    return command_run_with_end((const char *[]){CHILD_SELF, is_saved ? "restore" : "start",
-                                                 "--no-ha", agent->directory, NULL},
-                                NULL, NULL, end, why);
+    return command_run_with_end(
+        (const char *[]){CHILD_SELF, is_saved ? "restore" : "start", "--no-ha", agent->key, NULL},
+        NULL, NULL, end, why);
 }
 
 // The host may be about to shut down, which is worse than a long pause.
@@ -291,8 +308,7 @@ bool agent_migrate(const struct agent *agent, const char *host, struct command_e
                    struct text *why)
 {
     return command_run_with_end((const char *[]){CHILD_SELF, "migrate", "--no-ha",
-                                                 "--if-busy=force", "--", agent->directory, host,
-                                                 NULL},
+                                                 "--if-busy=force", "--", agent->key, host, NULL},
                                 NULL, NULL, end, why);
 }
 
@@ -300,9 +316,10 @@ bool agent_migrate(const struct agent *agent, const char *host, struct command_e
 // meanwhile.
 void agent_release_disks(const struct agent *agent)
 {
-    static struct vm vm;
+    static struct vm found, vm;
     TEXT(ignored, 1);
-    if (!vm_load(&vm, agent->directory, &ignored) || !vm_take(&vm, &ignored))
+    if (!agent_find_vm(agent, &found) || !vm_load(&vm, found.directory, &ignored) ||
+        !vm_take(&vm, &ignored))
         return;
     for (unsigned i = 0; i < vm.disk_count && !vm_is_saved(&vm); i++) {
         const char *const create[] = {"lunfs", "export", "create", "--force", vm.disks[i], NULL};

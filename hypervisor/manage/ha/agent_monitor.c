@@ -48,8 +48,7 @@ static struct json_object *count_crash(const void *context)
     static struct vm vm;
     const struct agent *agent = context;
     int64_t period_s = (int64_t)(agent->policies[POLICY_RESTART_PERIOD] / MS_PER_S);
-    TEXT(ignored, 1);
-    if (!vm_find(&vm, agent->directory, &ignored))
+    if (!agent_find_vm(agent, &vm))
         return NULL;
     struct json_object *result = json_object_new_array();
     json_object_array_add(result, json_object_new_int64(run_record_count_crash(&vm, period_s)));
@@ -72,8 +71,8 @@ static int handle_crash(const struct agent *agent, const struct run_record *reco
         return agent_fail(OCF_NOT_RUNNING, "%s", reason);
     const char *verdict =
         stops ? "by its policy it stays off" : "it has used up its restarts and stays off";
-    vm_event(agent->directory, EVENT_ERROR, "ha.failed", "is not restarted: %s; %s", reason,
-             verdict);
+    vm_event(agent->directory, agent->vm_id, EVENT_ERROR, "ha.failed", "is not restarted: %s; %s",
+             reason, verdict);
     return agent_fail(OCF_NOT_RUNNING, "%s; %s", reason, verdict);
 }
 
@@ -108,7 +107,8 @@ static int end_instance(struct agent *agent, enum ocf_status status, const char 
 {
     agent_note_age_ms(agent, NOTE_ENDED);
     agent_kill(agent);
-    vm_event(agent->directory, EVENT_ERROR, "ha.stop", "was powered off by HA: %s", reason);
+    vm_event(agent->directory, agent->vm_id, EVENT_ERROR, "ha.stop", "was powered off by HA: %s",
+             reason);
     return agent_fail(status, "%s", reason);
 }
 

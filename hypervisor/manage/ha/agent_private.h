@@ -7,6 +7,7 @@
 #include "hypervisor/manage/ha/policy.h"
 #include "hypervisor/manage/pacemaker/resources.h"
 #include "hypervisor/vm/status/run_record.h"
+#include "hypervisor/vm/vm.h"
 
 enum ocf_status {
     OCF_SUCCESS = 0,
@@ -20,7 +21,10 @@ enum ocf_status {
 enum { AGENT_WHY_BYTES = 2 * PATH_MAX, AGENT_ANSWER_MS = 10000 };
 
 struct agent {
-    const char *id, *directory;
+    const char *id;        // of the resource
+    const char *directory; // where Pacemaker has the VM, which may have been renamed since
+    char vm_id[PERSISTENT_ID_BYTES]; // empty if the resource has none, and for a probe
+    const char *key; // names the VM for commands and for resources_find_vm: one of these two
     uint64_t policies[POLICIES];
     char volume[PATH_MAX]; // that has the directory, or see agent_read_health; empty: none
     char folder[PATH_MAX]; // of the instance on this host (local_vms.h); empty: there is none
@@ -54,6 +58,8 @@ const char *agent_parameter(const char *name);
 // Tells Pacemaker that the VM runs on the host that the volume names. `revives`: also if
 // it has been told to stop.
 bool agent_record_host(const struct agent *agent, const struct sighting *seen, bool revives);
+// vm_find for the agent's VM, wherever it is now. It may hang on a volume.
+bool agent_find_vm(const struct agent *agent, struct vm *vm);
 // Sets `folder`, and returns whether there is one.
 bool agent_find_instance(struct agent *agent);
 void agent_look(const struct agent *agent, uint64_t limit_ms, struct sighting *sighting);

@@ -48,7 +48,7 @@ bool agent_leave_off(const struct agent *agent, const char *cause)
 {
     struct sighting seen;
     TEXT(ignored, 1);
-    if (!ha_update_off(agent->directory, cause, &ignored))
+    if (!ha_update_off(agent->key, cause, &ignored))
         return false;
     agent_look(agent, AGENT_ANSWER_MS, &seen);
     if (seen.is_running)
@@ -97,7 +97,8 @@ static void shut_down(struct agent *agent, enum intent intent)
     uint64_t deadline_ms = shutdown_deadline_ms(agent);
     bool can_shut_down = true;
     TEXT(ignored, 1);
-    vm_event(agent->directory, EVENT_INFO, "ha.stop", "is being stopped on this host by HA%s",
+    vm_event(agent->directory, agent->vm_id, EVENT_INFO, "ha.stop",
+             "is being stopped on this host by HA%s",
              intent == ASKED ? ", as Pacemaker was told to" : "");
     while (clock_now_ms(CLOCK_MONOTONIC) < deadline_ms &&
            (can_shut_down = press_button(agent, intent))) {
@@ -127,14 +128,14 @@ static void let_go(struct agent *agent, enum intent intent)
     else if (seen.is_running && intent == OBSOLETE)
         agent_record_host(agent, &seen, true);
     else if (seen.is_here)
-        vm_event(agent->directory, EVENT_WARNING, "ha.release",
+        vm_event(agent->directory, agent->vm_id, EVENT_WARNING, "ha.release",
                  "keeps running on this host, where Pacemaker no longer watches it");
 }
 
 static void mark_off(struct cib *cib, void *context)
 {
     const struct agent *agent = context;
-    struct xml *resource = resources_find_vm(cib, agent->directory);
+    struct xml *resource = resources_find_vm(cib, agent->key);
     if (resource != NULL && cib_get(resource, CIB_META, RESOURCE_OFF) == NULL)
         cib_set(cib, resource, CIB_META, RESOURCE_OFF, "user");
 }

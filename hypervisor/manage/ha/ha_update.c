@@ -68,38 +68,38 @@ bool ha_update_unless_fencing(ha_change *change, void *context, struct text *why
 }
 
 struct news {
-    const char *directory, *host, *cause;
+    const char *key, *host, *cause;
 };
 
 static void record(struct cib *cib, void *context)
 {
     const struct news *news = context;
-    struct xml *resource = resources_find_vm(cib, news->directory);
+    struct xml *resource = resources_find_vm(cib, news->key);
     if (resource != NULL && news->host != NULL)
         resources_set_running(cib, resource, news->host);
     else if (resource != NULL)
         resources_set_off(cib, resource, news->cause);
 }
 
-bool ha_update_running(const char *directory, const char *host, struct text *why)
+bool ha_update_running(const char *key, const char *host, struct text *why)
 {
-    return ha_update(record, &(struct news){.directory = directory, .host = host}, why);
+    return ha_update(record, &(struct news){.key = key, .host = host}, why);
 }
 
-bool ha_update_off(const char *directory, const char *cause, struct text *why)
+bool ha_update_off(const char *key, const char *cause, struct text *why)
 {
-    return ha_update(record, &(struct news){.directory = directory, .cause = cause}, why);
+    return ha_update(record, &(struct news){.key = key, .cause = cause}, why);
 }
 
 static void record_home(struct cib *cib, void *context)
 {
     const struct news *news = context;
-    struct xml *resource = resources_find_vm(cib, news->directory);
+    struct xml *resource = resources_find_vm(cib, news->key);
     if (resource != NULL && !resources_is_stopped(cib, resource))
         resources_set_running(cib, resource, news->host);
 }
 
-bool ha_update_home(const char *directory, const char *host, struct text *why)
+bool ha_update_home(const char *key, const char *host, struct text *why)
 {
-    return ha_update(record_home, &(struct news){.directory = directory, .host = host}, why);
+    return ha_update(record_home, &(struct news){.key = key, .host = host}, why);
 }

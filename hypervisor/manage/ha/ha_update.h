@@ -18,8 +18,9 @@ bool ha_update_unless_fencing(ha_change *change, void *context, struct text *why
 
 // In the first minute of a fence. One that fails can stay pending until an administrator acts.
 bool ha_update_yields(const struct cib *cib);
-// resources_set_running and resources_set_off for the VM in `directory`, if it has a resource.
-bool ha_update_running(const char *directory, const char *host, struct text *why);
-bool ha_update_off(const char *directory, const char *cause, struct text *why);
+// resources_set_running and resources_set_off for a `key` of resources_find_vm, if it has a
+// resource.
+bool ha_update_running(const char *key, const char *host, struct text *why);
+bool ha_update_off(const char *key, const char *cause, struct text *why);
 // Only records the host, and leaves alone whether the VM is to run.
-bool ha_update_home(const char *directory, const char *host, struct text *why);
+bool ha_update_home(const char *key, const char *host, struct text *why);

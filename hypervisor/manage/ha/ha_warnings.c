@@ -33,6 +33,7 @@ warn(struct search *search, const char *kind, const struct xml *resource, const 
     text_add_arguments(&text, format, arguments);
     va_end(arguments);
     json_add_text(warning, "kind", kind);
+    json_add_text(warning, "vm_id", cib_get(resource, CIB_META, RESOURCE_VM_ID));
     json_add_text(warning, "directory",
                   resource != NULL ? cib_get(resource, CIB_PARAMETERS, "directory") : "");
     json_add_text(warning, "text", text.bytes);

@@ -13,6 +13,7 @@
 #include "hypervisor/manage/ha/ha_plan.h"
 #include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/manage/ha/protection.h"
+#include "hypervisor/manage/ha/resource_owner.h"
 #include "hypervisor/manage/host/host_fitness.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/host/local_vms.h"
@@ -111,7 +112,7 @@ static void record_own_vms(struct cib *cib, const struct facts *facts)
         TEXT(ignored, 1);
         if (!local_vm_load(folders.each[i], &vm, &ignored))
             continue;
-        struct xml *resource = resources_find_vm(cib, vm.directory);
+        struct xml *resource = resource_owner_find(cib, &vm);
         bool is_here = is_owned_here(&vm);
         if (is_here && resource != NULL)
             record_protected(cib, facts, &vm, resource);
@@ -148,6 +149,17 @@ static void record_other_vms(struct cib *cib, const struct facts *facts)
     }
 }
 
+// Converts the resources of release 0.3.0, and finishes for a rename that was killed. The start of
+// a VM that is off does the latter itself.
+static void follow_vms(struct cib *cib)
+{
+    for (struct xml *resource = NULL; (resource = resources_next_vm(cib, resource)) != NULL;) {
+        if (!resources_is_stopped(cib, resource) ||
+            cib_get(resource, CIB_META, RESOURCE_VM_ID) == NULL)
+            resource_owner_follow(cib, resource);
+    }
+}
+
 static void record_closure(const struct cib *cib, const char *host)
 {
     const char *old = cib_get_transient(cib, host, RESOURCE_CLOSED);
@@ -180,6 +192,8 @@ static void record(struct cib *cib, void *context)
     record_closure(cib, facts->host);
     if (ha_update_yields(cib) || is_pacemaker_busy(cib))
         return;
+    if (facts->before == NULL)
+        follow_vms(cib);
     record_own_vms(cib, facts);
     record_other_vms(cib, facts);
     facts->is_recorded = true;

@@ -9,34 +9,33 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/ha/ha_update.h"
+#include "hypervisor/manage/ha/resource_owner.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
-#include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm_uuid.h"
 
 enum { CATCH_UP_MS = 60000, LOOK_EVERY_US = 100000, WHY_BYTES = 400, NAME_BYTES = 256 };
 
-static bool has_uuid(const struct xml *resource, const char *uuid)
+// The first resource of another VM that has this one's directory, or NULL.
+static struct xml *find_namesake(const struct protection *protection, const struct vm *vm,
+                                 const struct xml *after)
 {
-    const char *recorded = cib_get(resource, CIB_META, RESOURCE_UUID);
-    return recorded != NULL && strcmp(recorded, uuid) == 0;
+    struct xml *other = resources_next_vm(&protection->cib, after);
+    while (other != NULL &&
+           (other == protection->resource ||
+            strcmp(cib_get(other, CIB_PARAMETERS, "directory"), vm->directory) != 0))
+        other = resources_next_vm(&protection->cib, other);
+    return other;
 }
 
-// The mark stays with the VM's directory when that is moved, and a copy does not get it. Without
-// the mark, the UUID tells a VM that was restored from a backup from a new one.
-static struct xml *find_own(const struct cib *cib, const struct vm *vm)
+// The inventory goes by directories, and a rename may have been killed or done without lunvm.
+static void find_resource(struct protection *protection, const struct vm *vm)
 {
-    struct xml *named = resources_find_vm(cib, vm->directory);
-    TEXT(uuid, NAME_BYTES);
-    vm_uuid_format(&vm->machine.hardware, &uuid);
-    if (has_uuid(named, uuid.bytes))
-        return named;
-    if (!run_record_is_protected(vm))
-        return cib_get(named, CIB_META, RESOURCE_UUID) == NULL ? named : NULL;
-    struct xml *moved = resources_next_vm(cib, NULL);
-    while (moved != NULL && !has_uuid(moved, uuid.bytes))
-        moved = resources_next_vm(cib, moved);
-    return moved != NULL ? moved : named;
+    protection->resource = resource_owner_find(&protection->cib, vm);
+    if (protection->resource != NULL)
+        resource_owner_record(&protection->cib, protection->resource, vm);
+    for (struct xml *other = NULL; (other = find_namesake(protection, vm, other)) != NULL;)
+        resource_owner_follow(&protection->cib, other);
 }
 
 bool protection_open(struct protection *protection, const struct vm *vm, struct text *why)
@@ -44,7 +43,7 @@ bool protection_open(struct protection *protection, const struct vm *vm, struct 
     TEXT(problem, WHY_BYTES);
     *protection = (struct protection){.resource = NULL};
     if (cib_read(&protection->cib, &problem)) {
-        protection->resource = find_own(&protection->cib, vm);
+        find_resource(protection, vm);
         run_record_set_protected(vm, protection->resource != NULL);
         return true;
     }
@@ -84,49 +83,66 @@ static void claim_exclusion(struct cib *cib, const struct vm *vm, bool is_protec
     resources_set_exclusion(cib, vm->directory, is_excluded ? own.bytes : NULL);
 }
 
-// Points the resource to where its VM has been moved. False if the VM is gone.
-static bool follow_move(struct cib *cib, struct xml *resource)
-{
-    static struct vm other;
-    CLEANUP_PATHS struct paths directories = {.count = 0};
-    bool is_found = false;
-    TEXT(ignored, 1);
-    vm_names_list(NULL, &directories, &ignored);
-    for (size_t i = 0; i < directories.count && !is_found; i++) {
-        TEXT(uuid, NAME_BYTES);
-        if (resources_find_vm(cib, directories.each[i]) != NULL ||
-            !vm_load(&other, directories.each[i], &ignored))
-            continue;
-        vm_uuid_format(&other.machine.hardware, &uuid);
-        is_found = has_uuid(resource, uuid.bytes) && run_record_is_protected(&other) &&
-                   xml_can_hold(other.directory);
-        if (is_found)
-            cib_set(cib, resource, CIB_PARAMETERS, "directory", other.directory);
-        vm_unload(&other);
-    }
-    return is_found;
-}
-
 bool protection_claim(struct protection *protection, const struct vm *vm, struct text *why)
 {
     struct cib *cib = &protection->cib;
-    struct xml *own = protection->resource, *named = resources_find_vm(cib, vm->directory);
-    struct vm_runner runner;
+    struct xml *own = protection->resource, *other = find_namesake(protection, vm, NULL);
     if (!resources_are_enabled(cib) || !xml_can_hold(vm->directory))
         return true;
-    vm_find_runner(vm, &runner);
-    if (own != NULL && own != named && runner.is_running) {
-        text_add(why, "%s was moved while it ran; move it back to %s, or stop it", vm->name,
-                 cib_get(own, CIB_PARAMETERS, "directory"));
-        return false;
-    }
-    protection->resource = named != NULL && named != own && !follow_move(cib, named) ? named : NULL;
     claim_exclusion(cib, vm, own != NULL);
-    if (own != NULL)
-        cib_set(cib, own, CIB_PARAMETERS, "directory", vm->directory);
+    protection->resource = other != NULL && !resource_owner_follow(cib, other) ? other : NULL;
     bool is_done = protection_remove(protection, why);
     protection->resource = own;
     return is_done;
+}
+
+// Takes the VM's exclusion from a directory that it has left, unless another VM's is there by now.
+static bool lift_exclusion(struct cib *cib, const struct vm *vm, const char *left, struct text *own)
+{
+    const char *record = resources_get_exclusion(cib, left);
+    protection_name_exclusion(vm, own);
+    bool is_own = record != NULL && (strcmp(record, own->bytes) == 0 || access(left, F_OK) != 0);
+    if (is_own)
+        resources_set_exclusion(cib, left, NULL);
+    return is_own;
+}
+
+bool protection_follow(const struct vm *vm, const char *from, struct text *why)
+{
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
+    struct cib *cib = &protection.cib;
+    TEXT(record, NAME_BYTES);
+    if (!protection_open(&protection, vm, why) || cib->root == NULL)
+        return why->length == 0;
+    struct xml *left = resources_find_vm(cib, from);
+    if (protection.resource == NULL && cib_get(left, CIB_META, RESOURCE_VM_ID) == NULL &&
+        access(from, F_OK) != 0)
+        protection.resource = left;
+    bool is_excluded = lift_exclusion(cib, vm, from, &record);
+    if (!xml_can_hold(vm->directory))
+        return protection_remove(&protection, why);
+    if (is_excluded)
+        resources_set_exclusion(cib, vm->directory, record.bytes);
+    if (protection.resource != NULL) {
+        resource_owner_record(cib, protection.resource, vm);
+        run_record_set_protected(vm, true);
+    }
+    bool is_safe = protection.resource == NULL || !resources_are_enabled(cib) ||
+                   protection_add(&protection, vm, why);
+    return protection_claim(&protection, vm, why) && cib_commit(cib, why) && is_safe;
+}
+
+// A resource that stays is off, and goes when another VM gets its directory.
+bool protection_drop(const struct vm *vm, struct text *why)
+{
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
+    TEXT(record, NAME_BYTES);
+    TEXT(ignored, 1); // Pacemaker does not run here
+    if (!cib_read(&protection.cib, &ignored))
+        return true;
+    protection.resource = resource_owner_find(&protection.cib, vm);
+    lift_exclusion(&protection.cib, vm, vm->directory, &record);
+    return protection_remove(&protection, why);
 }
 
 static bool add_volume_of(const struct cib *cib, const char *path, struct paths *volumes,
@@ -181,6 +197,7 @@ bool protection_add(struct protection *protection, const struct vm *vm, struct t
         if (node != NODES_MAX)
             resources_set_running(cib, protection->resource, nodes.each[node].name);
     }
+    resource_owner_record(cib, protection->resource, vm);
     vm_uuid_format(&vm->machine.hardware, &uuid);
     cib_set(cib, protection->resource, CIB_META, RESOURCE_UUID,
             uuid.length > 0 ? uuid.bytes : NULL);
@@ -283,7 +300,7 @@ bool protection_tell_running(struct cib *cib, struct xml *resource, const char *
     // Again afterwards: the agent may have changed what this copy has right.
     return (is_known || mark_host(id, host, RESOURCE_AT_SCORE, why)) &&
            (ticket == NULL || protection_grant_ticket(ticket, why)) && cib_commit(cib, why) &&
-           ha_update_running(cib_get(resource, CIB_PARAMETERS, "directory"), host, why);
+           ha_update_running(resources_get_key(resource), host, why);
 }
 
 bool protection_commit(struct cib *cib, struct text *why)

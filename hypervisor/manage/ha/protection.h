@@ -24,9 +24,12 @@ bool protection_open(struct protection *protection, const struct vm *vm, struct 
 void protection_close(struct protection *protection);
 #define CLEANUP_PROTECTION __attribute__((cleanup(protection_close)))
 
-// A directory may have been moved or replaced without lunvm. Gives the VM the resource and the
-// exclusion that are its own, and drops those of a VM that had its name. After protection_open.
+// Gives the VM the exclusion that is its own, and drops what a VM that is gone has left under its
+// name. Commits the configuration. After protection_open.
 bool protection_claim(struct protection *protection, const struct vm *vm, struct text *why);
+// The VM has come from `from`, and may be running; or it was deleted. Both can be repeated.
+bool protection_follow(const struct vm *vm, const char *from, struct text *why);
+bool protection_drop(const struct vm *vm, struct text *why);
 // What records that this VM is excluded, for resources_set_exclusion.
 void protection_name_exclusion(const struct vm *vm, struct text *record);
 // The volumes that have the VM's directory and disks. Fails if one is on no volume that Pacemaker

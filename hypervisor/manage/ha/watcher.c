@@ -146,6 +146,7 @@ static void post_warnings(const struct watcher *watcher)
                    &(struct event_post){.kind = "ha.warning",
                                         .message = json_text_or(warning, "text", NULL),
                                         .vm = *directory != '\0' ? basename(directory) : NULL,
+                                        .vm_id = json_string(warning, "vm_id"),
                                         .user = "",
                                         .origin = "",
                                         .level = EVENT_WARNING});

@@ -19,7 +19,7 @@
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/records/sample_spool.h"
 
-enum { WHY_BYTES = 1000, READ_MS = 8000, STORED_BYTES_MAX = 1 << 20, KEPT_S = 400 * 24 * 3600 };
+enum { WHY_BYTES = 1000, READ_MS = 8000, KEPT_S = 400 * 24 * 3600 };
 
 // --- reading -------------------------------------------------------------------------------------
 
@@ -48,7 +48,7 @@ static int print_stored(const struct history_place *place)
     size_t length;
     if (stored < 0)
         return errno;
-    CLEANUP_FREE char *bytes = child_read(stored, STORED_BYTES_MAX, &length);
+    CLEANUP_FREE char *bytes = child_read(stored, HISTORY_BYTES_MAX, &length);
     return -draft_write(STDOUT_FILENO, bytes, length);
 }
 

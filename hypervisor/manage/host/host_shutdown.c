@@ -85,13 +85,16 @@ static void settle(const struct leaver *leaver)
 static void record_departure(const struct leaver *leaver, const char *node)
 {
     TEXT(message, EVENT_MESSAGE_BYTES);
+    char id[PERSISTENT_ID_BYTES];
+    local_vm_read_id(leaver->folder, id);
     if (node != NULL)
         text_add(&message, "migrated %s to %s", leaver->name, node);
     else
         text_add(&message, "saved %s", leaver->name);
     command_event_step("", &(struct event_post){.kind = node != NULL ? "vm.migrate" : "vm.save",
                                                 .message = message.bytes,
-                                                .vm = leaver->name});
+                                                .vm = leaver->name,
+                                                .vm_id = id});
 }
 
 // A standby has to go first. One that was being made may come in between, but no later one: this

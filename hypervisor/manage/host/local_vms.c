@@ -10,7 +10,6 @@
 #include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/host/local_socket.h"
-#include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
@@ -18,6 +17,7 @@
 #include "hypervisor/link/agent_shutdown.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/manage/host/local_tolerance.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/files/vm_tolerance.h"
 #include "hypervisor/vm/vm.h"
@@ -28,18 +28,14 @@ enum { LOOK_EVERY_US = 50000, POWER_OFF_MS = 10000, ANNOUNCE_MS = 2000 };
 
 bool local_vm_identify(const char *directory, char identity[FILE_IDENTITY_TEXT_BYTES])
 {
-    CLEANUP_CLOSE int found = path_named_open(directory, O_RDONLY | O_DIRECTORY, 0);
-    struct file_identity read;
-    struct text text;
-    text_init(&text, identity, FILE_IDENTITY_TEXT_BYTES);
-    if (found < 0 || file_identity_read(found, &read) != 0 || !file_identity_has_birth(&read))
-        return false;
-    file_identity_to_text(&read, &text);
-    return true;
+    struct persistent_id id;
+    bool is_known = persistent_id_read_path(directory, &id) == 0;
+    text_copy(identity, FILE_IDENTITY_TEXT_BYTES, is_known ? id.first : "");
+    return is_known;
 }
 
 // Without the link the VM is searched for, as one that an earlier release has started.
-void local_vm_register(const struct vm *vm)
+void local_vm_register(struct vm *vm)
 {
     char identity[FILE_IDENTITY_TEXT_BYTES], folder[VM_RUN_PATH_BYTES];
     unlinkat(vm->here, VM_RUN_LINK, 0);
@@ -47,6 +43,10 @@ void local_vm_register(const struct vm *vm)
     unlinkat(vm->here, VM_RUN_IDENTITY, 0);
     if (local_vm_identify(vm->directory, identity))
         (void)!symlinkat(identity, vm->here, VM_RUN_IDENTITY);
+    unlinkat(vm->here, VM_RUN_ID, 0);
+    vm_id_note(vm);
+    if (vm->id[0] != '\0')
+        (void)!symlinkat(vm->id, vm->here, VM_RUN_ID);
     vm_run_path(vm, "", folder);
     local_tolerance_mark(folder, vm_tolerance_is_enabled(vm));
 }
@@ -63,6 +63,11 @@ static bool read_link(const char *folder, const char *name, char *target, size_t
 bool local_vm_read_identity(const char *folder, char identity[FILE_IDENTITY_TEXT_BYTES])
 {
     return read_link(folder, VM_RUN_IDENTITY, identity, FILE_IDENTITY_TEXT_BYTES);
+}
+
+bool local_vm_read_id(const char *folder, char id[PERSISTENT_ID_BYTES])
+{
+    return read_link(folder, VM_RUN_ID, id, PERSISTENT_ID_BYTES);
 }
 
 bool local_vm_read_directory(const char *folder, char directory[PATH_MAX])
@@ -107,7 +112,9 @@ void local_standbys_list(struct paths *folders)
 
 bool local_vm_is_named(const char *folder, const char *name)
 {
-    char directory[PATH_MAX];
+    char directory[PATH_MAX], id[PERSISTENT_ID_BYTES], named[PERSISTENT_ID_BYTES];
+    if (persistent_id_parse(name, named) && local_vm_read_id(folder, id))
+        return strcmp(id, named) == 0;
     if (local_vm_read_directory(folder, directory))
         return strcmp(directory, name) == 0 || strcmp(basename(directory), name) == 0;
     const char *own = basename(folder), *inode = strrchr(own, '-');

@@ -7,18 +7,18 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "fs/protocol/file_identity.h"
+#include "fs/protocol/persistent_id.h"
 #include "hypervisor/vm/status/run_record.h"
 
 struct json_object;
 struct paths;
 struct text;
 
-// The identity of a VM's directory, which only a rename keeps. False if it cannot be read.
+// The `first` of a VM's ID, by which all releases name its graphs. False if it cannot be read.
 bool local_vm_identify(const char *directory, char identity[FILE_IDENTITY_TEXT_BYTES]);
-// Records where the VM's directory is, its identity, and whether it is fault tolerant, once it has
+// Records where the VM's directory is, its ID, and whether it is fault tolerant, once it has
 // settled here.
-void local_vm_register(const struct vm *vm);
+void local_vm_register(struct vm *vm);
 // Adds the folder of each VM that runs here. A standby is none until it has taken over.
 void local_vms_list(struct paths *folders);
 // The same for the standbys of VMs that run elsewhere.
@@ -30,7 +30,9 @@ bool local_standby_has_link(const char *folder);
 bool local_vm_read_directory(const char *folder, char directory[PATH_MAX]);
 // The same for its identity.
 bool local_vm_read_identity(const char *folder, char identity[FILE_IDENTITY_TEXT_BYTES]);
-// Whether the folder is that of the VM with this name or absolute path.
+// The same for its ID, which is empty if a supervisor of release 0.3.0 runs it.
+bool local_vm_read_id(const char *folder, char id[PERSISTENT_ID_BYTES]);
+// Whether the folder is that of the VM with this name, ID or absolute path.
 bool local_vm_is_named(const char *folder, const char *name);
 // Loads its description from the volume. False with one sentence in `why`.
 bool local_vm_load(const char *folder, struct vm *vm, struct text *why);

@@ -19,8 +19,9 @@ struct paths;
 #define RESOURCE_OTHERS   "lunvm-unprotected"
 #define RESOURCE_LACKS    "lunvm-lacks-"
 #define RESOURCE_CLOSED   "lunvm-closed"
-// Meta attributes of a VM: its demand in bytes; its UUID; see resources_set_off.
+// Meta attributes of a VM: its demand in bytes; its ID; its SMBIOS UUID; see resources_set_off.
 #define RESOURCE_DEMAND   "lunvm-demand"
+#define RESOURCE_VM_ID    "lunvm-id"
 #define RESOURCE_UUID     "lunvm-uuid"
 #define RESOURCE_OFF      "lunvm-off"
 
@@ -63,7 +64,12 @@ void resources_make_id(const char *prefix, const char *name, const char *path, b
 
 // The VM resource after `previous`, which may be NULL.
 struct xml *resources_next_vm(const struct cib *cib, const struct xml *previous);
-struct xml *resources_find_vm(const struct cib *cib, const char *directory);
+// `key` is a VM's ID, or the directory in which the configuration has it.
+struct xml *resources_find_vm(const struct cib *cib, const char *key);
+// Its VM's ID, or the directory if release 0.3.0 has made the resource. Points into the resource.
+const char *resources_get_key(const struct xml *vm);
+// Restarts only the monitor.
+void resources_set_vm_id(struct cib *cib, struct xml *vm, const char *id);
 // Stopped. `volumes` are those with its files, all of which resources_find_volume must know.
 struct xml *resources_add_vm(struct cib *cib, const char *directory, const struct paths *volumes);
 // Makes it depend on these volumes and follow RESOURCE_AT, if it does not yet.

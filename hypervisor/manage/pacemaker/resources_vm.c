@@ -47,12 +47,31 @@ struct xml *resources_next_vm(const struct cib *cib, const struct xml *previous)
     return element;
 }
 
-struct xml *resources_find_vm(const struct cib *cib, const char *directory)
+const char *resources_get_key(const struct xml *vm)
+{
+    const char *id = cib_get(vm, CIB_META, RESOURCE_VM_ID);
+    return id != NULL ? id : cib_get(vm, CIB_PARAMETERS, "directory");
+}
+
+static bool has_key(const struct xml *vm, const char *key)
+{
+    return strcmp(key[0] == '/' ? cib_get(vm, CIB_PARAMETERS, "directory") : resources_get_key(vm),
+                  key) == 0;
+}
+
+struct xml *resources_find_vm(const struct cib *cib, const char *key)
 {
     struct xml *vm = resources_next_vm(cib, NULL);
-    while (vm != NULL && strcmp(cib_get(vm, CIB_PARAMETERS, "directory"), directory) != 0)
+    while (vm != NULL && !has_key(vm, key))
         vm = resources_next_vm(cib, vm);
     return vm;
+}
+
+// Pacemaker passes no meta attribute to the agent, and a monitor is too frequent to ask for it.
+void resources_set_vm_id(struct cib *cib, struct xml *vm, const char *id)
+{
+    cib_set(cib, vm, CIB_META, RESOURCE_VM_ID, id);
+    resources_set_policy(cib, vm, "monitor", "vm_id", id);
 }
 
 // --- adding and removing -------------------------------------------------------------------------

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Where the graphs are stored: in VOLUME/.lunvm/history, one file for each VM of that volume and
-// one for each host. A VM's file is named by the identity of its directory. So it follows a rename,
-// and no snapshot, backup, clone or later VM of the same name has it.
+// one for each host. A VM's file is named by the `first` of its ID. So it follows a rename, and
+// no snapshot, backup, clone or later VM of the same name has it.
 #pragma once
 
 #include <limits.h>
 #include <stdbool.h>
 
 #include "fs/protocol/file_identity.h"
+
+enum { HISTORY_BYTES_MAX = 1 << 20 };
 
 #define HISTORY_FOLDER "history"
 #define HISTORY_SUFFIX ".v1.rrd" // other series or archives need another version
@@ -28,3 +30,5 @@ bool history_place_of_vm(struct history_place *place, const char *directory);
 int history_folder_open(const struct history_place *place, bool creates);
 // Once the VM is gone.
 void history_remove(const struct history_place *place);
+// Once the VM is on the volume of `to`. No file at `from` is no failure. False with errno.
+bool history_move(const struct history_place *from, const struct history_place *to);

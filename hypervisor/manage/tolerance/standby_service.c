@@ -134,7 +134,9 @@ static void note_failure(struct charge *charge, const struct text *why)
     if (charge->has_warned || now_ms - charge->failing_ms < WARN_AFTER_MS ||
         !local_vm_read_directory(charge->folder, directory))
         return;
-    vm_event(directory, EVENT_WARNING, "ft.failed", "gets no new standby: %s", why->bytes);
+    char id[PERSISTENT_ID_BYTES];
+    local_vm_read_id(charge->folder, id);
+    vm_event(directory, id, EVENT_WARNING, "ft.failed", "gets no new standby: %s", why->bytes);
     charge->has_warned = true;
 }
 

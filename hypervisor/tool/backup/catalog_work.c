@@ -14,6 +14,7 @@
 #include "hypervisor/tool/backup/backup_work.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_uuid.h"
@@ -274,7 +275,7 @@ static void warn_of_identity(const char *directory)
     TEXT(why, WORK_WHY_BYTES);
     if (!vm_load(&vm, directory, &why))
         return;
-    if (!card_pool_claim(&vm, &why))
+    if (!card_pool_claim(&vm, vm_id_find, &why))
         tool_say_warning("warning: %s cannot start yet: %s", vm.name, why.bytes);
     warn_of_same_uuid(&vm);
     vm_unload(&vm);

@@ -8,6 +8,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/policy.h"
+#include "hypervisor/manage/ha/resource_owner.h"
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/manage/placement/layout.h"
 #include "hypervisor/manage/placement/rules.h"
@@ -122,7 +123,7 @@ static struct xml *find_other(struct change *change, const char *name, struct te
     char directory[PATH_MAX];
     if (!vm_name_resolve(name, NULL, directory, why) || !vm_load(&other, directory, why))
         return NULL;
-    protection->resource = resources_find_vm(&protection->cib, other.directory);
+    protection->resource = resource_owner_find(&protection->cib, &other);
     if (protection->resource == own)
         text_fail(why, CODE_SETTING, "a rule of %s cannot name %s itself", other.name, other.name);
     else if (protection->resource == NULL &&

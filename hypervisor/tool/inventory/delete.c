@@ -10,11 +10,10 @@
 #include "base/escape.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/manage/records/history_files.h"
+#include "hypervisor/manage/dependents/dependents.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/tool/tool_protected.h"
-#include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
@@ -105,15 +104,13 @@ static int delete_vm(struct vm *vm, const struct tool_options *options)
         return tool_fail(CODE_FILE_IN_USE,
                          "%s: another program, such as QEMU, has this disk open for writing",
                          written);
-    card_pool_release(vm);
-    struct history_place history;
-    bool has_history = history_place_of_vm(&history, vm->directory);
+    struct persistent_id id = {.text = ""};
+    (void)persistent_id_read_path(vm->directory, &id); // an older daemon may not tell it
     if (!(vm->lock >= 0 ? machine_directory_remove
                         : machine_directory_remove_unlocked)(vm->directory, &why))
         return tool_fail_why(CODE_CHANGE, &why);
-    if (has_history)
-        history_remove(&history);
-    tool_protected_follow(&protection, vm->directory, NULL);
+    if (!dependents_drop(vm, &id, tool_is_given(options, "no-ha"), &why))
+        tool_warn("warning: %s was deleted, but not %s", vm->name, why.bytes);
     return TOOL_EXIT_OK;
 }
 

@@ -13,9 +13,9 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/dependents/dependents.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool_protected.h"
-#include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/files/label_options.h"
@@ -117,16 +117,14 @@ static bool prepare(struct vm *vm, struct text *why)
            (!names_own_directory(vm, vm->json) || vm_save(vm, vm->directory, why));
 }
 
-// The register of MAC addresses has the old path. If this fails, the next start repairs it.
-static void claim_addresses(const char *directory)
+static void follow(const char *from, const char *to, bool skips_ha)
 {
     static struct vm renamed;
     TEXT(why, WHY_BYTES);
-    if (!vm_load(&renamed, directory, &why) || !card_pool_claim(&renamed, &why))
+    if (!dependents_follow(from, to, skips_ha, &why))
         tool_say_warning("The VM was renamed, but: %s", why.bytes);
-    else
+    if (vm_find(&renamed, to, &why))
         tool_warn_if_hidden(&renamed);
-    vm_unload(&renamed);
 }
 
 // A plain name stays beside the old one, unless it already is the name of a VM elsewhere.
@@ -205,7 +203,6 @@ static void move_jobs(const struct jobs *jobs, const char *from, const char *to)
 static int rename_vm(struct vm *vm, const struct tool_options *options)
 {
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
-    char renamed[PATH_MAX];
     struct name_lock lock;
     struct vm_runner runner;
     struct jobs jobs = {false, false};
@@ -229,8 +226,7 @@ static int rename_vm(struct vm *vm, const struct tool_options *options)
     if (!is_moved)
         return tool_fail_why(CODE_CHANGE, &why);
     move_jobs(&jobs, vm->directory, target.bytes); // first: a job that stays would send the next VM
-    claim_addresses(target.bytes);
-    tool_protected_follow(&protection, vm->directory, realpath(target.bytes, renamed));
+    follow(vm->directory, target.bytes, tool_is_given(options, "no-ha"));
     return TOOL_EXIT_OK;
 }
 

@@ -50,6 +50,14 @@ bool vm_id_read_directory(const char *directory, struct persistent_id *id, struc
     return check(persistent_id_read_path(directory, id), directory, why);
 }
 
+void vm_id_note(struct vm *vm)
+{
+    struct persistent_id id;
+    TEXT(ignored, 1); // a daemon of an older release may not tell it
+    if (vm->id[0] == '\0' && vm_id_read(vm, &id, &ignored))
+        text_copy(vm->id, sizeof(vm->id), id.text);
+}
+
 // --- finding -------------------------------------------------------------------------------------
 
 // A hidden directory may be a VM that is being made or removed.
@@ -62,24 +70,24 @@ static bool take_hint(const char *id, const char *hint, char directory[PATH_MAX]
            path_of_found(folder, directory) == 0 && strstr(directory, "/.") == NULL;
 }
 
-static void leave_hint(const char *link, const char *directory)
+void vm_id_remember(const char *id, const char *directory)
 {
+    char known[PATH_MAX] = "";
+    TEXT(link, sizeof(HINTS) + PERSISTENT_ID_BYTES);
+    text_add(&link, HINTS "/%s", id);
+    if (readlink(link.bytes, known, sizeof(known) - 1) > 0 && strcmp(known, directory) == 0)
+        return;
     mkdir(HINTS, 0700);
-    unlink(link);
-    (void)!symlink(directory, link);
+    unlink(link.bytes);
+    (void)!symlink(directory, link.bytes);
 }
 
-static bool search(const char *id, struct paths *found, struct text *why)
+bool vm_id_search(const struct paths *volumes, const char *id, struct paths *found,
+                  struct text *why)
 {
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
     CLEANUP_PATHS struct paths all = {.count = 0};
-    mount_type_list_volumes(&volumes);
-    if (volumes.count == 0) {
-        text_fail(why, CODE_NO_VOLUME, "no lunfs volume is mounted on this node");
-        return false;
-    }
-    for (size_t i = 0; i < volumes.count; i++) {
-        if (!vm_search(volumes.each[i], &all, why))
+    for (size_t i = 0; i < volumes->count; i++) {
+        if (!vm_search(volumes->each[i], &all, why))
             return false;
     }
     for (size_t i = 0; i < all.count; i++) {
@@ -91,6 +99,15 @@ static bool search(const char *id, struct paths *found, struct text *why)
             return false;
     }
     return true;
+}
+
+static bool search(const char *id, struct paths *found, struct text *why)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    mount_type_list_volumes(&volumes);
+    if (volumes.count == 0)
+        text_fail(why, CODE_NO_VOLUME, "no lunfs volume is mounted on this node");
+    return volumes.count > 0 && vm_id_search(&volumes, id, found, why);
 }
 
 bool vm_id_find(const char *id, const char *hint, char directory[PATH_MAX], struct text *why)
@@ -116,6 +133,6 @@ bool vm_id_find(const char *id, const char *hint, char directory[PATH_MAX], stru
     if (found.count != 1)
         return false;
     text_copy(directory, PATH_MAX, found.each[0]);
-    leave_hint(link.bytes, directory);
+    vm_id_remember(valid, directory);
     return true;
 }

@@ -9,12 +9,20 @@
 
 #include "fs/protocol/persistent_id.h"
 
+struct paths;
 struct text;
 struct vm;
 
 // `vm` need only have been found (vm_find).
 bool vm_id_read(const struct vm *vm, struct persistent_id *id, struct text *why);
 bool vm_id_read_directory(const char *directory, struct persistent_id *id, struct text *why);
+// Sets `vm->id` if it is empty and the ID can be read.
+void vm_id_note(struct vm *vm);
 // The directory of the VM with this ID, on any mounted volume. `hint` is where it was last, or
 // NULL. The code in `why` is CODE_NO_VM only if all volumes were searched.
 bool vm_id_find(const char *id, const char *hint, char directory[PATH_MAX], struct text *why);
+// Adds the directories on these volumes that have the ID.
+bool vm_id_search(const struct paths *volumes, const char *id, struct paths *found,
+                  struct text *why);
+// Spares the next commands of this host the search for that ID.
+void vm_id_remember(const char *id, const char *directory);

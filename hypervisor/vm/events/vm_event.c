@@ -6,8 +6,8 @@
 
 #include "base/text.h"
 
-void vm_event(const char *directory, enum event_level level, const char *kind, const char *format,
-              ...)
+void vm_event(const char *directory, const char *id, enum event_level level, const char *kind,
+              const char *format, ...)
 {
     const char *slash = strrchr(directory, '/'), *name = slash != NULL ? slash + 1 : directory;
     va_list arguments;
@@ -20,6 +20,7 @@ void vm_event(const char *directory, enum event_level level, const char *kind, c
     const struct event_post event = {.kind = kind,
                                      .message = message.bytes,
                                      .vm = name,
+                                     .vm_id = id,
                                      .user = "",
                                      .origin = "",
                                      .level = level};

@@ -10,9 +10,6 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/places/place.h"
 
-const struct record_kind backup_job_records = {"backup-jobs", "backup job", "lunvm backup-job list",
-                                               CODE_NO_JOB};
-
 void backup_job_close(struct backup_job *job)
 {
     record_close(&job->record);

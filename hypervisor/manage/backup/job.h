@@ -16,15 +16,13 @@
 
 #include <stdint.h>
 
-#include "hypervisor/manage/places/record.h"
+#include "hypervisor/store/record.h"
 
 #define BACKUP_JOB_LOCK  "lock"
 #define BACKUP_JOB_STATE "state"
 #define BACKUP_JOB_LATE  "late"
 
 enum { BACKUP_JOB_RETRY_S = 900, BACKUP_JOB_OVERDUE_S = 900 };
-
-extern const struct record_kind backup_job_records;
 
 struct backup_job {
     struct record record;

@@ -16,7 +16,7 @@
 #include <stddef.h>
 
 #include "hypervisor/manage/backup/retention.h"
-#include "hypervisor/manage/places/json_folder.h"
+#include "hypervisor/store/json_folder.h"
 
 enum { SERIES_WHY_BYTES = 2 * PATH_MAX + 1024 };
 

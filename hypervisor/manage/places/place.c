@@ -22,7 +22,6 @@
 enum { ANSWER_S = 10, MS_PER_S = 1000 };
 
 const char *const place_kind_names[PLACE_KINDS] = {"backup", "datastore", "vmfs", "site"};
-const struct record_kind place_records = {"places", "place", "lunvm place list", CODE_NO_PLACE};
 
 void place_make_id(char id[PLACE_ID_BYTES])
 {
@@ -46,7 +45,7 @@ bool place_load(struct record *place, const char *name, enum place_kind kind, st
         return false;
     enum place_kind found = place_kind_of(place);
     if (found == kind || (kind == PLACE_DATASTORE && found == PLACE_VMFS))
-        return true;
+        return kind == PLACE_DATASTORE || record_check_original(place, why);
     text_fail(why, CODE_NO_PLACE, "the place %s is of the kind %s, not %s", name,
               json_text(place->value, "kind"), place_kind_names[kind]);
     return false;

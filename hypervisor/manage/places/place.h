@@ -8,17 +8,17 @@
 // What returns false has put one sentence into `why`.
 #pragma once
 
-#include "hypervisor/manage/places/record.h"
+#include "hypervisor/store/record.h"
 
 #define PLACE_MARK "lunvm-backups.json"
 
 enum place_kind { PLACE_BACKUP, PLACE_DATASTORE, PLACE_VMFS, PLACE_SITE, PLACE_KINDS };
 extern const char *const place_kind_names[PLACE_KINDS];
-extern const struct record_kind place_records;
 
 // PLACE_KINDS for one of a newer release.
 enum place_kind place_kind_of(const struct record *place);
-// Fails if it is of another kind. PLACE_DATASTORE also accepts PLACE_VMFS.
+// Fails if it is of another kind. PLACE_DATASTORE also accepts PLACE_VMFS. A site or a place for
+// backups that came with a copy of a volume is refused (rule 105).
 bool place_load(struct record *place, const char *name, enum place_kind kind, struct text *why);
 
 // Checks `where` on this host, and fills a new record. `ssh_config` may be NULL. A directory for

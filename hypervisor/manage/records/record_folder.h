@@ -6,35 +6,24 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "hypervisor/store/record_file.h"
+
 struct json_object;
 struct paths;
 
 #define RECORD_RUN "/run/lunvm-monitor" // what a host has not stored on a volume
-
-enum { RECORD_VERSION = 1 }; // the member "version" of every record
 
 // Whether this host could use the volume a moment ago. Does not touch it.
 bool record_volume_is_usable(const char *volume);
 // Adds the mount points of the usable volumes, sorted. False if another one is mounted too.
 bool record_volumes(struct paths *volumes);
 
-// Opens VOLUME/.lunvm/BELOW. Negative with errno; EPERM if a user has made the folder.
-int record_folder_open(const char *volume, const char *below, bool creates);
 // For a record of the whole cluster: the first of `volumes` that has the folder, or NULL.
 const char *record_folder_find(const struct paths *volumes, const char *below);
 // Opens the folder on that usable volume, or creates it on the first. Negative with errno.
 int record_folder_open_any(const char *below, bool creates);
 
-// A record is a JSON object with a "version". The caller's; NULL with errno, which is EBADMSG if it
-// is damaged, and EPROTO if a later release has written it.
-struct json_object *record_read(int folder, const char *name);
-// Replaces it durably. The caller excludes other writers. False with errno.
-bool record_write(int folder, const char *name, struct json_object *record);
-// The same for one that must also be written when the volume is full (spared_file.h).
-bool record_write_spared(int folder, const char *name, struct json_object *record);
-const char *record_error_text(int error);
-
-// The same for a record in RECORD_RUN. One that is older than `age_ms_max` is NULL.
+// A record in RECORD_RUN. One that is older than `age_ms_max` is NULL.
 struct json_object *record_read_own(const char *name, uint64_t age_ms_max);
 bool record_write_own(const char *name, struct json_object *record);
 

@@ -13,7 +13,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/background.h"
-#include "hypervisor/manage/records/spared_file.h"
+#include "hypervisor/store/spared_file.h"
 #include "hypervisor/web/api/members.h"
 #include "hypervisor/web/broker/places.h"
 #include "hypervisor/web/broker/state.h"

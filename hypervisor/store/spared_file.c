@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/manage/records/spared_file.h"
+#include "hypervisor/store/spared_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/manage/places/json_folder.h"
+#include "hypervisor/store/json_folder.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -11,8 +11,8 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/manage/records/record_folder.h"
-#include "hypervisor/manage/records/spared_file.h"
+#include "hypervisor/store/record_file.h"
+#include "hypervisor/store/spared_file.h"
 
 void json_folder_close(struct json_folder *folder)
 {
@@ -22,8 +22,12 @@ void json_folder_close(struct json_folder *folder)
 
 bool json_folder_fail(const struct json_folder *folder, const char *name, struct text *why)
 {
-    text_fail(why, code_of_errno(errno), "%s%s%s: %s", folder->path, *name != '\0' ? "/" : "", name,
-              path_beneath_error_text(-errno));
+    if (errno == EBADMSG || errno == EPROTO)
+        text_fail(why, CODE_FILE, "%s/%s is damaged, or was written by a newer lunvm", folder->path,
+                  name);
+    else
+        text_fail(why, code_of_errno(errno), "%s%s%s: %s", folder->path, *name != '\0' ? "/" : "",
+                  name, path_beneath_error_text(-errno));
     return false;
 }
 
@@ -45,6 +49,24 @@ bool json_folder_open(struct json_folder *folder, const struct json_folder *pare
         return json_folder_fail(folder, "", why);
     folder->descriptor = path_beneath_open(parent->descriptor, name, O_RDONLY | O_DIRECTORY, 0);
     return folder->descriptor >= 0 || json_folder_fail(folder, "", why);
+}
+
+bool json_folder_open_private(struct json_folder *folder, const char *volume, const char *below,
+                              bool creates, struct text *why)
+{
+    struct text path;
+    json_folder_close(folder);
+    text_init(&path, folder->path, sizeof(folder->path));
+    text_add(&path, "%s/" RECORD_ROOT "/%s", volume, below);
+    errno = ENAMETOOLONG;
+    folder->descriptor = path.truncated ? -1 : record_folder_open(volume, below, creates);
+    if (folder->descriptor >= 0 || (errno == ENOENT && !creates))
+        return true;
+    if (errno != EPERM)
+        return json_folder_fail(folder, "", why);
+    text_fail(why, CODE_PERMISSION, "%s: users other than root can change this directory",
+              folder->path);
+    return false;
 }
 
 bool json_folder_list(const struct json_folder *folder, struct paths *names, struct text *why)
@@ -76,13 +98,7 @@ bool json_folder_load(const struct json_folder *folder, const char *name,
 {
     json_object_put(*value);
     *value = record_read(folder->descriptor, name);
-    if (*value != NULL || errno == ENOENT)
-        return true;
-    if (errno != EBADMSG && errno != EPROTO)
-        return json_folder_fail(folder, name, why);
-    text_fail(why, CODE_FILE, "%s/%s is damaged, or was written by a newer lunvm", folder->path,
-              name);
-    return false;
+    return *value != NULL || errno == ENOENT || json_folder_fail(folder, name, why);
 }
 
 static struct draft_content content_of(struct json_object *value)
@@ -104,8 +120,7 @@ bool json_folder_save(const struct json_folder *folder, const char *name, struct
 bool json_folder_save_spared(const struct json_folder *folder, const char *name,
                              struct json_object *value, struct text *why)
 {
-    const struct draft_content content = content_of(value);
-    return spared_file_replace(folder->descriptor, name, &content) == 0 ||
+    return record_write_spared(folder->descriptor, name, value) ||
            json_folder_fail(folder, name, why);
 }
 

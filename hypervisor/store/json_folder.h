@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A directory of records (record_folder.h) and lock files for commands, also outside the volumes.
+// A directory of records (record_file.h) and lock files for commands, also outside the volumes.
 // What returns false or a negative descriptor has put one sentence into `why`.
 #pragma once
 
@@ -22,6 +22,10 @@ void json_folder_close(struct json_folder *folder);
 // `name` is below `parent`. With `creates`, a missing one is made with mode 0700.
 bool json_folder_open(struct json_folder *folder, const struct json_folder *parent,
                       const char *name, bool creates, struct text *why);
+// VOLUME/.lunvm/BELOW, which only root may be able to change. Without `creates`, one that is
+// missing stays closed, and is no error.
+bool json_folder_open_private(struct json_folder *folder, const char *volume, const char *below,
+                              bool creates, struct text *why);
 // Reports errno for the file `name`, or with "" for the directory. Returns false.
 bool json_folder_fail(const struct json_folder *folder, const char *name, struct text *why);
 // Adds the names of all entries, sorted.

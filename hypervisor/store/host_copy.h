@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a host has last read of a record (`host_copy` in kinds.h), for the time when the store is
+// out of reach. Touches no volume.
+#pragma once
+
+#include "hypervisor/store/record.h"
+
+struct host_copy {
+    struct json_object *value; // NULL: there is none
+    char volume[PATH_MAX];
+    char store_id[PERSISTENT_ID_BYTES]; // empty if release 0.3.0 has made the copy
+};
+
+void host_copy_release(struct host_copy *copy);
+#define HOST_COPY(name)                                                                            \
+    __attribute__((cleanup(host_copy_release))) struct host_copy name = {.value = NULL}
+
+void host_copy_read(const struct record_kind *kind, struct host_copy *copy);
+// Writes only if it differs.
+void host_copy_keep(const struct record_kind *kind, const struct host_copy *copy);
+void host_copy_remove(const struct record_kind *kind);
+// Sets `*copy` to the record as it is now.
+void host_copy_of(const struct record *record, struct host_copy *copy);
+
+// As one object, which is the caller's, and back. Release 0.3.0 has this form, without "store".
+struct json_object *host_copy_pack(const struct host_copy *copy);
+void host_copy_unpack(struct json_object *packed, struct host_copy *copy);

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/store/kinds.h"
+
+#include <string.h>
+
+#include "hypervisor/errors/codes.h"
+
+const struct record_kind place_records = {
+    .folder = "places",
+    .noun = "place",
+    .list = "lunvm place list",
+    .missing_code = CODE_NO_PLACE,
+    .ending = ".json",
+    .lock = ".lock",
+    .is_setting = true,
+    .acts_outside = true,
+};
+
+const struct record_kind backup_job_records = {
+    .folder = "backup-jobs",
+    .noun = "backup job",
+    .list = "lunvm backup-job list",
+    .missing_code = CODE_NO_JOB,
+    .ending = ".json",
+    .lock = ".lock",
+    .companions = (const char *const[]){".state", ".late", NULL},
+    .work_lock = ".lock",
+    .work_folder = ".",
+    .is_setting = true,
+    .acts_outside = true,
+};
+
+const struct record_kind alert_records = {
+    .folder = "alerts",
+    .noun = "list of alert destinations",
+    .list = "lunvm alert list",
+    .missing_code = CODE_NO_DESTINATION,
+    .ending = ".json",
+    .only_name = "destinations",
+    .lock = "lock",
+    .companions = (const char *const[]){"ledger.json", NULL},
+    .work_lock = "lock",
+    .work_folder = "sender",
+    .entries = "destinations",
+    .is_setting = true,
+    .acts_outside = true,
+    .host_copy = "/var/lib/lunvm/alerts.json",
+};
+
+const struct record_kind people_records = {
+    .folder = "people",
+    .noun = "list of users",
+    .list = "lunvm-web user list",
+    .missing_code = CODE_NO_FILE,
+    .ending = ".json",
+    .only_name = "people",
+    .lock = "lock",
+    .uses_flock = true,
+    .is_spared = true,
+    .has_revision = true,
+    .is_setting = true,
+    .host_copy = "/var/lib/lunvm-web/people.json",
+};
+
+const struct record_kind token_records = {
+    .folder = "tokens",
+    .noun = "token",
+    .list = "lunvm-web token list",
+    .missing_code = CODE_API_NOT_FOUND,
+    .ending = "",
+    .lock = ".lock",
+    .is_unversioned = true,
+    .is_setting = true,
+};
+
+// Its folder also has the clones of a test, which share blocks with the volume's VMs.
+const struct record_kind plan_records = {
+    .folder = "plans",
+    .noun = "recovery plan",
+    .list = "lunvm plan list",
+    .missing_code = CODE_NO_PLAN,
+    .inner_file = "plan.json",
+    .is_unversioned = true,
+    .is_setting = true,
+    .acts_outside = true,
+    .stays_on_volume = true,
+};
+
+// One record for each host, which alone writes it.
+const struct record_kind task_records = {
+    .folder = "tasks",
+    .noun = "list of tasks",
+    .list = "lunvm tasks",
+    .missing_code = CODE_NO_FILE,
+    .inner_file = "tasks.json",
+};
+
+const struct record_kind *const record_kinds[] = {
+    &place_records, &backup_job_records, &alert_records, &people_records,
+    &token_records, &plan_records,       &task_records,  NULL};
+
+const struct record_kind *record_kind_of_folder(const char *folder)
+{
+    const struct record_kind *const *kind = record_kinds;
+    while (*kind != NULL && strcmp((*kind)->folder, folder) != 0)
+        kind++;
+    return *kind;
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/store/people_sign.h"
+
+#include <fcntl.h>
+
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "base/json.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/store/record_file.h"
+#include "hypervisor/store/record_volume.h"
+#include "hypervisor/store/store.h"
+
+#define NAME "people-volume.json"
+
+static int open_root(const char *mount, bool creates)
+{
+    struct stat status;
+    int root = path_named_open_folder(mount, RECORD_ROOT, creates);
+    if (root < 0 || (fstat(root, &status) == 0 && path_is_root_only(&status)))
+        return root;
+    close(root);
+    return -1;
+}
+
+// The caller's, or NULL.
+static struct json_object *read_sign(const char *mount)
+{
+    CLEANUP_CLOSE int root = open_root(mount, false);
+    return root >= 0 ? record_read(root, NAME) : NULL;
+}
+
+void people_sign_remove(const char *mount)
+{
+    CLEANUP_CLOSE int root = open_root(mount, false);
+    if (root >= 0 && faccessat(root, NAME, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+        unlinkat(root, NAME, 0);
+}
+
+void people_sign_renew(const struct store *store)
+{
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    CLEANUP_JSON struct json_object *sign = json_folder_new_value();
+    TEXT(ignored, 1);
+    if (store->count > 1)
+        record_list_on(store->home->mount, &people_records, &names, &ignored);
+    if (names.count == 0)
+        return;
+    json_add_text(sign, "volume", store->home->mount);
+    people_sign_remove(store->home->mount);
+    for (size_t i = 1; i < store->count; i++) {
+        const struct store_volume *volume = &store->volumes[i];
+        if (volume->role != STORE_MEMBER)
+            continue;
+        CLEANUP_JSON struct json_object *found = read_sign(volume->mount);
+        CLEANUP_CLOSE int root =
+            json_object_equal(found, sign) ? -1 : open_root(volume->mount, true);
+        if (root >= 0)
+            record_write(root, NAME, sign);
+    }
+}
+
+// If a sign names another volume that is here, the users have been deleted.
+bool people_sign_check(const struct store *store, struct text *why)
+{
+    for (size_t i = 0; i < store->count; i++) {
+        const struct store_volume *volume = &store->volumes[i];
+        CLEANUP_JSON struct json_object *sign =
+            store_volume_counts(volume, &people_records) ? read_sign(volume->mount) : NULL;
+        const struct store_volume *named = store_find_volume(store, json_text(sign, "volume"));
+        if (sign == NULL ||
+            (named != NULL && named != volume && store_volume_counts(named, &people_records)))
+            continue;
+        text_fail(why, CODE_SETTINGS_AWAY,
+                  "the cluster's users are on the volume that other hosts have at %s; mount it "
+                  "here, or if it is gone, delete %s/" RECORD_ROOT "/" NAME,
+                  json_text(sign, "volume"), volume->mount);
+        return false;
+    }
+    return true;
+}

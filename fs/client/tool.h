@@ -7,6 +7,7 @@
 
 #include "base/cli/cli.h"
 #include "fs/client/tool_target.h"
+#include "fs/protocol/promises/abilities.h"
 
 // Exit codes of all verbs.
 enum tool_exit {
@@ -25,7 +26,9 @@ void tool_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 struct due_jobs;
 // The subcommand run-due, which a timer starts. Returns its exit code.
-int tool_run_due(const struct due_jobs *jobs);
+int tool_run_due(const struct due_jobs *jobs, const char *ability);
+// After a command has accepted a job of that kind for `path`: warns unless promise_is_kept.
+void tool_check_promise(const char *ability, const char *path);
 
 // --- shared by verbs that show something -----------------------------------------------------
 

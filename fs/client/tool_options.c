@@ -12,6 +12,7 @@
 #include "fs/client/tool.h"
 #include "fs/protocol/command_event.h"
 #include "fs/protocol/command_warning.h"
+#include "fs/protocol/promises/promise.h"
 
 int tool_fail(int exit_code, const char *format, ...)
 {
@@ -40,10 +41,17 @@ void tool_warn(const char *format, ...)
     escape_fprintf(stderr, "lunfs: warning: %s\n", sentence.bytes);
 }
 
-int tool_run_due(const struct due_jobs *jobs)
+void tool_check_promise(const char *ability, const char *path)
+{
+    TEXT(warning, EVENT_MESSAGE_BYTES);
+    if (!promise_is_kept(ability, path, &warning))
+        tool_warn("%s", warning.bytes);
+}
+
+int tool_run_due(const struct due_jobs *jobs, const char *ability)
 {
     TEXT(why, EVENT_MESSAGE_BYTES);
-    if (due_jobs_run(jobs, &why))
+    if (promise_run_due(jobs, ability, &why))
         return TOOL_EXIT_OK;
     return why.length > 0 ? tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes) : TOOL_EXIT_FAILURE;
 }

@@ -19,6 +19,7 @@
 #include "fs/files/claim_witness.h"
 #include "fs/guard/guard_luns.h"
 #include "fs/locks/lock_statistics.h"
+#include "fs/protocol/promises/abilities.h"
 #include "fs/query/process_usage.h"
 #include "fs/query/query_exchange.h"
 #include "fs/query/stats_history.h"
@@ -149,13 +150,21 @@ static char *answer_exported(struct status_source *source, struct status_queries
     return to_text(source, export_witness_answer(source->exports));
 }
 
+static char *answer_abilities(struct status_source *source, struct status_queries *queries)
+{
+    struct json_object *answer = json_object_new_object();
+    (void)queries;
+    json_object_object_add(answer, "abilities", abilities_list());
+    return to_text(source, answer);
+}
+
 // A question's index is its number on the wire: add new ones at the end.
 static const struct {
     const char *name;
     char *(*answer)(struct status_source *source, struct status_queries *queries);
 } questions[] = {
     {"stats", answer_stats},     {"holders", answer_holders},   {"activity", answer_activity},
-    {"history", answer_history}, {"exported", answer_exported},
+    {"history", answer_history}, {"exported", answer_exported}, {"abilities", answer_abilities},
 };
 enum { QUESTION_EXPORTED = 4, QUESTION_COUNT = sizeof(questions) / sizeof(questions[0]) };
 _Static_assert((int)QUESTION_COUNT <= (int)QUERY_QUESTIONS_MAX, "too many questions");
@@ -262,7 +271,7 @@ int status_query(struct status_source *source, struct json_object *arguments,
     struct dlm_node members[DLM_NODES_MAX];
     unsigned question = find_question(arguments);
     if (question == QUESTION_COUNT) {
-        *why = "invalid question: use stats, history, holders, activity or exported";
+        *why = "invalid question: use stats, history, holders, activity, exported or abilities";
         return -EINVAL;
     }
     struct json_object *view = result_of(source, "nodes");

@@ -119,7 +119,9 @@ static void check_lunvm(const struct host_facts *host, const struct volume_facts
     (void)volume;
     if (!lists_listener("/proc/net/tcp", "00000000") &&
         !lists_listener("/proc/net/tcp6", "00000000000000000000000000000000")) {
-        if (host_file_unit_is_enabled("lunvm-listen.service")) {
+        // Without a key it does not listen, and corosync.key says so.
+        if (host_file_unit_is_enabled("lunvm-listen.service") &&
+            *json_text(host->corosync, "key_error") == '\0') {
             check_finding(CHECK_WARNING, "lunvm-listen.service is enabled, but nothing listens on "
                                          "its port: VMs cannot migrate to this host");
             check_remedy("Run systemctl restart lunvm-listen, and see its log if that fails.");

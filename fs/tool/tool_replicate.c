@@ -122,6 +122,7 @@ static int run_add(const struct cli_call *call)
         json_object_object_add(source.record, name, json_object_get(value));
     if (!replicated_save(&source))
         return fail(&why);
+    tool_check_promise(ABILITY_REPLICATION, source.path);
     return tool_report(call, describe(&source), "%s is replicated to %s every %llu s%s",
                        source.path, call->operands[1],
                        json_number(source.record, "interval_seconds"),
@@ -238,7 +239,7 @@ static int run_due(const struct cli_call *call)
 {
     (void)call;
     prepare_process();
-    return tool_run_due(&replication_jobs);
+    return tool_run_due(&replication_jobs, ABILITY_REPLICATION);
 }
 
 static int run_promote(const struct cli_call *call)

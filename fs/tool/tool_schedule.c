@@ -129,6 +129,8 @@ static bool apply(struct change *change, bool adds)
                    (adds ? add(change) : remove_one(change));
     schedule_deinit(&change->schedule);
     schedule_store_close(&store);
+    if (is_done && adds)
+        tool_check_promise(ABILITY_SCHEDULES, location.mount);
     return is_done;
 }
 
@@ -347,7 +349,7 @@ static int run_list(const struct cli_call *call)
 static int run_due(const struct cli_call *call)
 {
     (void)call;
-    return geteuid() == 0 ? tool_run_due(&schedule_jobs) : refuse_user();
+    return geteuid() == 0 ? tool_run_due(&schedule_jobs, ABILITY_SCHEDULES) : refuse_user();
 }
 
 // --- command line --------------------------------------------------------------------------------
@@ -417,7 +419,7 @@ static const struct cli_command run_due_command = {
 const struct cli_command tool_schedule_command = {
     .name = "schedule",
     .summary = "Take snapshots at intervals, and delete old ones",
-    .notes = "Enable lunfs-schedule.timer on every node. The file systems of a lunvm VM are frozen "
+    .notes = "lunfs-schedule.timer runs the schedules. The file systems of a lunvm VM are frozen "
              "for its snapshots if its guest agent answers.",
     .subcommands =
         CLI_COMMANDS(&add_command, &remove_command, &move_command, &list_command, &run_due_command),

@@ -97,6 +97,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_plan_command,
 
     CLI_HEADING("Services of a node"),
+    &tool_service_command,
     &tool_listen_command,
     &tool_monitor_command,
     &tool_balance_command,

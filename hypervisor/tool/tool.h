@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "fs/protocol/promises/abilities.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/tool/tool_options.h"
 #include "hypervisor/vm/vm.h"
@@ -26,6 +27,10 @@ void tool_warn_of_bridge(const struct vm *vm, const struct card_options *card);
 void tool_warn_if_hidden(const struct vm *vm);
 // For a VM that a backup has given its earlier folder and tags, and with them its permissions.
 void tool_warn_of_labels(const char *directory);
+
+// tool_listen.c. After a command has accepted a promise: warns unless promise_is_kept.
+void tool_check_promise(const char *ability, const char *path);
+extern const struct cli_command tool_service_command;
 
 // Executes a helper program where it is installed, or beside lunvm in a build, or in PATH. Returns
 // only with errno.

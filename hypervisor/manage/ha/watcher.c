@@ -27,6 +27,7 @@
 #include "hypervisor/manage/memory/pool.h"
 #include "hypervisor/manage/pacemaker/resources.h"
 #include "hypervisor/vm/events/vm_event.h"
+#include "hypervisor/vm/log/vm_log.h"
 
 enum {
     LOOK_EVERY_MS = 2000,
@@ -44,6 +45,7 @@ struct watcher {
     char plan_stamp[STAMP_BYTES], facts_stamp[STAMP_BYTES]; // of what each has last seen
     uint64_t plan_due_ms, checked_ms, begun_ms;
     bool is_enabled, is_recording;
+    struct vm_log_once failure;
     struct background facts;
     struct json_object *checked;  // host_facts_record
     struct json_object *warnings; // by kind and directory; with "since_ms" until they are posted
@@ -103,14 +105,16 @@ static void check_coordinator(const char *coordinator)
 static struct json_object *renew(const void *unused)
 {
     struct json_object *result = json_object_new_object();
-    TEXT(ignored, 1);
+    TEXT(why, PATH_MAX);
     (void)unused;
-    if (!ha_update_unless_fencing(report, result, &ignored))
-        return NULL;
+    if (!ha_update_unless_fencing(report, result, &why)) {
+        json_object_put(result);
+        return json_object_new_string(why.bytes);
+    }
     if (json_flag(result, "enabled"))
         check_coordinator(json_text(result, "follows"));
     if (json_flag(result, "converts"))
-        command_run((const char *[]){CHILD_SELF, "ha", "enable", NULL}, NULL, NULL, &ignored);
+        command_run((const char *[]){CHILD_SELF, "ha", "enable", NULL}, NULL, NULL, &why);
     return result;
 }
 
@@ -166,7 +170,11 @@ static void plan_if_due(struct watcher *watcher, const struct xml *version)
     take_warnings(watcher, warnings);
     watcher->plan_due_ms =
         clock_now_ms(CLOCK_MONOTONIC) + (warnings == NULL && watcher->is_enabled ? FOLLOWER_MS : 0);
-    if (result != NULL) {
+    if (!json_object_is_type(result, json_type_object)) {
+        vm_log_once(&watcher->failure, "cannot renew the restart plan: %s",
+                    result != NULL ? json_object_get_string(result) : "Pacemaker does not answer");
+    } else {
+        watcher->failure = (struct vm_log_once){0};
         watcher->is_enabled = json_flag(result, "enabled");
         text_copy(watcher->plan_stamp, STAMP_BYTES, stamp.bytes);
     }

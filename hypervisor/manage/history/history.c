@@ -32,7 +32,10 @@ static char *ask_for_samples(const char *host, const char *key, struct json_obje
     json_add_text(request, "key", key);
     CLEANUP_JSON struct json_object *answer =
         host != NULL ? host_records_ask(host, request, &why) : NULL;
-    if (host != NULL && answer == NULL)
+    if (host != NULL && json_flag(answer, "idle"))
+        text_add(&why, "%s records no graphs; run `systemctl enable --now lunvm-listen` there",
+                 host);
+    if (host != NULL && (answer == NULL || json_flag(answer, "idle")))
         json_append_text(problems, why.bytes);
     char *lines = strdup(json_text(answer, "lines"));
     CHECK(lines != NULL);

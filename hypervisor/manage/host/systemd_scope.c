@@ -26,7 +26,7 @@ static bool file_contains(const char *path, const char *words)
 }
 
 // In another PID namespace, our process ID would mean another process to systemd.
-static bool has_systemd(void)
+bool systemd_is_running(void)
 {
     return access("/run/systemd/system", F_OK) == 0 && file_contains("/proc/1/comm", "systemd\n");
 }
@@ -100,7 +100,7 @@ static bool start_scope(const char *unit, struct text *why)
 bool systemd_scope_enter(const struct vm *vm, struct text *why)
 {
     TEXT(unit, UNIT_BYTES);
-    if (!has_systemd())
+    if (!systemd_is_running())
         return true;
     name_scope(vm, &unit);
     if (!start_scope(unit.bytes, why))

@@ -11,6 +11,7 @@
 struct text;
 struct vm;
 
+bool systemd_is_running(void);
 // Moves the calling process. Does nothing on a host without systemd. False with one sentence in
 // `why`.
 bool systemd_scope_enter(const struct vm *vm, struct text *why);

@@ -8,7 +8,7 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "fs/protocol/abilities.h"
+#include "fs/protocol/promises/abilities.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/records/host_log.h"
 #include "hypervisor/manage/records/local_tasks.h"
@@ -26,6 +26,7 @@ static struct json_object *tell_samples(struct json_object *request, struct text
     struct json_object *answer = json_object_new_object();
     (void)why;
     json_add_text(answer, "lines", lines);
+    json_add_flag(answer, "idle", !record_has_monitor());
     return answer;
 }
 

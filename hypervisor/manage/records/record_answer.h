@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a host tells the others about its own records. No answer touches a volume.
 //
-//   {"what": "samples", "key": K}                                  {"lines": sample_spool.h}
+//   {"what": "samples", "key": K}                                  {"lines": sample_spool.h,
+//   "idle"}
 //   {"what": "log", "source": S, "count": N}                       host_log.h
 //   {"what": "vm-log", "identity": I, "folder": F, "count": N}     the same
 //   {"what": "tasks"}                                              {"tasks": local_tasks_list}
@@ -20,7 +21,7 @@ struct json_object;
 // The abilities that come with this release.
 #define ABILITY_VM_IDS "vm-ids" // knows a VM by its ID, also after a rename or a move
 
-// An array of those and of fs/protocol/abilities.h; the caller's.
+// An array of those and of fs/protocol/promises/abilities.h; the caller's.
 struct json_object *record_abilities(void);
 
 bool record_answer_exists(const char *what);

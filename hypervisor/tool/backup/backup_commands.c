@@ -97,7 +97,7 @@ static const struct cli_option run_options[] = {
 const struct cli_command tool_backup_job_command = {
     .name = "backup-job",
     .summary = "Back up VMs on a schedule, and delete old backups",
-    .notes = "lunvm-backup.timer runs the jobs. In 'set', any of --vm, --tag, --folder and --all "
+    .notes = "The hosts' service runs the jobs. In 'set', any of --vm, --tag, --folder and --all "
              "replaces the job's whole choice of VMs.",
     .examples = "lunvm backup-job add nightly --place vault --tag prod --at 01:30 --keep 14\n"
                 "lunvm backup-job run nightly\n",

@@ -7,6 +7,7 @@
 #include "base/host/clock.h"
 #include "base/jobs/due_jobs.h"
 #include "base/json.h"
+#include "fs/protocol/promises/promise.h"
 #include "hypervisor/manage/backup/job.h"
 #include "hypervisor/manage/backup/job_run.h"
 #include "hypervisor/manage/backup/selection.h"
@@ -201,7 +202,7 @@ int work_job_run_due(const struct cli_call *call)
         .list = list_due, .run = run_scheduled, .at_once = JOBS_AT_ONCE, .again_s = AGAIN_S};
     TEXT(why, WORK_WHY_BYTES);
     (void)call;
-    if (due_jobs_run(&jobs, &why))
+    if (promise_run_due(&jobs, ABILITY_BACKUPS, &why))
         return TOOL_EXIT_OK;
     return why.length > 0 ? tool_fail_why(CODE_BACKUP, &why) : TOOL_EXIT_FAILURE;
 }

@@ -44,7 +44,10 @@ static int run(const struct cli_call *call)
     }
     if (geteuid() != 0)
         return tool_fail(CODE_PERMISSION, "permission denied: run `%s` as root", call->name);
-    return works[call->command->id](call);
+    int id = call->command->id, status = works[id](call);
+    if (status == TOOL_EXIT_OK && (id == BACKUP_JOB_ADD || id == BACKUP_JOB_SET))
+        tool_check_promise(ABILITY_BACKUPS, NULL);
+    return status;
 }
 
 int main(int argc, char **argv)

@@ -238,6 +238,7 @@ static bool replicate(const struct cli_call *call, const struct vm *vm, struct t
     if (!plan_child_run(arguments, why))
         return false;
     tool_say("%s is replicated to %s", vm->name, target.bytes);
+    tool_check_promise(ABILITY_REPLICATION, vm->directory);
     return true;
 }
 

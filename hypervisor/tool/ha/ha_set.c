@@ -331,7 +331,10 @@ static int set(struct vm *vm, const struct tool_options *options)
 
 static int run_set(const struct cli_call *call)
 {
-    return tool_on_vm(call, set);
+    int status = tool_on_vm(call, set);
+    if (status == TOOL_EXIT_OK && !cli_has(call, "never"))
+        tool_check_promise(ABILITY_HA, NULL);
+    return status;
 }
 
 // --- command line --------------------------------------------------------------------------------

@@ -17,6 +17,14 @@ static const struct cli_program program = {
     .usage_suffix = CODE_SUFFIX_USAGE,
 };
 
+static int run_alert(const struct cli_call *call)
+{
+    int id = call->command->id, status = monitor_alert(call);
+    if (status == TOOL_EXIT_OK && (id == MONITOR_ALERT_ADD || id == MONITOR_ALERT_SET))
+        tool_check_promise(ABILITY_MONITOR, NULL);
+    return status;
+}
+
 static int run(const struct cli_call *call)
 {
     if (geteuid() != 0)
@@ -31,7 +39,7 @@ static int run(const struct cli_call *call)
     case MONITOR_RUN:
         return monitor_run(call);
     default:
-        return monitor_alert(call);
+        return run_alert(call);
     }
 }
 

@@ -20,8 +20,7 @@ const struct cli_command tool_monitor_command = {
     .name = "monitor",
     .id = MONITOR_RUN,
     .summary = "Record the load of this host and its VMs, and send alerts",
-    .notes = "Runs until it is stopped. 'lunvm listen' starts it, so only a host outside a cluster "
-             "needs this.",
+    .notes = "Runs until it is stopped. 'lunvm service' and 'lunvm listen' start it.",
     .examples = "systemd-run lunvm monitor\n",
     .run = hand_over,
 };

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/host/clock.h"
+#include "fs/protocol/promises/abilities.h"
 #include "hypervisor/manage/alerts/sender.h"
 #include "hypervisor/manage/history/sampler.h"
 #include "hypervisor/manage/records/local_tasks.h"
@@ -62,5 +63,6 @@ int monitor_run(const struct cli_call *call)
         return errno == EAGAIN
                    ? tool_fail(CODE_BUSY, "the monitor is already running on this host")
                    : tool_fail(code_of_errno(errno), RECORD_RUN ": %s", strerror(errno));
+    ability_hold(ABILITY_MONITOR);
     keep_time();
 }

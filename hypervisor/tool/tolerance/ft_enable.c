@@ -238,6 +238,8 @@ static int enable(struct vm *vm, const struct tool_options *options)
         return tool_fail(code_or(&why, CODE_STANDBY), "cannot give %s a standby: %s", vm->name,
                          why.bytes);
     say_result(vm);
+    if (!runner.is_running) // else its host has just made one
+        tool_check_promise(ABILITY_STANDBYS, vm->directory);
     return TOOL_EXIT_OK;
 }
 

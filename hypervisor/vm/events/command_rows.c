@@ -107,6 +107,7 @@ const struct command_event_row lunvm_command_rows[] = {
     {.name = "log"},
     {.name = "metrics"},
     {.name = "monitor"},
+    {.name = "service"},
     {.name = "passthrough"},
     {.name = "place list"},
     {.name = "place vms"},

@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/crc32c.h"
 #include "base/escape.h"
 #include "base/host/clock.h"
 #include "base/text.h"
@@ -102,6 +103,19 @@ void vm_log(const char *format, ...)
         text_add(&stamp, " %s ", sink.host);
     }
     escape_fprintf(stderr, "%s" TAG "%s\n", stamp.bytes, message);
+}
+
+void vm_log_once(struct vm_log_once *once, const char *format, ...)
+{
+    va_list arguments;
+    TEXT(line, PATH_MAX);
+    va_start(arguments, format);
+    text_add_arguments(&line, format, arguments);
+    va_end(arguments);
+    uint32_t checksum = crc32c(0, line.bytes, line.length);
+    if (checksum != once->checksum)
+        vm_log("%s", line.bytes);
+    once->checksum = checksum;
 }
 
 void vm_log_failure(const struct text *why)

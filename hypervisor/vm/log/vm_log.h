@@ -9,6 +9,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <time.h>
 
 struct text;
@@ -19,6 +20,13 @@ void vm_log_begin(void);
 bool vm_log_has_begun(void);
 // `format` has no final newline. Control characters are escaped.
 void vm_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
+// For a failure that may last: a line is left out if it equals the last one of `once`. Zero that
+// when the failure is over.
+struct vm_log_once {
+    uint32_t checksum;
+};
+void vm_log_once(struct vm_log_once *once, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 // The sentence of `why`, and its code as a suffix if it has one.
 void vm_log_failure(const struct text *why);
 // The TEXT of a line that vm_log has written; any other line as a whole.

@@ -72,7 +72,7 @@ function actionsOf(store: Store, job: BackupJob, places: Place[]): Action[] {
 }
 
 function problemOf({ state, error, node }: BackupJob): string | null | undefined {
-    if (state === "overdue") return "No host has run it. Is lunvm-backup.timer enabled?";
+    if (state === "overdue") return "No host has run it. Is lunvm-listen.service running?";
     return state === "running" ? node && `On ${node}` : error;
 }
 

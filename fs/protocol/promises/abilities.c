@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/protocol/abilities.h"
+#include "fs/protocol/promises/abilities.h"
 
 #include <fcntl.h>
 #include <limits.h>

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+// One connection from another host, in a process of its own: a live migration or one of its
+// streams, a screen, or a request. Nothing is served before the peer has proved the cluster's key.
+#pragma once
+
+#include <sys/socket.h>
+
+struct arrival;
+struct vm;
+
+// Leaves a supervisor with the VM, ends `arrival`, and returns an exit status.
+typedef int incoming_launcher(struct vm *vm, struct arrival *arrival);
+
+// Returns the exit status of the process, and has logged a failure.
+int incoming_serve(int socket, const struct sockaddr *address, socklen_t length,
+                   incoming_launcher *launch);

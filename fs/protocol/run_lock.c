@@ -96,11 +96,12 @@ static bool parse_lock_name(const char *name, uint8_t volume_id[16])
     return true;
 }
 
+// Shared, or two callers would take each other for the daemon of a volume that was once there.
 static bool is_held_for(const uint8_t volume_id[16], const char *directory)
 {
     struct run_lock_holder holder;
     CLEANUP_CLOSE int descriptor = open_lock(volume_id);
-    if (descriptor < 0 || flock(descriptor, LOCK_EX | LOCK_NB) == 0)
+    if (descriptor < 0 || flock(descriptor, LOCK_SH | LOCK_NB) == 0)
         return false;
     read_holder(descriptor, &holder);
     return strcmp(holder.directory, directory) == 0;

@@ -277,8 +277,10 @@ static bool is_unchanged(const struct layout_member *member, struct json_object 
                json_object_get_string_len(stored) == 0;
     if (member->type == LAYOUT_NUMBER || member->type == LAYOUT_FLAG)
         return json_object_get_uint64(value) == member->fallback;
-    return value == NULL || (json_object_is_type(value, json_type_array) &&
-                             member->type != LAYOUT_JSON && json_length(value) == 0);
+    if (member->type == LAYOUT_MAP)
+        return json_object_object_length(value) == 0;
+    return value == NULL || ((member->type == LAYOUT_LIST || member->type == LAYOUT_TEXTS) &&
+                             json_length(value) == 0);
 }
 
 static struct json_object *write_object(const struct layout *layout, bool has_key,

@@ -841,6 +841,11 @@ tests/unit/test_lun_table_SOURCES   := tests/unit/base/test_lun_table.c
 tests/unit/test_lun_table_LIBRARIES := base
 tests/unit/test_lun_table_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_layout
+tests/unit/test_layout_SOURCES   := tests/unit/hypervisor/test_layout.c hypervisor/store/layout.c
+tests/unit/test_layout_LIBRARIES := base
+tests/unit/test_layout_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_tar
 tests/unit/test_tar_SOURCES   := tests/unit/hypervisor/test_tar.c hypervisor/storage/export/tar.c
 tests/unit/test_tar_LIBRARIES := base

@@ -28,6 +28,10 @@ bool gather_is_needed(const char *volume)
     for (const struct record_kind *const *kind = record_kinds; *kind != NULL; kind++) {
         CLEANUP_PATHS struct paths names = {.count = 0};
         TEXT(ignored, 1);
+        CLEANUP_CLOSE int folder = // see remove_folder
+            (*kind)->entries != NULL ? record_folder_open(volume, (*kind)->folder, false) : -1;
+        if (folder >= 0)
+            return true;
         if (!(*kind)->stays_on_volume &&
             (!record_list_on(volume, *kind, &names, &ignored) || names.count > 0))
             return true;

@@ -12,7 +12,7 @@ struct store_volume;
 struct text;
 
 // Chooses the home if there is none, makes every volume name it, and takes over the records that
-// release 0.3.0 has put elsewhere. Every change does it, and a host's service should each minute.
+// release 0.3.0 has put elsewhere. Every change does it, and so does the host's service.
 // It writes only if there is something to do, and nothing on a copy. It can hang with a volume.
 bool store_tend(struct text *why);
 
@@ -25,11 +25,12 @@ bool store_move(const char *mount, bool is_forced, struct text *why);
 bool store_leave(const char *mount, const char *successor, char new_home[PATH_MAX],
                  struct text *why);
 
-// --- for this folder -----------------------------------------------------------------------------
-
 // The usable volume with this mount point, which may be spelled in any way; or NULL.
 struct store_volume *store_need_volume(const struct store *store, const char *mount,
                                        struct text *why);
+
+// --- for this folder -----------------------------------------------------------------------------
+
 // Replaces `*sign` with that of a new store.
 void store_make_sign(struct sign *sign);
 // The commit point of every change of the home: writes the store's sign there with this epoch.

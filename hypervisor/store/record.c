@@ -19,6 +19,16 @@ static bool open_for(struct store *store, const struct record_kind *kind, struct
     return store_open(store, kind->stays_on_volume ? &ignored : why) || kind->stays_on_volume;
 }
 
+// Only the home is known to have all records of its kinds.
+static bool check_whole(const struct store *store, const struct record_kind *kind, struct text *why)
+{
+    for (size_t i = 0; i < store->count && kind->stays_on_volume; i++) {
+        if (!store_check_usable(&store->volumes[i], why))
+            return false;
+    }
+    return true;
+}
+
 static int count_looks(const struct store *store)
 {
     return store->count > 1 ? LOOKS : 1;
@@ -37,7 +47,7 @@ bool record_list(const struct record_kind *kind, struct paths *names, struct tex
                 return false;
         }
     }
-    return true;
+    return check_whole(&store, kind, why);
 }
 
 // --- finding -------------------------------------------------------------------------------------
@@ -78,7 +88,7 @@ static bool search(struct record *record, const struct store *store, const struc
     }
     if (record->value != NULL && kind->has_revision)
         prefer_later(record, store);
-    return true;
+    return record->value != NULL || check_whole(store, kind, why);
 }
 
 static bool find(struct record *record, const struct store *store, const struct record_kind *kind,

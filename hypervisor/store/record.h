@@ -30,6 +30,7 @@ struct record {
     int lock;                           // of record_take
     char store_id[PERSISTENT_ID_BYTES]; // empty before the store's first change
     bool is_on_copy;
+    bool is_damaged; // it could not be loaded for that reason; record_save would replace it
 };
 
 void record_close(struct record *record);

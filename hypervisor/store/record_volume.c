@@ -24,6 +24,7 @@ void record_close(struct record *record)
     json_object_put(record->value);
     record->value = NULL;
     record->lock = -1;
+    record->is_damaged = false;
 }
 
 // --- names ---------------------------------------------------------------------------------------
@@ -150,6 +151,7 @@ bool record_reload(struct record *record, struct text *why)
     CLEANUP_JSON struct json_object *value = record->kind->is_unversioned
                                                  ? record_read_unversioned(folder, file.name)
                                                  : record_read(folder, file.name);
+    record->is_damaged = value == NULL && errno == EBADMSG;
     if (value == NULL)
         return errno == ENOENT || json_folder_fail(&record->folder, file.name, why);
     struct json_object *revision = json_object_object_get(value, "revision");

@@ -339,23 +339,28 @@ void store_explain_copy(const char *mount, struct text *why)
               mount);
 }
 
-enum store_state store_condition(struct text *sentence)
+enum store_state store_open_with_condition(struct store *store, struct text *sentence)
 {
-    STORE(store);
-    if (!store_open(&store, sentence))
-        return store.count == 0 ? STORE_NO_VOLUME : STORE_OUT_OF_REACH;
-    if (store.is_on_copy) {
-        store_explain_copy(store.home->mount, sentence);
+    if (!store_open(store, sentence))
+        return store->count == 0 ? STORE_NO_VOLUME : STORE_OUT_OF_REACH;
+    if (store->is_on_copy) {
+        store_explain_copy(store->home->mount, sentence);
         return STORE_ON_COPY;
     }
-    for (size_t i = 0; i < store.count; i++) {
-        if (store.volumes[i].role != STORE_FOREIGN)
+    for (size_t i = 0; i < store->count; i++) {
+        if (store->volumes[i].role != STORE_FOREIGN)
             continue;
         text_fail(sentence, CODE_SETTINGS,
                   "%s names another home for the cluster's settings than %s; if it belongs to this "
                   "cluster, run `lunvm settings move %s`",
-                  store.volumes[i].mount, store.home->mount, store.home->mount);
+                  store->volumes[i].mount, store->home->mount, store->home->mount);
         return STORE_DIVIDED;
     }
     return STORE_READY;
+}
+
+enum store_state store_condition(struct text *sentence)
+{
+    STORE(store);
+    return store_open_with_condition(&store, sentence);
 }

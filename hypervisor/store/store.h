@@ -85,5 +85,6 @@ enum store_state {
 
 // Unless it is ready, `sentence` gets the cause, the remedy and an error code.
 enum store_state store_condition(struct text *sentence);
+enum store_state store_open_with_condition(struct store *store, struct text *sentence);
 // Adds the sentence and the code for records that came with this copy.
 void store_explain_copy(const char *mount, struct text *why);

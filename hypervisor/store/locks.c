@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/store/locks.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/store/record_file.h"
+#include "hypervisor/store/store.h"
+
+static const struct {
+    const char *name;
+    int command;
+} kinds[] = {
+    [STORE_LOCK_PLACEMENT] = {"placement.lock", F_SETLKW},
+    [STORE_LOCK_REBALANCE] = {"rebalance.lock", F_SETLK},
+};
+
+void store_lock_release(struct store_lock *lock)
+{
+    while (lock->count > 0)
+        close(lock->files[--lock->count]);
+}
+
+static bool take_on(struct store_lock *lock, const char *mount, enum store_lock_kind kind,
+                    struct text *why)
+{
+    struct flock whole = {.l_type = F_WRLCK};
+    CLEANUP_CLOSE int folder = path_named_open_folder(mount, RECORD_ROOT, true);
+    int file =
+        folder >= 0 ? path_beneath_open(folder, kinds[kind].name, O_RDWR | O_CREAT, 0600) : -1;
+    if (file >= 0 && TEMP_FAILURE_RETRY(fcntl(file, kinds[kind].command, &whole)) == 0) {
+        lock->files[lock->count++] = file;
+        return true;
+    }
+    text_fail(why, errno == EAGAIN ? CODE_BUSY : code_of_errno(errno), "%s/" RECORD_ROOT "/%s: %s",
+              mount, kinds[kind].name, path_beneath_error_text(-errno));
+    cleanup_close_descriptor(&file);
+    return false;
+}
+
+// The home's is always the last, so hosts with different volumes cannot wait for each other.
+bool store_lock_take(struct store_lock *lock, enum store_lock_kind kind, struct text *why)
+{
+    STORE(store);
+    TEXT(problem, STORE_WHY_BYTES);
+    if (!store_open(&store, why))
+        return false;
+    const struct store_volume *first = store.count > 1 ? &store.volumes[1] : NULL;
+    if (first != NULL && first->role != STORE_UNUSABLE &&
+        strcmp(first->mount, store.home->mount) < 0 &&
+        !take_on(lock, first->mount, kind, &problem) && problem.code == CODE_BUSY) {
+        text_fail(why, problem.code, "%s", problem.bytes);
+        return false;
+    }
+    if (take_on(lock, store.home->mount, kind, why))
+        return true;
+    store_lock_release(lock);
+    return false;
+}

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// Locks of the whole cluster, which lie in the store's home.
+#pragma once
+
+#include <stdbool.h>
+
+struct text;
+
+enum store_lock_kind {
+    STORE_LOCK_PLACEMENT, // held while a command decides where VMs go; waited for
+    STORE_LOCK_REBALANCE, // held while the migrations of a plan are made; CODE_BUSY if it is held
+};
+
+// Release 0.3.0 locks a file on the volume that sorts first, so that one is held too.
+struct store_lock {
+    int files[2];
+    unsigned count;
+};
+
+// A child process does not inherit it. False with a sentence in `why`.
+bool store_lock_take(struct store_lock *lock, enum store_lock_kind kind, struct text *why);
+// A zeroed one is not held.
+void store_lock_release(struct store_lock *lock);
+#define STORE_LOCK(name)                                                                           \
+    __attribute__((cleanup(store_lock_release))) struct store_lock name = {.count = 0}

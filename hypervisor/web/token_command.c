@@ -28,11 +28,11 @@ static void record(const char *action, struct json_object *token)
 
 static bool find_owner(const char *user, enum role role, struct caller *owner, struct text *why)
 {
-    CLEANUP_JSON struct json_object *users = people_store_read_now(why);
-    if (users == NULL)
+    PEOPLE(people);
+    if (!people_store_read_now(&people, why))
         return false;
-    text_copy(owner->id, sizeof(owner->id), json_text(people_find(users, user, owner->user), "id"));
-    if (caller_find_roles(owner, users, false, role) && owner->best_role == role)
+    text_copy(owner->id, sizeof(owner->id), people_find(&people, user, owner->user)->id);
+    if (caller_find_roles(owner, &people, role) && owner->best_role == role)
         return true;
     text_add(why, "this host has no account '%s' with the role %s, and the cluster no such user",
              user, role_name(role));

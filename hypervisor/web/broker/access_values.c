@@ -160,15 +160,14 @@ static bool has_tag(struct json_object *labels, const char *tag)
 }
 
 // A tag that gives anybody a role, and that `one` has but `other` has not; or NULL.
-static const char *find_giving_tag(struct json_object *users, struct json_object *one,
+static const char *find_giving_tag(const struct people *users, struct json_object *one,
                                    struct json_object *other)
 {
-    json_object_object_foreach(users, name, user)
-    {
-        (void)name;
-        for (unsigned i = 0; i < json_count(user, "permissions"); i++) {
-            const char *tag = json_string(json_element(user, "permissions", i), "tag");
-            if (tag != NULL && has_tag(one, tag) && !has_tag(other, tag))
+    for (size_t k = 0; k < users->users.count; k++) {
+        const struct user *user = people_at(users, k);
+        for (size_t i = 0; i < user->permissions.count; i++) {
+            const char *tag = user_grant_at(user, i)->tag;
+            if (*tag != '\0' && has_tag(one, tag) && !has_tag(other, tag))
                 return tag;
         }
     }
@@ -192,7 +191,7 @@ static bool makes_vm(const struct route *route)
 }
 
 // Such a tag would give its other users the clone too, and its owner could not remove it.
-static void drop_giving_tags(struct request *request, struct json_object *users,
+static void drop_giving_tags(struct request *request, const struct people *users,
                              struct json_object *original)
 {
     CLEANUP_JSON struct json_object *dropped = json_object_new_object();
@@ -209,14 +208,14 @@ static bool admit_tags(struct request *request, struct json_object *before,
                        struct json_object *after, bool is_new, bool moves)
 {
     TEXT(why, 2 * PATH_MAX);
-    CLEANUP_JSON struct json_object *users = people_store_read_now(&why);
-    if (users == NULL)
+    PEOPLE(users);
+    if (!people_store_read_now(&users, &why))
         return request_refuse_why(request, 503, &why);
-    const char *tag = find_giving_tag(users, after, before);
+    const char *tag = find_giving_tag(&users, after, before);
     if (tag == NULL && !is_new)
-        tag = find_giving_tag(users, before, after);
+        tag = find_giving_tag(&users, before, after);
     if (is_new && moves)
-        drop_giving_tags(request, users, before);
+        drop_giving_tags(request, &users, before);
     return tag == NULL || request_refuse(request, 403,
                                          "a permission goes by the tag %s, so only an operator of "
                                          "the whole cluster can add or remove it",

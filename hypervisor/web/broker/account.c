@@ -24,6 +24,12 @@ bool account_exists(const char *user)
     return getpwnam(user) != NULL;
 }
 
+bool account_is_root(const char *user)
+{
+    const struct passwd *account = getpwnam(user);
+    return account != NULL && account->pw_uid == 0;
+}
+
 // So that `usermod --expiredate 1` also ends sessions and tokens, which do not pass through PAM.
 static bool has_expired(const char *user)
 {

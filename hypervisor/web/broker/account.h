@@ -12,6 +12,7 @@ struct paths;
 // administrator. ROLE_NONE also if there is no such account, or it has expired.
 enum role account_role(const char *user);
 bool account_exists(const char *user);
+bool account_is_root(const char *user);
 // It exists, and has not expired.
 bool account_is_valid(const char *user);
 // Replaces the name by the account's own, which a directory service may write in another case.

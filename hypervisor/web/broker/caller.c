@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/web/broker/access.h"
 #include "hypervisor/web/broker/account.h"
@@ -12,10 +11,11 @@
 #include "hypervisor/web/broker/sessions.h"
 #include "hypervisor/web/broker/tokens.h"
 
-static void add_permission(struct caller *caller, struct json_object *stored, enum role most)
+static void add_permission(struct caller *caller, const struct grant *grant, enum role most)
 {
-    const char *folder = json_string(stored, "folder"), *tag = json_string(stored, "tag");
-    enum role role = role_lower(role_parse(json_string(stored, "role")), most);
+    const char *folder = grant->folder[0] != '\0' ? grant->folder : NULL;
+    const char *tag = grant->tag[0] != '\0' ? grant->tag : NULL;
+    enum role role = role_lower(role_parse(grant->role), most);
     if (folder == NULL && tag == NULL) {
         caller->role = role_higher(caller->role, role);
     } else if (caller->permission_count < WEB_PERMISSIONS_PER_USER) {
@@ -27,40 +27,59 @@ static void add_permission(struct caller *caller, struct json_object *stored, en
     caller->best_role = role_higher(caller->best_role, role);
 }
 
-bool caller_find_roles(struct caller *caller, struct json_object *users, bool is_stale,
-                       enum role most)
+// A copy may have rights that have been revoked since (rule 103). The groups still count while the
+// volume only hangs, because that is when a node must be fenced or a volume thawed.
+static bool trusts_groups(const struct people *people, const char *name)
+{
+    return people->source <= PEOPLE_DELAYED || account_is_root(name);
+}
+
+static bool is_admitted(const struct caller *caller, const struct user *user, const char *name)
+{
+    return strcmp(user->id, caller->id) == 0 && !user->disabled &&
+           (caller->session == NULL || strcmp(user->stamp, caller->stamp) == 0) &&
+           (people_is_stored(user) || account_is_valid(name));
+}
+
+bool caller_find_roles(struct caller *caller, const struct people *people, enum role most)
 {
     char name[USER_NAME_BYTES];
-    struct json_object *entry = people_find(users, caller->user, name);
-    bool is_stored = caller->id[0] != '\0';
+    const struct user *user = people_find(people, caller->user, name);
+    enum role doubted = people->source == PEOPLE_CURRENT ? most : role_lower(most, ROLE_VIEWER);
     caller->role = caller->best_role = ROLE_NONE;
     caller->permission_count = 0;
-    if (strcmp(json_text(entry, "id"), caller->id) != 0 || json_flag(entry, "disabled") ||
-        (caller->session != NULL && strcmp(json_text(entry, "stamp"), caller->stamp) != 0) ||
-        (!is_stored && !account_is_valid(name)))
+    caller->is_degraded |= people->source == PEOPLE_UNKNOWN;
+    if (people->source == PEOPLE_UNKNOWN || !is_admitted(caller, user, name))
         return false;
-    if (!is_stored)
-        caller->role = caller->best_role = role_lower(account_role(name), most);
-    // A copy may have permissions that have been revoked since.
-    for (unsigned i = 0; i < json_count(entry, "permissions"); i++)
-        add_permission(caller, json_element(entry, "permissions", i),
-                       is_stale ? role_lower(most, ROLE_VIEWER) : most);
-    caller->is_degraded |= is_stale && json_count(entry, "permissions") > 0;
+    if (!people_is_stored(user))
+        caller->role = caller->best_role =
+            role_lower(account_role(name), trusts_groups(people, name) ? most : doubted);
+    for (size_t i = 0; i < user->permissions.count; i++)
+        add_permission(caller, user_grant_at(user, i), doubted);
+    caller->is_degraded |= people->source != PEOPLE_CURRENT &&
+                           (user->permissions.count > 0 || !trusts_groups(people, name));
+    text_copy(caller->doubt, sizeof(caller->doubt), people->doubt);
     return caller->best_role != ROLE_NONE;
+}
+
+bool caller_may_log_in(const struct caller *caller, const struct people *people)
+{
+    return trusts_groups(people, caller->user);
 }
 
 bool caller_identify(struct caller *caller)
 {
-    bool is_stale;
+    PEOPLE(people);
     caller->is_degraded = false;
+    caller->doubt[0] = '\0';
     caller->role = ROLE_ADMINISTRATOR; // a token lowers it
     if (caller->token != NULL ? !token_find(caller)
                               : caller->session == NULL || !session_find(caller)) {
         caller->role = caller->best_role = ROLE_NONE;
         return false;
     }
-    CLEANUP_JSON struct json_object *users = people_store_read(&is_stale);
-    return caller_find_roles(caller, users, is_stale, caller->role);
+    people_store_read(&people);
+    return caller_find_roles(caller, &people, caller->role);
 }
 
 bool caller_is_still_allowed(struct request *request)

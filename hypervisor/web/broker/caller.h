@@ -7,13 +7,16 @@
 
 #include "hypervisor/web/broker/request.h"
 
+struct people;
+
 enum { CALLER_CHECK_MS = 2000 };
 
 // Fills in the caller from its token or session. False if that is not valid, or has no role.
 bool caller_identify(struct caller *caller);
-// Sets the roles and permissions, none above `most`, of the caller's user and ID. `users` and
-// `is_stale` are those of people_store_read. False if the user is gone, disabled or has no role.
-bool caller_find_roles(struct caller *caller, struct json_object *users, bool is_stale,
-                       enum role most);
+// Sets the roles and permissions, none above `most`, of the caller's user and ID. False if the
+// user is gone, disabled or has no role, or if the users are unknown.
+bool caller_find_roles(struct caller *caller, const struct people *people, enum role most);
+// Whether this node knows enough of the users to begin a session for the caller.
+bool caller_may_log_in(const struct caller *caller, const struct people *people);
 // Whether the caller could still make this request. Brings its permissions up to date.
 bool caller_is_still_allowed(struct request *request);

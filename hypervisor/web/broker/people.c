@@ -11,24 +11,23 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/web/broker/account.h"
-#include "hypervisor/web/broker/people_store.h"
 #include "hypervisor/web/broker/tokens.h"
 
 #define NAME_START "abcdefghijklmnopqrstuvwxyz0123456789"
 
 enum { STORED_NAME_BYTES_MAX = 64 };
+_Static_assert(PEOPLE_HASH_BYTES >= CRYPT_OUTPUT_SIZE, "any hash fits");
 
 // --- entries -------------------------------------------------------------------------------------
 
-bool people_is_stored(struct json_object *entry)
+bool people_is_stored(const struct user *user)
 {
-    return json_string(entry, "id") != NULL;
+    return user != NULL && user->id[0] != '\0';
 }
 
-// What is left of a deleted entry: its stamp, without which earlier sessions would count again.
-static bool is_blank(struct json_object *entry)
+static bool is_blank(const struct user *user)
 {
-    return entry == NULL || json_flag(entry, "deleted");
+    return user == NULL || user->deleted;
 }
 
 static void trim(const char *typed, bool lowers, char name[USER_NAME_BYTES])
@@ -40,15 +39,17 @@ static void trim(const char *typed, bool lowers, char name[USER_NAME_BYTES])
         *letter = (char)tolower((unsigned char)*letter);
 }
 
-struct json_object *people_find(struct json_object *users, const char *typed,
-                                char name[USER_NAME_BYTES])
+const struct user *people_find(const struct people *people, const char *typed,
+                               char name[USER_NAME_BYTES])
 {
+    static const struct user unknown = {.deleted = true};
     trim(typed, true, name);
-    if (!people_is_stored(json_object_object_get(users, name))) {
+    if (!people_is_stored(people_get(people, name))) {
         trim(typed, false, name);
         account_spell(name);
     }
-    return json_object_object_get(users, name);
+    const struct user *user = people_get(people, name);
+    return user != NULL ? user : &unknown;
 }
 
 // False if it fails. `setting` is a salt, or an earlier result.
@@ -60,26 +61,25 @@ static bool hash(const char *password, const char *setting, char hashed[CRYPT_OU
     return result != NULL;
 }
 
-bool people_check_password(struct json_object *entry, const char *password)
+bool people_check_password(const struct user *user, const char *password)
 {
-    const char *stored = json_string(entry, "password");
     char hashed[CRYPT_OUTPUT_SIZE];
-    return hash(password, stored, hashed) && state_secrets_equal(hashed, stored);
+    return hash(password, user->password, hashed) && state_secrets_equal(hashed, user->password);
 }
 
-struct json_object *people_describe(const char *name, struct json_object *entry)
+struct json_object *people_describe(const char *name, const struct user *user)
 {
-    struct json_object *user = json_object_new_object();
-    enum role by_group = people_is_stored(entry) ? ROLE_NONE : account_role(name);
-    json_add_text(user, "name", name);
-    json_add_flag(user, "stored", people_is_stored(entry));
-    json_add_flag(user, "disabled", json_flag(entry, "disabled"));
-    json_add_flag(user, "totp", json_string(entry, "totp") != NULL);
-    json_add_text(user, "group_role", by_group != ROLE_NONE ? role_name(by_group) : NULL);
-    struct json_object *permissions = json_add_array(user, "permissions");
-    for (unsigned i = 0; i < json_count(entry, "permissions"); i++)
-        json_object_array_add(permissions, json_object_get(json_element(entry, "permissions", i)));
-    return user;
+    struct json_object *shown = json_object_new_object();
+    enum role by_group = people_is_stored(user) ? ROLE_NONE : account_role(name);
+    json_add_text(shown, "name", name);
+    json_add_flag(shown, "stored", people_is_stored(user));
+    json_add_flag(shown, "disabled", user->disabled);
+    json_add_flag(shown, "totp", user->totp[0] != '\0');
+    json_add_text(shown, "group_role", by_group != ROLE_NONE ? role_name(by_group) : NULL);
+    struct json_object *permissions = json_add_array(shown, "permissions");
+    for (size_t i = 0; i < user->permissions.count; i++)
+        json_object_array_add(permissions, layout_write(&grant_layout, user_grant_at(user, i)));
+    return shown;
 }
 
 static int by_name(const void *one, const void *other)
@@ -91,19 +91,23 @@ static int by_name(const void *one, const void *other)
 int people_list(struct json_object **users, struct text *said)
 {
     CLEANUP_PATHS struct paths members = {.count = 0};
-    CLEANUP_JSON struct json_object *all = people_store_read_now(said);
-    if (all == NULL)
+    PEOPLE(people);
+    if (!people_store_read_now(&people, said))
         return 503;
     *users = json_object_new_array();
-    json_object_object_foreach(all, name, entry)
-    {
-        if (!is_blank(entry))
-            json_object_array_add(*users, people_describe(name, entry));
+    for (size_t i = 0; i < people.users.count; i++) {
+        const struct user *user = people_at(&people, i);
+        if (!is_blank(user))
+            json_object_array_add(*users, people_describe(user->name, user));
     }
     account_list(&members);
     for (size_t i = 0; i < members.count; i++) {
-        if (is_blank(json_object_object_get(all, members.each[i])))
-            json_object_array_add(*users, people_describe(members.each[i], NULL));
+        const struct user *user = people_get(&people, members.each[i]);
+        if (is_blank(user))
+            json_object_array_add(
+                *users,
+                people_describe(members.each[i],
+                                &(struct user){.disabled = user != NULL && user->disabled}));
     }
     json_object_array_sort(*users, by_name);
     return 0;
@@ -114,8 +118,11 @@ int people_list(struct json_object **users, struct text *said)
 struct edit {
     const struct people_change *change;
     char name[USER_NAME_BYTES];
-    struct json_object *users, *entry;
+    struct people *people;
+    struct user *entry;
     struct text *said;
+    char deleted_id[ID_LENGTH + 1]; // after a deletion: what the user had, and was
+    struct json_object *described;
 };
 
 __attribute__((format(printf, 3, 4))) static int conclude(struct edit *edit, int status,
@@ -128,16 +135,20 @@ __attribute__((format(printf, 3, 4))) static int conclude(struct edit *edit, int
     return status;
 }
 
-static void add_random(struct json_object *entry, const char *member)
-{
-    char digits[ID_LENGTH + 1];
-    state_random(digits, ID_LENGTH);
-    json_add_text(entry, member, digits);
-}
-
 static void end_sessions(struct edit *edit)
 {
-    add_random(edit->entry, "stamp");
+    state_random(edit->entry->stamp, ID_LENGTH);
+}
+
+// An empty entry for the name, in place of any other.
+static void renew_entry(struct edit *edit)
+{
+    edit->entry = people_get(edit->people, edit->name);
+    if (edit->entry != NULL)
+        layout_release(&user_layout, edit->entry);
+    else
+        edit->entry = layout_list_add(&edit->people->users, &user_layout);
+    text_copy(edit->entry->name, sizeof(edit->entry->name), edit->name);
 }
 
 static int store_password(struct edit *edit)
@@ -149,7 +160,7 @@ static int store_password(struct edit *edit)
                         PASSWORD_BYTES_MAX);
     if (!hash(password, crypt_gensalt_rn("$y$", 0, NULL, 0, salt, sizeof(salt)), hashed))
         return conclude(edit, 500, "this host's libcrypt cannot hash a password with yescrypt");
-    json_add_text(edit->entry, "password", hashed);
+    text_copy(edit->entry->password, sizeof(edit->entry->password), hashed);
     end_sessions(edit);
     return 0;
 }
@@ -166,13 +177,13 @@ static int create(struct edit *edit)
                         "invalid user name '%s': use up to %d letters, digits and . _ @ -, "
                         "beginning with a letter or digit",
                         name, STORED_NAME_BYTES_MAX);
-    if (account_exists(name) || !is_blank(json_object_object_get(edit->users, name)))
+    if (account_exists(name) || !is_blank(people_get(edit->people, name)))
         return conclude(edit, 409,
                         "%s is an account of a host; give that a permission, or choose another "
                         "name",
                         name);
-    edit->entry = json_add_object(edit->users, name);
-    add_random(edit->entry, "id");
+    renew_entry(edit);
+    state_random(edit->entry->id, ID_LENGTH);
     int status = store_password(edit);
     return status != 0 ? status : conclude(edit, 0, "Created the user %s", name);
 }
@@ -186,39 +197,36 @@ static int set_password(struct edit *edit)
     return status != 0 ? status : conclude(edit, 0, "Changed the password of %s", edit->name);
 }
 
-// A permission without its role. NULL with a sentence in `said`.
-static struct json_object *parse_scope(struct edit *edit, struct text *phrase)
+// A permission without its role. False with a sentence in `said`.
+static bool parse_scope(struct edit *edit, struct grant *scope, struct text *phrase)
 {
     const struct people_change *change = edit->change;
-    char folder[VM_FOLDER_BYTES] = "", tag[VM_TAG_BYTES] = "";
-    if ((change->folder != NULL && !vm_labels_parse_folder(change->folder, folder, edit->said)) ||
-        (change->tag != NULL && !vm_labels_parse_tag(change->tag, tag, edit->said)))
-        return NULL;
+    if ((change->folder != NULL &&
+         !vm_labels_parse_folder(change->folder, scope->folder, edit->said)) ||
+        (change->tag != NULL && !vm_labels_parse_tag(change->tag, scope->tag, edit->said)))
+        return false;
     // An empty variable in a script must not give a role in the whole cluster.
-    if (change->folder != NULL && (folder[0] == '\0' || change->tag != NULL)) {
+    if (change->folder != NULL && (scope->folder[0] == '\0' || change->tag != NULL)) {
         text_add(edit->said, "name one folder or one tag, or neither for the whole cluster");
-        return NULL;
+        return false;
     }
-    struct json_object *scope = json_object_new_object();
-    json_add_text(scope, "folder", change->folder != NULL ? folder : NULL);
-    json_add_text(scope, "tag", change->tag != NULL ? tag : NULL);
     text_add(phrase, "%s%s%s",
              change->folder != NULL ? "on the folder "
              : change->tag != NULL  ? "on the tag "
                                     : "in the whole cluster",
-             folder, tag);
-    return scope;
+             scope->folder, scope->tag);
+    return true;
 }
 
 // Whether it had one.
-static bool remove_permission(struct json_object *entry, struct json_object *scope)
+static bool remove_permission(struct user *user, const struct grant *scope)
 {
-    for (unsigned i = 0; i < json_count(entry, "permissions"); i++) {
-        struct json_object *other = json_element(entry, "permissions", i);
-        if (strcmp(json_text(other, "folder"), json_text(scope, "folder")) == 0 &&
-            strcmp(json_text(other, "tag"), json_text(scope, "tag")) == 0)
-            return json_object_array_del_idx(json_object_object_get(entry, "permissions"), i, 1) ==
-                   0;
+    for (size_t i = 0; i < user->permissions.count; i++) {
+        const struct grant *other = user_grant_at(user, i);
+        if (strcmp(other->folder, scope->folder) == 0 && strcmp(other->tag, scope->tag) == 0) {
+            layout_list_remove(&user->permissions, &grant_layout, i);
+            return true;
+        }
     }
     return false;
 }
@@ -226,34 +234,47 @@ static bool remove_permission(struct json_object *entry, struct json_object *sco
 static int grant(struct edit *edit)
 {
     enum role role = role_parse(edit->change->role);
+    struct grant permission = {.stored = NULL};
     TEXT(phrase, VM_FOLDER_BYTES + 32);
     if (role == ROLE_NONE)
         return conclude(edit, 400, "invalid role '%.40s': choose viewer, operator or administrator",
                         edit->change->role);
-    CLEANUP_JSON struct json_object *permission = parse_scope(edit, &phrase);
-    if (permission == NULL)
+    if (!parse_scope(edit, &permission, &phrase))
         return 400;
-    remove_permission(edit->entry, permission);
-    if (json_count(edit->entry, "permissions") >= WEB_PERMISSIONS_PER_USER)
+    remove_permission(edit->entry, &permission);
+    if (edit->entry->permissions.count >= WEB_PERMISSIONS_PER_USER)
         return conclude(edit, 409, "%s has %d permissions; revoke one first", edit->name,
                         WEB_PERMISSIONS_PER_USER);
-    if (json_count(edit->entry, "permissions") == 0)
-        json_add_array(edit->entry, "permissions");
-    json_add_text(permission, "role", role_name(role));
-    json_object_array_add(json_object_object_get(edit->entry, "permissions"),
-                          json_object_get(permission));
+    text_copy(permission.role, sizeof(permission.role), role_name(role));
+    *(struct grant *)layout_list_add(&edit->entry->permissions, &grant_layout) = permission;
     return conclude(edit, 0, "Made %s %s %s", edit->name, role_name(role), phrase.bytes);
 }
 
 static int revoke_permission(struct edit *edit)
 {
+    struct grant scope = {.stored = NULL};
     TEXT(phrase, VM_FOLDER_BYTES + 32);
-    CLEANUP_JSON struct json_object *scope = parse_scope(edit, &phrase);
-    if (scope == NULL)
+    if (!parse_scope(edit, &scope, &phrase))
         return 400;
-    if (!remove_permission(edit->entry, scope))
+    if (!remove_permission(edit->entry, &scope))
         return conclude(edit, 404, "%s has no permission %s", edit->name, phrase.bytes);
     return conclude(edit, 0, "Revoked the permission of %s %s", edit->name, phrase.bytes);
+}
+
+// The name stays disabled, because the groups of an account with it would count again (rule 103).
+static int forget(struct edit *edit)
+{
+    bool is_stored = people_is_stored(edit->entry), is_disabled = edit->entry->disabled;
+    text_copy(edit->deleted_id, sizeof(edit->deleted_id), edit->entry->id);
+    edit->described = people_describe(edit->name, edit->entry);
+    renew_entry(edit);
+    edit->entry->disabled = is_disabled;
+    edit->entry->deleted = is_stored || !is_disabled;
+    end_sessions(edit);
+    if (is_stored)
+        return conclude(edit, 0, "Deleted the user %s", edit->name);
+    return conclude(edit, 0, "Removed the permissions, second factor and tokens of %s%s",
+                    edit->name, is_disabled ? ", who stays disabled" : "");
 }
 
 static int change_entry(struct edit *edit)
@@ -262,30 +283,26 @@ static int change_entry(struct edit *edit)
     case PEOPLE_CREATE:
         return create(edit);
     case PEOPLE_DELETE:
-        return conclude(edit, 0,
-                        people_is_stored(edit->entry)
-                            ? "Deleted the user %s"
-                            : "Removed the permissions, second factor and tokens of %s",
-                        edit->name);
+        return forget(edit);
     case PEOPLE_SET_PASSWORD:
         return set_password(edit);
     case PEOPLE_DISABLE:
         end_sessions(edit);
-        json_add_flag(edit->entry, "disabled", true);
+        edit->entry->disabled = true;
         return conclude(edit, 0, "Disabled %s", edit->name);
     case PEOPLE_ENABLE:
-        json_add_flag(edit->entry, "disabled", false);
+        edit->entry->disabled = false;
         return conclude(edit, 0, "Enabled %s", edit->name);
     case PEOPLE_SET_TOTP:
         end_sessions(edit);
-        json_add_text(edit->entry, "totp", edit->change->secret);
-        json_add_signed(edit->entry, "totp_step", edit->change->totp_step);
+        text_copy(edit->entry->totp, sizeof(edit->entry->totp), edit->change->secret);
+        edit->entry->totp_step = (uint64_t)edit->change->totp_step;
         return conclude(edit, 0, "Set up a second factor for %s", edit->name);
     case PEOPLE_RESET_TOTP:
-        if (json_string(edit->entry, "totp") == NULL)
+        if (edit->entry->totp[0] == '\0')
             return conclude(edit, 409, "%s has no second factor", edit->name);
         end_sessions(edit);
-        json_object_object_del(edit->entry, "totp");
+        edit->entry->totp[0] = '\0';
         return conclude(edit, 0, "Removed the second factor of %s", edit->name);
     case PEOPLE_GRANT:
         return grant(edit);
@@ -296,22 +313,23 @@ static int change_entry(struct edit *edit)
 }
 
 // NULL if there is no such account. The tokens of one that was removed can still be deleted.
-static struct json_object *enter_account(struct edit *edit)
+static struct user *enter_account(struct edit *edit)
 {
     if (!account_exists(edit->name) &&
         (edit->change->action != PEOPLE_DELETE || token_revoke_all(edit->name, "") == 0))
         return NULL;
     if (edit->entry == NULL)
-        return json_add_object(edit->users, edit->name);
-    json_object_object_del(edit->entry, "deleted");
+        renew_entry(edit);
+    edit->entry->deleted = false;
     return edit->entry;
 }
 
 static int apply(struct people_store *store, struct people_change *change, struct text *said)
 {
     TEXT(sentence, 2 * VM_FOLDER_BYTES);
-    struct edit edit = {.change = change, .users = store->users, .said = &sentence};
-    edit.entry = people_find(store->users, change->user, edit.name);
+    struct edit edit = {.change = change, .people = &store->people, .said = &sentence};
+    people_find(edit.people, change->user, edit.name);
+    edit.entry = people_get(edit.people, edit.name);
     if (is_blank(edit.entry))
         edit.entry = change->action != PEOPLE_CREATE ? enter_account(&edit) : NULL;
     int status =
@@ -319,12 +337,7 @@ static int apply(struct people_store *store, struct people_change *change, struc
             ? change_entry(&edit)
             : conclude(&edit, 404, "there is no user '%s', and no such account on this host",
                        edit.name);
-    CLEANUP_JSON struct json_object *entry = json_object_get(edit.entry);
-    if (status == 0 && change->action == PEOPLE_DELETE) {
-        edit.entry = json_add_object(store->users, edit.name);
-        json_add_flag(edit.entry, "deleted", true);
-        end_sessions(&edit);
-    }
+    CLEANUP_JSON struct json_object *deleted = edit.described;
     int stored = status == 0 ? people_store_commit(store, said) : 0;
     if (stored != 0)
         return stored;
@@ -332,9 +345,10 @@ static int apply(struct people_store *store, struct people_change *change, struc
     if (status != 0)
         return status;
     if (change->action == PEOPLE_DELETE)
-        token_revoke_all(edit.name, json_text(entry, "id"));
-    change->described = people_describe(edit.name, entry);
-    text_copy(change->stamp, sizeof(change->stamp), json_text(edit.entry, "stamp"));
+        token_revoke_all(edit.name, edit.deleted_id);
+    change->described =
+        deleted != NULL ? json_object_get(deleted) : people_describe(edit.name, edit.entry);
+    text_copy(change->stamp, sizeof(change->stamp), edit.entry->stamp);
     return 0;
 }
 

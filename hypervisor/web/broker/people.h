@@ -8,22 +8,23 @@
 
 #include <stdbool.h>
 
-#include "hypervisor/web/broker/request.h"
-#include "hypervisor/web/broker/state.h"
+#include "hypervisor/web/broker/people_store.h"
 
 enum { PASSWORD_BYTES_MIN = 8, PASSWORD_BYTES_MAX = 256 };
 
-// The entry of people_store.h for a name as it was typed, or NULL. `name` gets its exact spelling.
-struct json_object *people_find(struct json_object *users, const char *typed,
-                                char name[USER_NAME_BYTES]);
-bool people_is_stored(struct json_object *entry);
-bool people_check_password(struct json_object *entry, const char *password);
-// The schema User, which has no secrets; the caller's. `entry` may be NULL.
-struct json_object *people_describe(const char *name, struct json_object *entry);
+// The user with a name as it was typed; never NULL, but one without a name if nothing is stored.
+// `name` gets the exact spelling.
+const struct user *people_find(const struct people *people, const char *typed,
+                               char name[USER_NAME_BYTES]);
+bool people_is_stored(const struct user *user);
+bool people_check_password(const struct user *user, const char *password);
+// The schema User, which has no secrets; the caller's.
+struct json_object *people_describe(const char *name, const struct user *user);
 
 enum people_action {
     PEOPLE_CREATE,
-    PEOPLE_DELETE, // of a host's account: its permissions, second factor and tokens
+    PEOPLE_DELETE, // of a host's account: its permissions, second factor and tokens; it stays
+                   // disabled
     PEOPLE_SET_PASSWORD,
     PEOPLE_DISABLE,
     PEOPLE_ENABLE,

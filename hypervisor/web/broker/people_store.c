@@ -1,286 +1,248 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/web/broker/people_store.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include <sys/file.h>
-#include <sys/stat.h>
+#include <unistd.h>
 
-#include "base/cleanup.h"
-#include "base/host/draft.h"
-#include "base/host/paths.h"
 #include "base/json.h"
-#include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/store/home.h"
+#include "hypervisor/store/host_copy.h"
+#include "hypervisor/store/people_sign.h"
+#include "hypervisor/store/record_volume.h"
 #include "hypervisor/store/spared_file.h"
-#include "hypervisor/web/api/members.h"
-#include "hypervisor/web/broker/places.h"
-#include "hypervisor/web/broker/state.h"
+#include "hypervisor/store/store.h"
 
-#define FOLDER PLACES_PRIVATE "/people"
-#define NAME   "people.json"
-#define SIGN   "people-volume.json" // in PLACES_PRIVATE
-#define COPY   STATE_LIB "/" NAME   // the record, with "volume"
+// In place of a copy. Release 0.3.0 would take an empty copy for the trace of lost users.
+#define NO_USERS STATE_RUN "/no-users"
 
-enum { VERSION = 1, LOOKUP_MS = 2000, RESERVE_MS = 20000 };
+enum { LOOKUP_MS = 2000, FIRST_LOOKUP_MS = 10000, RESERVE_MS = 20000 };
 
-static struct json_object *users_of(struct json_object *record)
+const struct layout grant_layout =
+    LAYOUT(struct grant, LAYOUT_MEMBER(struct grant, folder, LAYOUT_TEXT),
+           LAYOUT_MEMBER(struct grant, tag, LAYOUT_TEXT),
+           LAYOUT_MEMBER(struct grant, role, LAYOUT_TEXT, .is_required = true));
+
+const struct layout user_layout = LAYOUT(
+    struct user, LAYOUT_MEMBER(struct user, name, LAYOUT_TEXT),
+    LAYOUT_MEMBER(struct user, id, LAYOUT_TEXT), LAYOUT_MEMBER(struct user, password, LAYOUT_TEXT),
+    LAYOUT_MEMBER(struct user, stamp, LAYOUT_TEXT), LAYOUT_MEMBER(struct user, totp, LAYOUT_TEXT),
+    LAYOUT_MEMBER(struct user, totp_step, LAYOUT_NUMBER),
+    LAYOUT_MEMBER(struct user, disabled, LAYOUT_FLAG),
+    LAYOUT_MEMBER(struct user, deleted, LAYOUT_FLAG),
+    LAYOUT_MEMBER(struct user, permissions, LAYOUT_LIST, .item = &grant_layout));
+
+static const struct layout people_layout = LAYOUT(
+    struct people, LAYOUT_MEMBER(struct people, id, LAYOUT_TEXT),
+    LAYOUT_MEMBER(struct people, revision, LAYOUT_NUMBER, .is_required = true),
+    LAYOUT_MEMBER(struct people, users, LAYOUT_MAP, .is_required = true, .item = &user_layout));
+
+void people_release(struct people *people)
 {
-    struct json_object *users = json_object_object_get(record, "users");
-    return json_object_is_type(users, json_type_object) ? users : NULL;
+    layout_release(&people_layout, people);
 }
 
-static struct json_object *new_record(void)
+struct user *people_get(const struct people *people, const char *name)
 {
-    char id[ID_LENGTH + 1];
-    struct json_object *record = json_object_new_object();
-    state_random(id, ID_LENGTH);
-    json_add_number(record, "version", VERSION);
-    json_add_text(record, "id", id);
-    json_add_number(record, "revision", 0);
-    json_add_object(record, "users");
-    return record;
-}
-
-// With "volume". NULL with errno; ENOENT if the volume has none.
-static struct json_object *read_record(const char *volume)
-{
-    CLEANUP_CLOSE int folder = places_open_private(volume, FOLDER, false);
-    CLEANUP_JSON struct json_object *record = folder >= 0 ? state_read_json(folder, NAME) : NULL;
-    if (record == NULL)
-        return NULL;
-    if (member_number(record, "version") != VERSION || users_of(record) == NULL) {
-        errno = EBADMSG;
-        return NULL;
+    for (size_t i = 0; i < people->users.count; i++) {
+        if (strcmp(people_at(people, i)->name, name) == 0)
+            return people_at(people, i);
     }
-    if (member_number(record, "revision") == 0 &&
-        json_object_object_length(users_of(record)) == 0) {
-        errno = ENOENT; // it only holds the space
-        return NULL;
+    return NULL;
+}
+
+// --- whether the record is the cluster's ---------------------------------------------------------
+
+static bool check_none_elsewhere(struct text *why)
+{
+    STORE(store);
+    return store_open(&store, why) && people_sign_check(&store, why);
+}
+
+// An array's copy of the LUN must not bring an earlier state back, nor another store other users.
+static bool check_against_copy(const struct record *record, struct text *why)
+{
+    HOST_COPY(copy);
+    host_copy_read(&people_records, &copy);
+    if (copy.value == NULL)
+        return record->value != NULL || check_none_elsewhere(why);
+    if (record->value == NULL) {
+        text_fail(
+            why, CODE_SETTINGS_AWAY,
+            "%s/.lunvm/people/people.json is missing; mount that volume, or delete %s on each "
+            "host to begin without users",
+            copy.volume, people_records.host_copy);
+        return false;
     }
-    json_add_text(record, "volume", volume);
-    return json_object_get(record);
+    if (strcmp(json_text(record->value, "id"), json_text(copy.value, "id")) == 0)
+        return json_number(record->value, "revision") >= json_number(copy.value, "revision") ||
+               record_check_original(record, why);
+    if (copy.store_id[0] != '\0' ? strcmp(copy.store_id, record->store_id) == 0
+                                 : strcmp(copy.volume, record->volume) == 0)
+        return true;
+    text_fail(why, CODE_SETTINGS_AWAY,
+              "%s has other users than this host knows from %s; mount that volume, or delete %s on "
+              "each host to accept them",
+              record->volume, copy.volume, people_records.host_copy);
+    return false;
 }
 
-static const char *explain(int error)
+static bool decode(const struct record *record, struct people *people, struct text *why)
 {
-    return error == EBADMSG ? "it is damaged, or was written by a later release"
-           : error == EPERM ? "only root may have write access to its directory"
-                            : strerror(error);
+    people_release(people);
+    return check_against_copy(record, why) &&
+           (record->value == NULL || record_decode(record, &people_layout, people, why));
 }
 
-// The file stays where this node has last seen it. One on another volume counts only if it is no
-// older, so that an array's copy of the LUN cannot bring an earlier state back.
-static struct json_object *search(const struct paths *volumes, struct json_object *copy,
-                                  struct text *why)
+// A host that lacked the volume of the first list has begun a second, which no change reaches.
+static bool check_single(const struct record *record, struct text *why)
 {
-    const char *home = json_text(copy, "volume");
-    struct json_object *record = paths_have(volumes, home) ? read_record(home) : NULL;
-    for (size_t i = 0; i < volumes->count && record == NULL; i++) {
-        record = read_record(volumes->each[i]);
-        if (record == NULL && errno != ENOENT && why->length == 0)
-            text_add(why, "cannot read %s/" FOLDER "/" NAME ": %s", volumes->each[i],
-                     explain(errno));
-        if (record != NULL && member_number(record, "revision") < member_number(copy, "revision")) {
-            json_object_put(record);
-            record = NULL;
-        }
-    }
-    return record;
-}
-
-// The volume of the file, as another volume names it. The caller's, or NULL.
-static struct json_object *read_sign(const char *volume)
-{
-    CLEANUP_CLOSE int folder = places_open_private(volume, PLACES_PRIVATE, false);
-    return folder >= 0 ? state_read_json(folder, SIGN) : NULL;
-}
-
-// For when none of `volumes` has the file. If a sign names another of them, it has been deleted.
-static void check_signs(const struct paths *volumes, struct text *why)
-{
-    for (size_t i = 0; i < volumes->count && why->length == 0; i++) {
-        CLEANUP_JSON struct json_object *sign = read_sign(volumes->each[i]);
-        const char *home = json_text(sign, "volume");
-        if (sign != NULL && (!paths_have(volumes, home) || strcmp(home, volumes->each[i]) == 0))
-            text_add(why,
-                     "the cluster's users are on the volume that other hosts have at %s; mount it "
-                     "here, or if it is gone, delete %s/" PLACES_PRIVATE "/" SIGN,
-                     home, volumes->each[i]);
-    }
-}
-
-// A full or read-only volume gets its sign at a later call, if ever.
-static void put_signs(const char *home)
-{
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
-    CLEANUP_JSON struct json_object *sign = json_object_new_object();
+    STORE(store);
     TEXT(ignored, 1);
-    json_add_number(sign, "version", VERSION);
-    json_add_text(sign, "volume", home);
-    places_usable_volumes(&volumes, &ignored);
-    for (size_t i = 0; i < volumes.count; i++) {
-        CLEANUP_JSON struct json_object *found = read_sign(volumes.each[i]);
-        bool is_home = strcmp(volumes.each[i], home) == 0;
-        if (is_home ? found == NULL : json_object_equal(found, sign))
+    store_open(&store, &ignored);
+    for (size_t i = 0; i < store.count && record->value != NULL; i++) {
+        const struct store_volume *volume = &store.volumes[i];
+        RECORD(other);
+        if (!store_volume_counts(volume, record->kind) ||
+            !record_find_on(&other, volume->mount, record->kind, record->name, &ignored) ||
+            other.value == NULL || record_is_same(record, &other))
             continue;
-        CLEANUP_CLOSE int folder = places_open_private(volumes.each[i], PLACES_PRIVATE, true);
-        if (folder >= 0 && is_home)
-            unlinkat(folder, SIGN, 0);
-        else if (folder >= 0)
-            state_write_json(folder, SIGN, sign);
-    }
-}
-
-// The record, or a new one if the cluster has none yet. NULL with a sentence in `why`.
-static struct json_object *find(struct json_object *copy, struct text *why)
-{
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
-    TEXT(problem, 2 * PATH_MAX);
-    places_usable_volumes(&volumes, &problem);
-    struct json_object *record = search(&volumes, copy, &problem);
-    if (record != NULL)
-        return record;
-    if (problem.length == 0 && copy != NULL)
-        text_add(&problem,
-                 "%s/" FOLDER "/" NAME " is missing; mount that volume, or delete " COPY
-                 " on each host to begin without users",
-                 json_text(copy, "volume"));
-    check_signs(&volumes, &problem);
-    if (problem.length > 0) {
-        text_fail(why, problem.code, "%s", problem.bytes);
-        return NULL;
-    }
-    record = new_record();
-    json_add_text(record, "volume", volumes.each[0]);
-    return record;
-}
-
-// A host that lacked the volume of the first file has begun a second, which no change reaches.
-static bool check_single(struct json_object *record, struct text *why)
-{
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
-    TEXT(ignored, 1);
-    places_usable_volumes(&volumes, &ignored);
-    for (size_t i = 0; i < volumes.count && member_number(record, "revision") > 0; i++) {
-        CLEANUP_JSON struct json_object *other = read_record(volumes.each[i]);
-        if (other == NULL || strcmp(json_text(other, "id"), json_text(record, "id")) == 0)
-            continue;
-        text_add(why,
-                 "%s and %s each have users of their own in " FOLDER "; remove one of the two "
-                 "directories, and " COPY " on each host",
-                 json_text(record, "volume"), volumes.each[i]);
+        text_fail(why, CODE_SETTINGS,
+                  "%s and %s each have users of their own in .lunvm/people; remove one of the two "
+                  "directories, and %s on each host",
+                  record->volume, volume->mount, people_records.host_copy);
         return false;
     }
     return true;
 }
 
-static struct json_object *look_up(const void *copy)
+// --- reading -------------------------------------------------------------------------------------
+
+static bool find(struct record *record, struct people *people, struct text *why)
 {
+    return record_find(record, &people_records, people_records.only_name, why) &&
+           decode(record, people, why);
+}
+
+bool people_store_read_now(struct people *people, struct text *why)
+{
+    RECORD(record);
+    return find(&record, people, why) && check_single(&record, why);
+}
+
+// {"copy": the packed record, or null if there are no users}, or {"doubt": ..., "code": ...}.
+static struct json_object *look_up(const void *unused)
+{
+    struct json_object *answer = json_object_new_object();
+    RECORD(record);
+    PEOPLE(people);
+    HOST_COPY(copy);
+    TEXT(why, CALLER_DOUBT_BYTES);
+    (void)unused;
+    if (find(&record, &people, &why)) {
+        host_copy_of(&record, &copy);
+        json_object_object_add(answer, "copy", host_copy_pack(&copy));
+    } else {
+        json_add_text(answer, "doubt", why.bytes);
+        json_add_signed(answer, "code", why.code);
+    }
+    return answer;
+}
+
+static enum people_source source_after(struct json_object *answer, bool has_copy)
+{
+    uint64_t code = json_number(answer, "code");
+    if (!has_copy)
+        return PEOPLE_UNKNOWN;
+    return answer == NULL || code == CODE_VOLUME_UNAVAILABLE || code == CODE_SETTINGS_COPY
+               ? PEOPLE_DELAYED
+               : PEOPLE_OUTDATED;
+}
+
+void people_store_read(struct people *people)
+{
+    HOST_COPY(copy);
     TEXT(ignored, 1);
-    return find((struct json_object *)copy, &ignored);
-}
-
-static void keep_copy(struct json_object *record)
-{
-    mkdir(STATE_LIB, 0700); // a command may run on a host that has never run the service
-    state_write_json(AT_FDCWD, COPY, record);
-}
-
-struct json_object *people_store_read(bool *is_stale)
-{
-    CLEANUP_JSON struct json_object *copy = state_read_json(AT_FDCWD, COPY);
+    people_release(people);
+    host_copy_read(&people_records, &copy);
+    bool has_copy = copy.value != NULL ? layout_read(&people_layout, copy.value, people, &ignored)
+                                       : access(NO_USERS, F_OK) == 0;
     // In a child, because a LUN can hang for seconds before the daemon reports it.
-    CLEANUP_JSON struct json_object *record = background_run(look_up, copy, LOOKUP_MS);
-    *is_stale = record == NULL;
-    if (member_number(record, "revision") > 0 && !json_object_equal(record, copy))
-        keep_copy(record);
-    struct json_object *users = users_of(record != NULL ? record : copy);
-    return users != NULL ? json_object_get(users) : json_object_new_object();
+    CLEANUP_JSON struct json_object *answer =
+        background_run(look_up, NULL, has_copy ? LOOKUP_MS : FIRST_LOOKUP_MS);
+    if (answer == NULL || json_string(answer, "doubt") != NULL) {
+        people->source = source_after(answer, has_copy);
+        text_copy(people->doubt, sizeof(people->doubt),
+                  json_text_or(answer, "doubt", "a volume does not answer"));
+        return;
+    }
+    host_copy_unpack(json_object_object_get(answer, "copy"), &copy);
+    if (copy.value == NULL) {
+        people_release(people);
+        if (!has_copy)
+            state_write(AT_FDCWD, NO_USERS, "", 0);
+        return;
+    }
+    unlink(NO_USERS);
+    host_copy_keep(&people_records, &copy);
+    if (!layout_read(&people_layout, copy.value, people, &ignored))
+        people->source = PEOPLE_UNKNOWN;
 }
 
-struct json_object *people_store_read_now(struct text *why)
-{
-    CLEANUP_JSON struct json_object *copy = state_read_json(AT_FDCWD, COPY);
-    CLEANUP_JSON struct json_object *record = find(copy, why);
-    return record != NULL && check_single(record, why) ? json_object_get(users_of(record)) : NULL;
-}
+// --- changing ------------------------------------------------------------------------------------
 
-// --- changing it ---------------------------------------------------------------------------------
-
-static int fail(const struct people_store *store, struct text *why)
+static int status_of(const struct text *why)
 {
-    int error = errno;
-    text_add(why, "cannot change %s/" FOLDER "/" NAME ": %s", store->volume, explain(error));
-    return error == ENOSPC ? 507 : 503;
+    return why->code == CODE_VOLUME_FULL ? 507 : 503;
 }
 
 int people_store_open(struct people_store *store, struct text *why)
 {
-    *store = (struct people_store){.folder = -1, .lock = -1};
-    CLEANUP_JSON struct json_object *copy = state_read_json(AT_FDCWD, COPY);
-    CLEANUP_JSON struct json_object *unlocked = find(copy, why);
-    if (unlocked == NULL)
-        return 503;
-    text_copy(store->volume, sizeof(store->volume), json_text(unlocked, "volume"));
-    store->folder = places_open_private(store->volume, FOLDER, true);
-    if (store->folder >= 0)
-        store->lock = openat(store->folder, "lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (store->lock < 0 || TEMP_FAILURE_RETRY(flock(store->lock, LOCK_EX)) != 0)
-        return fail(store, why);
-    store->record = read_record(store->volume);
-    if (store->record == NULL && errno != ENOENT)
-        return fail(store, why);
-    if (store->record == NULL)
-        store->record = new_record();
-    store->users = users_of(store->record);
+    *store = (struct people_store){.record = {.folder.descriptor = -1, .lock = -1}};
+    if (!record_take_any(&store->record, &people_records, people_records.only_name, why) ||
+        !decode(&store->record, &store->people, why))
+        return status_of(why);
+    if (store->record.value == NULL)
+        state_random(store->people.id, ID_LENGTH);
     return 0;
-}
-
-static bool write_record(struct people_store *store)
-{
-    json_object_object_del(store->record, "volume");
-    CLEANUP_FREE char *text = members_to_text(store->record);
-    const struct draft_content content = {text, strlen(text), 0600, .temporary = "." NAME};
-    return spared_file_replace(store->folder, NAME, &content) == 0;
 }
 
 int people_store_commit(struct people_store *store, struct text *why)
 {
-    json_add_signed(store->record, "revision", member_number(store->record, "revision") + 1);
-    if (!write_record(store))
-        return fail(store, why);
-    json_add_text(store->record, "volume", store->volume);
-    keep_copy(store->record);
-    if (member_number(store->record, "revision") == 1)
-        put_signs(store->volume);
+    HOST_COPY(copy);
+    STORE(volumes);
+    TEXT(ignored, 1);
+    store->people.revision++;
+    if (!record_store(&store->record, &people_layout, &store->people, why))
+        return status_of(why);
+    host_copy_of(&store->record, &copy);
+    host_copy_keep(&people_records, &copy);
+    if (store->people.revision == 1 && store_open(&volumes, &ignored) && !volumes.is_on_copy)
+        people_sign_renew(&volumes);
     return 0;
 }
 
 void people_store_close(struct people_store *store)
 {
-    json_object_put(store->record);
-    cleanup_close_descriptor(&store->lock);
-    cleanup_close_descriptor(&store->folder);
+    people_release(&store->people);
+    record_close(&store->record);
 }
 
 static struct json_object *reserve(const void *unused)
 {
     struct people_store store;
+    RECORD(record);
+    PEOPLE(people);
     TEXT(ignored, 1);
     (void)unused;
-    CLEANUP_JSON struct json_object *copy = state_read_json(AT_FDCWD, COPY);
-    CLEANUP_JSON struct json_object *record = find(copy, &ignored);
-    if (record == NULL)
-        return NULL;
-    if (member_number(record, "revision") > 0)
-        put_signs(json_text(record, "volume"));
-    CLEANUP_CLOSE int folder = places_open_private(json_text(record, "volume"), FOLDER, false);
-    if (folder >= 0 && spared_file_has_spare(folder, NAME))
+    store_tend(&ignored); // the host's service reports what is wrong with the store
+    if (!find(&record, &people, &ignored) ||
+        spared_file_has_spare(record.folder.descriptor, record_own_file(&record).name))
         return NULL;
     if (people_store_open(&store, &ignored) == 0)
-        write_record(&store);
+        record_store(&store.record, &people_layout, &store.people, &ignored);
     people_store_close(&store);
     return NULL;
 }

@@ -1,40 +1,80 @@
 // SPDX-License-Identifier: Apache-2.0
-// The cluster's users, their permissions and their second factors: one file, which only root can
-// read, on one volume.
-//
-//   VOLUME/.lunvm/people/people.json
-//   {"version": 1, "id": "...", "revision": 7, "users": {"alice": {
-//       "id": "...", "password": "$y$...",   only of a stored user, not of a host's account
-//       "stamp": "...",                      renewed to end the user's sessions
-//       "disabled": false, "totp": "BASE32", "totp_step": 59000000,
-//       "permissions": [{"role": "operator", "folder": "prod", "tag": null}]}}}
+// The cluster's users, their permissions and their second factors: one record of the store.
 //
 // Each node keeps a copy of what it has last read. A node that has a copy never takes a missing
-// file for an empty one, because that would turn everybody's second factor off. Neither does one
-// that has only other volumes, because those get a sign:
-//
-//   VOLUME/.lunvm/people-volume.json     {"version": 1, "volume": the file's mount point}
+// record for an empty one, because that would let disabled accounts in, and turn everybody's second
+// factor off (rule 103).
 #pragma once
 
-#include <limits.h>
-#include <stdbool.h>
+#include "hypervisor/store/record.h"
+#include "hypervisor/web/broker/request.h"
+#include "hypervisor/web/broker/state.h"
 
-struct json_object;
-struct text;
+enum { PEOPLE_WORD_BYTES = 65, PEOPLE_HASH_BYTES = 384 };
 
-// The member "users"; the caller's, and never NULL. Takes at most 2 s. It `is_stale` if the volume
-// cannot be read, and the copy has taken its place.
-struct json_object *people_store_read(bool *is_stale);
-// The same without the copy and the time limit. NULL with a sentence in `why`, also if two
-// volumes have different files.
-struct json_object *people_store_read_now(struct text *why);
+// On a folder, on a tag, or with neither in the whole cluster.
+struct grant {
+    struct json_object *stored;
+    char folder[VM_FOLDER_BYTES], tag[VM_TAG_BYTES];
+    char role[PEOPLE_WORD_BYTES];
+};
 
-// The file, locked against all nodes.
+struct user {
+    struct json_object *stored;
+    char name[USER_NAME_BYTES];
+    char id[ID_LENGTH + 1], password[PEOPLE_HASH_BYTES]; // empty for an account of the hosts
+    char stamp[ID_LENGTH + 1];                           // renewed to end the user's sessions
+    char totp[PEOPLE_WORD_BYTES];                        // the key in base 32, or empty
+    uint64_t totp_step;                                  // of the last code that was used
+    bool disabled;
+    bool deleted; // only the stamp and `disabled` are left, so that no session counts again
+    struct layout_list permissions; // struct grant
+};
+
+enum people_source {
+    PEOPLE_CURRENT,
+    PEOPLE_DELAYED,  // this node's copy, because the volume does not answer now
+    PEOPLE_OUTDATED, // this node's copy, because the record is not to be had here
+    PEOPLE_UNKNOWN,  // there is no copy either
+};
+
+struct people {
+    struct json_object *stored;
+    char id[PEOPLE_WORD_BYTES];
+    uint64_t revision;
+    struct layout_list users; // struct user
+    enum people_source source;
+    char doubt[CALLER_DOUBT_BYTES]; // why it is not current
+};
+
+extern const struct layout grant_layout, user_layout;
+
+void people_release(struct people *people);
+#define PEOPLE(name) __attribute__((cleanup(people_release))) struct people name = {.revision = 0}
+
+static inline struct user *people_at(const struct people *people, size_t index)
+{
+    return (struct user *)people->users.items + index;
+}
+
+static inline struct grant *user_grant_at(const struct user *user, size_t index)
+{
+    return (struct grant *)user->permissions.items + index;
+}
+
+// By the exact name, also a deleted one; or NULL.
+struct user *people_get(const struct people *people, const char *name);
+
+// Takes at most 2 s on a node that has a copy.
+void people_store_read(struct people *people);
+// The same without the copy and the time limit. False with a sentence in `why`, also if two
+// volumes have different users.
+bool people_store_read_now(struct people *people, struct text *why);
+
+// The record, locked against all nodes.
 struct people_store {
-    struct json_object *record;
-    struct json_object *users; // of the record
-    char volume[PATH_MAX];
-    int folder, lock;
+    struct record record;
+    struct people people;
 };
 
 // Both return 0, or an HTTP status with a sentence in `why`. Close it in any case.
@@ -42,7 +82,6 @@ int people_store_open(struct people_store *store, struct text *why);
 int people_store_commit(struct people_store *store, struct text *why);
 void people_store_close(struct people_store *store);
 
-// Takes the space that changes need on a full volume (spared_file.h), if that has not been done.
-// Before the first change this makes a file of revision 0, which counts as none. After it, this
-// also puts the signs on new volumes.
+// Takes the space that changes need on a full volume, if that has not been done, and puts the store
+// in order (store_tend). Before the first change this makes a record of revision 0.
 void people_store_reserve(void);

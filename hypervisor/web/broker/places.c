@@ -47,18 +47,6 @@ bool places_usable_volumes(struct paths *volumes, struct text *why)
     return volumes->count == all.count;
 }
 
-// A user who may write to the volume's root could have made the folder.
-int places_open_private(const char *volume, const char *below, bool creates)
-{
-    struct stat status;
-    int folder = path_named_open_folder(volume, below, creates);
-    if (folder < 0 || (fstat(folder, &status) == 0 && path_is_root_only(&status)))
-        return folder;
-    close(folder);
-    errno = EPERM;
-    return -1;
-}
-
 bool places_find_volume(struct request *request, const char *name, char volume[PATH_MAX])
 {
     CLEANUP_PATHS struct paths all = {.count = 0};

@@ -16,9 +16,6 @@ struct text;
 
 // Adds the running volumes, sorted. False with a sentence in `why` if there is none, or one is not.
 bool places_usable_volumes(struct paths *volumes, struct text *why);
-// Opens a folder such as PLACES_PRIVATE "/tokens". Negative with errno; EPERM if it is not root's
-// alone.
-int places_open_private(const char *volume, const char *below, bool creates);
 
 // On false, each of the following has refused the request. Results are free of symbolic links.
 

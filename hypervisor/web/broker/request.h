@@ -13,7 +13,7 @@
 
 struct json_object;
 
-enum { USER_NAME_BYTES = 96 };
+enum { USER_NAME_BYTES = 96, CALLER_DOUBT_BYTES = 600 };
 
 // A role on the VMs of a folder and its subfolders, or on those with a tag.
 struct permission {
@@ -32,9 +32,10 @@ struct caller {
     unsigned permission_count;
     const char *token, *session; // as presented; at most one
     const char *address;
-    char csrf[65];    // of the session
-    char origin[96];  // for events: "web 192.0.2.7"
-    bool is_degraded; // the roles are lowered because no volume can confirm them
+    char csrf[65];                  // of the session
+    char origin[96];                // for events: "web 192.0.2.7"
+    bool is_degraded;               // the roles are lowered because no volume can confirm them
+    char doubt[CALLER_DOUBT_BYTES]; // why not, if that is known
 };
 
 struct request {

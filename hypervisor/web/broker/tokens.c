@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/web/broker/tokens.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 
@@ -9,23 +8,45 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/store/record.h"
+#include "hypervisor/store/store.h"
 #include "hypervisor/web/api/limits.h"
-#include "hypervisor/web/api/members.h"
-#include "hypervisor/web/broker/places.h"
 #include "hypervisor/web/broker/state.h"
 
-#define FOLDER PLACES_PRIVATE "/tokens"
 #define PREFIX "lunvm_" // then the ID, "_" and the secret
 
-enum { LOOKUP_MS = 2000, DAY_MS = 24 * 3600 * 1000 };
+enum { ROLE_BYTES = 32, LOOKUP_MS = 2000, DAY_MS = 24 * 3600 * 1000 };
 
-// --- on the volumes ------------------------------------------------------------------------------
+struct token {
+    struct json_object *stored;
+    char id[ID_LENGTH + 1], name[TOKEN_NAME_BYTES + 1];
+    char user[USER_NAME_BYTES], user_id[ID_LENGTH + 1];
+    char role[ROLE_BYTES];
+    uint64_t created_ms;
+    struct layout_optional expires_ms;
+    char digest[DIGEST_LENGTH + 1];
+};
 
-static int open_folder(const char *volume, bool creates)
+static const struct layout token_layout =
+    LAYOUT(struct token, LAYOUT_MEMBER(struct token, id, LAYOUT_TEXT, .is_required = true),
+           LAYOUT_MEMBER(struct token, name, LAYOUT_TEXT, .is_required = true),
+           LAYOUT_MEMBER(struct token, user, LAYOUT_TEXT, .is_required = true),
+           LAYOUT_MEMBER(struct token, user_id, LAYOUT_TEXT),
+           LAYOUT_MEMBER(struct token, role, LAYOUT_TEXT, .is_required = true),
+           LAYOUT_MEMBER(struct token, created_ms, LAYOUT_NUMBER),
+           LAYOUT_MEMBER(struct token, expires_ms, LAYOUT_OPTIONAL),
+           LAYOUT_MEMBER(struct token, digest, LAYOUT_TEXT, .is_required = true));
+
+static void token_release(struct token *token)
 {
-    return places_open_private(volume, FOLDER, creates);
+    layout_release(&token_layout, token);
 }
+
+#define TOKEN(name) __attribute__((cleanup(token_release))) struct token name = {.created_ms = 0}
+
+// --- in the store --------------------------------------------------------------------------------
 
 // That of a stored user's token differs, so that an earlier release, which would take the user for
 // an account of its host, does not accept the token.
@@ -36,52 +57,56 @@ static void make_digest(const char *secret, bool is_of_stored_user, char digest[
     state_digest(input.bytes, digest);
 }
 
-static void remove_secrets(struct json_object *token)
+static struct json_object *describe(const struct token *token)
 {
-    json_object_object_del(token, "digest");
-    json_object_object_del(token, "user_id");
+    struct json_object *shown = json_object_new_object();
+    json_add_text(shown, "id", token->id);
+    json_add_text(shown, "name", token->name);
+    json_add_text(shown, "user", token->user);
+    json_add_text(shown, "role", token->role);
+    json_add_number(shown, "created_ms", token->created_ms);
+    json_add_text(shown, "expires_ms", NULL);
+    if (token->expires_ms.is_set)
+        json_add_number(shown, "expires_ms", token->expires_ms.value);
+    return shown;
 }
 
-static struct json_object *read_token(int folder, const char *id)
+// `value` may be NULL. One that is damaged is no token.
+static bool parse(struct json_object *value, const char *id, struct token *token)
 {
-    struct json_object *token = state_read_json(folder, id);
-    const char *stored_id = json_string(token, "id");
-    if (token == NULL)
-        return NULL;
-    if (stored_id != NULL && strcmp(stored_id, id) == 0 && json_string(token, "user") != NULL &&
-        json_string(token, "name") != NULL && json_string(token, "role") != NULL)
-        return token;
-    json_object_put(token);
-    errno = EBADMSG;
-    return NULL;
+    TEXT(ignored, 1);
+    return layout_read(&token_layout, value, token, &ignored) && strcmp(token->id, id) == 0;
 }
 
-static bool belongs_to(struct json_object *token, const struct caller *owner)
+static bool belongs_to(const struct token *token, const struct caller *owner)
 {
-    return token != NULL &&
-           (owner == NULL || (strcmp(json_string(token, "user"), owner->user) == 0 &&
-                              strcmp(json_text(token, "user_id"), owner->id) == 0));
+    return owner == NULL ||
+           (strcmp(token->user, owner->user) == 0 && strcmp(token->user_id, owner->id) == 0);
+}
+
+static int status_of(const struct text *why)
+{
+    return why->code == CODE_VOLUME_FULL ? 507 : 503;
 }
 
 int token_list(const struct caller *owner, struct json_object **tokens, struct text *why)
 {
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
-    if (!places_usable_volumes(&volumes, why))
-        return 503;
-    *tokens = json_object_new_array();
-    for (size_t i = 0; i < volumes.count; i++) {
-        CLEANUP_PATHS struct paths ids = {.count = 0};
-        CLEANUP_CLOSE int folder = open_folder(volumes.each[i], false);
-        if (folder >= 0)
-            state_list(folder, ".", ID_LENGTH, &ids);
-        for (size_t j = 0; j < ids.count; j++) {
-            CLEANUP_JSON struct json_object *token = read_token(folder, ids.each[j]);
-            if (!belongs_to(token, owner))
-                continue;
-            remove_secrets(token);
-            json_object_array_add(*tokens, json_object_get(token));
+    CLEANUP_PATHS struct paths ids = {.count = 0};
+    CLEANUP_JSON struct json_object *all = json_object_new_array();
+    if (!record_list(&token_records, &ids, why))
+        return status_of(why);
+    for (size_t i = 0; i < ids.count; i++) {
+        RECORD(record);
+        TOKEN(token);
+        TEXT(problem, STORE_WHY_BYTES);
+        if (!record_find(&record, &token_records, ids.each[i], &problem) && !record.is_damaged) {
+            text_fail(why, problem.code, "%s", problem.bytes);
+            return status_of(why);
         }
+        if (parse(record.value, ids.each[i], &token) && belongs_to(&token, owner))
+            json_object_array_add(all, describe(&token));
     }
+    *tokens = json_object_get(all);
     return 0;
 }
 
@@ -106,42 +131,28 @@ static int check_new(const char *name, const struct caller *owner, uint64_t days
 int token_create(const char *name, const struct caller *owner, enum role role, uint64_t days,
                  struct json_object **token, struct text *why)
 {
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
-    char id[ID_LENGTH + 1], random[SECRET_LENGTH + 1], digest[DIGEST_LENGTH + 1];
+    char random[SECRET_LENGTH + 1];
+    RECORD(record);
+    TOKEN(made);
     TEXT(secret, 128);
     int status = check_new(name, owner, days, why);
     if (status != 0)
         return status;
-    if (!places_usable_volumes(&volumes, why))
-        return 503;
-    state_random(id, ID_LENGTH);
+    state_random(made.id, ID_LENGTH);
     state_random(random, SECRET_LENGTH);
-    text_add(&secret, PREFIX "%s_%s", id, random);
-    make_digest(secret.bytes, owner->id[0] != '\0', digest);
-
-    int64_t now_ms = state_time_ms();
-    CLEANUP_JSON struct json_object *made = json_object_new_object();
-    json_add_text(made, "id", id);
-    json_add_text(made, "name", name);
-    json_add_text(made, "user", owner->user);
-    if (owner->id[0] != '\0')
-        json_add_text(made, "user_id", owner->id);
-    json_add_text(made, "role", role_name(role));
-    json_add_number(made, "created_ms", (uint64_t)now_ms);
-    json_object_object_add(made, "expires_ms",
-                           days > 0 ? json_object_new_int64(now_ms + (int64_t)days * DAY_MS)
-                                    : NULL);
-    json_add_text(made, "digest", digest);
-    CLEANUP_CLOSE int folder = open_folder(volumes.each[0], true);
-    if (folder < 0 || !state_write_json(folder, id, made) || fsync(folder) != 0) {
-        status = errno == ENOSPC ? 507 : 503;
-        text_add(why, "cannot store the token in %s/" FOLDER ": %s", volumes.each[0],
-                 errno == EPERM ? "only root may have write access to it" : strerror(errno));
-        return status;
-    }
-    remove_secrets(made);
-    json_add_text(made, "secret", secret.bytes);
-    *token = json_object_get(made);
+    text_add(&secret, PREFIX "%s_%s", made.id, random);
+    make_digest(secret.bytes, owner->id[0] != '\0', made.digest);
+    text_copy(made.name, sizeof(made.name), name);
+    text_copy(made.user, sizeof(made.user), owner->user);
+    text_copy(made.user_id, sizeof(made.user_id), owner->id);
+    text_copy(made.role, sizeof(made.role), role_name(role));
+    made.created_ms = (uint64_t)state_time_ms();
+    made.expires_ms = (struct layout_optional){days > 0, made.created_ms + days * DAY_MS};
+    if (!record_take(&record, &token_records, made.id, true, why) ||
+        !record_store(&record, &token_layout, &made, why))
+        return status_of(why);
+    *token = describe(&made);
+    json_add_text(*token, "secret", secret.bytes);
     return 0;
 }
 
@@ -153,45 +164,45 @@ static void forget_copy(const char *id)
 }
 
 // A viewer's token can only look, and give itself up.
-static bool may_revoke(const struct caller *caller, const char *id, struct json_object *token)
+static bool may_revoke(const struct caller *caller, const struct token *token)
 {
     if (caller == NULL || caller->token == NULL ||
-        strncmp(caller->token + strlen(PREFIX), id, ID_LENGTH) == 0)
+        strncmp(caller->token + strlen(PREFIX), token->id, ID_LENGTH) == 0)
         return true;
-    return caller->best_role > ROLE_VIEWER &&
-           role_parse(json_string(token, "role")) <= caller->best_role;
+    return caller->best_role > ROLE_VIEWER && role_parse(token->role) <= caller->best_role;
+}
+
+// A full volume may have no space for the lock, which release 0.3.0 has not made.
+static bool take(struct record *record, const char *id, struct text *why)
+{
+    TEXT(ignored, 1);
+    return record_take_any(record, &token_records, id, &ignored) ||
+           record_find(record, &token_records, id, why);
 }
 
 int token_revoke(const char *id, const struct caller *caller, struct json_object **token,
                  struct text *why)
 {
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
     const struct caller *owner =
         caller != NULL && caller->role != ROLE_ADMINISTRATOR ? caller : NULL;
-    bool has_all = places_usable_volumes(&volumes, why);
-    for (size_t i = 0; i < volumes.count && state_is_digits(id, ID_LENGTH); i++) {
-        CLEANUP_CLOSE int folder = open_folder(volumes.each[i], false);
-        CLEANUP_JSON struct json_object *found = folder >= 0 ? read_token(folder, id) : NULL;
-        if (!belongs_to(found, owner))
-            continue;
-        if (!may_revoke(caller, id, found)) {
-            text_add(why,
-                     "a token with the role %s cannot revoke that token; log in with a password",
-                     role_name(caller->best_role));
-            return 403;
-        }
-        if (unlinkat(folder, id, 0) != 0 || fsync(folder) != 0) {
-            text_add(why, "cannot revoke the token: %s", strerror(errno));
-            return 503;
-        }
-        forget_copy(id);
-        remove_secrets(found);
-        *token = json_object_get(found);
-        return 0;
-    }
-    if (has_all)
+    RECORD(record);
+    TOKEN(found);
+    if (state_is_digits(id, ID_LENGTH) && !take(&record, id, why))
+        return status_of(why);
+    if (!parse(record.value, id, &found) || !belongs_to(&found, owner)) {
         text_add(why, "there is no token with the ID '%.40s'", id);
-    return has_all ? 404 : 503;
+        return 404;
+    }
+    if (!may_revoke(caller, &found)) {
+        text_add(why, "a token with the role %s cannot revoke that token; log in with a password",
+                 role_name(caller->best_role));
+        return 403;
+    }
+    if (!record_remove(&record, why))
+        return status_of(why);
+    forget_copy(id);
+    *token = describe(&found);
+    return 0;
 }
 
 size_t token_revoke_all(const char *user, const char *user_id)
@@ -211,20 +222,14 @@ size_t token_revoke_all(const char *user, const char *user_id)
 
 // --- checking one --------------------------------------------------------------------------------
 
-// The token; an empty object if no volume has it; NULL if that cannot be told.
+// The token; an empty object if the store has none; NULL if that cannot be told.
 static struct json_object *look_up(const void *id)
 {
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    RECORD(record);
     TEXT(ignored, 1);
-    bool is_certain = places_usable_volumes(&volumes, &ignored);
-    for (size_t i = 0; i < volumes.count; i++) {
-        CLEANUP_CLOSE int folder = open_folder(volumes.each[i], false);
-        struct json_object *token = folder >= 0 ? read_token(folder, id) : NULL;
-        if (token != NULL)
-            return token;
-        is_certain = is_certain && errno != EIO && errno != ENOTCONN;
-    }
-    return is_certain ? json_object_new_object() : NULL;
+    if (!record_find(&record, &token_records, id, &ignored) && !record.is_damaged)
+        return NULL;
+    return record.value != NULL ? json_object_get(record.value) : json_object_new_object();
 }
 
 bool token_find(struct caller *caller)
@@ -236,22 +241,23 @@ bool token_find(struct caller *caller)
     if (!state_is_digits(id, ID_LENGTH))
         return false;
     CLEANUP_CLOSE int copies = open(STATE_TOKENS, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    CLEANUP_JSON struct json_object *copy = read_token(copies, id);
+    CLEANUP_JSON struct json_object *copy = state_read_json(copies, id);
     // In a child, because a LUN can hang for seconds before the daemon reports it.
     CLEANUP_JSON struct json_object *stored = background_run(look_up, id, LOOKUP_MS);
-    struct json_object *token = stored != NULL ? stored : copy;
-    if (stored != NULL && json_string(stored, "id") == NULL)
-        forget_copy(id);
-    make_digest(caller->token, json_string(token, "user_id") != NULL, digest);
-    int64_t expires_ms = member_number(token, "expires_ms");
+    TOKEN(token);
     caller->is_degraded = stored == NULL;
-    if (!state_secrets_equal(json_string(token, "digest"), digest) ||
-        (expires_ms != 0 && expires_ms <= state_time_ms()))
+    if (!parse(stored != NULL ? stored : copy, id, &token)) {
+        forget_copy(id);
+        return false;
+    }
+    make_digest(caller->token, token.user_id[0] != '\0', digest);
+    if (!state_secrets_equal(token.digest, digest) ||
+        (token.expires_ms.value != 0 && token.expires_ms.value <= (uint64_t)state_time_ms()))
         return false;
     if (copy == NULL)
-        state_write_json(copies, id, token);
-    text_copy(caller->user, sizeof(caller->user), json_string(token, "user"));
-    text_copy(caller->id, sizeof(caller->id), json_text(token, "user_id"));
-    caller->role = caller->is_degraded ? ROLE_VIEWER : role_parse(json_string(token, "role"));
+        state_write_json(copies, id, stored);
+    text_copy(caller->user, sizeof(caller->user), token.user);
+    text_copy(caller->id, sizeof(caller->id), token.user_id);
+    caller->role = caller->is_degraded ? ROLE_VIEWER : role_parse(token.role);
     return true;
 }

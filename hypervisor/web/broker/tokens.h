@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// API tokens. Each is a file VOLUME/.lunvm/tokens/ID with the digest of its secret, so every node
+// API tokens. Each is a record of the store with the digest of its secret, so every node
 // accepts it, and sees its revocation at once. A node also keeps a copy of the tokens that it has
 // accepted, and falls back on it while it cannot read a volume: monitoring matters most then.
 #pragma once

@@ -65,9 +65,10 @@ static void start_copying_users(struct child *child)
         .death_signal = SIGKILL, .closes_files = true, .has_session = true};
     if (child_fork(child, &options) != 0 || child->pid != 0)
         return;
-    for (bool is_stale;; sleep(USERS_COPY_S)) {
-        json_object_put(people_store_read(&is_stale));
-        if (!is_stale)
+    for (;; sleep(USERS_COPY_S)) {
+        PEOPLE(people);
+        people_store_read(&people);
+        if (people.source == PEOPLE_CURRENT)
             people_store_reserve();
     }
 }

@@ -118,11 +118,11 @@ static void confirm_totp(struct request *request)
 }
 
 // A session that was left open must not suffice to take the account over.
-static void change_credentials(struct request *request, struct json_object *users)
+static void change_credentials(struct request *request, const struct people *people)
 {
     char user[USER_NAME_BYTES];
     text_copy(user, sizeof(user), request->caller.user);
-    if (!login_check(request, user, users, 403))
+    if (!login_check(request, user, people, 403))
         return;
     if (is_route(request, "beginTotp"))
         begin_totp(request);
@@ -138,9 +138,9 @@ static void change_credentials(struct request *request, struct json_object *user
 void handle_account(struct request *request)
 {
     char name[USER_NAME_BYTES];
-    bool is_stale;
-    CLEANUP_JSON struct json_object *users = people_store_read(&is_stale);
-    struct json_object *entry = people_find(users, request->caller.user, name);
+    PEOPLE(people);
+    people_store_read(&people);
+    const struct user *entry = people_find(&people, request->caller.user, name);
     if (is_route(request, "getAccount"))
         request_reply_json(request, 200, people_describe(name, entry), NULL);
     else if (request->caller.session == NULL)
@@ -148,5 +148,5 @@ void handle_account(struct request *request)
     else if (is_route(request, "confirmTotp"))
         confirm_totp(request);
     else
-        change_credentials(request, users);
+        change_credentials(request, &people);
 }

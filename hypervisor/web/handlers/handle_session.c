@@ -6,7 +6,7 @@
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/broker/access.h"
 #include "hypervisor/web/broker/caller.h"
-#include "hypervisor/web/broker/people_store.h"
+#include "hypervisor/web/broker/people.h"
 #include "hypervisor/web/broker/sessions.h"
 #include "hypervisor/web/handlers/handlers.h"
 #include "hypervisor/web/handlers/login.h"
@@ -39,18 +39,35 @@ static void begin_session(struct request *request)
     request_reply_json(request, 200, describe(&request->caller), head);
 }
 
+// The cause would tell a stranger about the volumes.
+static void refuse_unchecked(struct request *request)
+{
+    request_refuse(request, 503,
+                   "this node cannot read the cluster's users; log in on another, or run `lunvm "
+                   "settings show` and `lunvm-web user list` here");
+}
+
 void handle_login(struct request *request)
 {
     struct caller *caller = &request->caller;
-    bool is_stale;
-    CLEANUP_JSON struct json_object *users = people_store_read(&is_stale);
-    if (!login_check(request, fields_value(request->values, "user"), users, 401))
+    char name[USER_NAME_BYTES];
+    PEOPLE(people);
+    people_store_read(&people);
+    if (people.source == PEOPLE_UNKNOWN) {
+        refuse_unchecked(request);
         return;
-    if (caller_find_roles(caller, users, is_stale, ROLE_ADMINISTRATOR)) {
+    }
+    if (!login_check(request, fields_value(request->values, "user"), &people, 401))
+        return;
+    if (!caller_may_log_in(caller, &people)) {
+        refuse_unchecked(request);
+        return;
+    }
+    if (caller_find_roles(caller, &people, ROLE_ADMINISTRATOR)) {
         begin_session(request);
         return;
     }
-    bool is_disabled = json_flag(json_object_object_get(users, caller->user), "disabled");
+    bool is_disabled = people_find(&people, caller->user, name)->disabled;
     request_record(request, EVENT_WARNING, "web.login", NULL,
                    "A login was refused because the account %s",
                    is_disabled ? "is disabled" : "has no role");

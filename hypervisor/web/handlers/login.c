@@ -75,8 +75,8 @@ static bool admit(struct request *request, const char *address, const char *user
 // --- credentials ---------------------------------------------------------------------------------
 
 // PAM may change the name, and the entry then is that of the new one.
-static bool check_password(struct caller *caller, const char *password, struct json_object *users,
-                           struct json_object **entry)
+static bool check_password(struct caller *caller, const char *password, const struct people *people,
+                           const struct user **entry)
 {
     char known[USER_NAME_BYTES];
     TEXT(path, PATH_MAX);
@@ -89,13 +89,13 @@ static bool check_password(struct caller *caller, const char *password, struct j
     if (!account_authenticate(caller->user, password, caller->address))
         return false;
     text_copy(known, sizeof(known), caller->user);
-    *entry = people_find(users, known, caller->user);
+    *entry = people_find(people, known, caller->user);
     return !people_is_stored(*entry);
 }
 
 // Codes have a limit for the user at all addresses together. Only a caller who knows the password
 // gets this far, so no stranger can use it to lock the user out.
-static bool check_code(struct request *request, struct json_object *entry, int status)
+static bool check_code(struct request *request, const struct user *entry, int status)
 {
     const char *code = fields_value(request->values, "code"), *user = request->caller.user;
     TEXT(everywhere, USER_NAME_BYTES + 8);
@@ -107,8 +107,8 @@ static bool check_code(struct request *request, struct json_object *entry, int s
     }
     if (!admit(request, everywhere.bytes, user))
         return false;
-    int64_t step = totp_find_step(json_text(entry, "totp"), code);
-    if (step >= 0 && totp_use_step(user, entry, step)) {
+    int64_t step = totp_find_step(entry->totp, code);
+    if (step >= 0 && totp_use_step(entry, step)) {
         count_attempt(everywhere.bytes, user, true);
         return true;
     }
@@ -119,26 +119,27 @@ static bool check_code(struct request *request, struct json_object *entry, int s
     return request_refuse_why(request, status, &why);
 }
 
-bool login_check(struct request *request, const char *typed, struct json_object *users, int status)
+bool login_check(struct request *request, const char *typed, const struct people *people,
+                 int status)
 {
     struct caller *caller = &request->caller;
     char name[USER_NAME_BYTES];
-    struct json_object *entry = people_find(users, typed, name);
+    const struct user *entry = people_find(people, typed, name);
     if (!admit(request, caller->address, name))
         return false;
     text_copy(caller->user, sizeof(caller->user), name);
-    if (!check_password(caller, fields_value(request->values, "password"), users, &entry)) {
+    if (!check_password(caller, fields_value(request->values, "password"), people, &entry)) {
         // An unknown name may be a password in the wrong field.
-        if (entry == NULL && !account_exists(caller->user))
+        if (entry->name[0] == '\0' && !account_exists(caller->user))
             caller->user[0] = '\0';
         request_record(request, EVENT_WARNING, "web.login", NULL, "A login failed");
         return request_refuse(request, status,
                               status == 401 ? "wrong user name or password" : "wrong password");
     }
-    if (json_string(entry, "totp") != NULL && !check_code(request, entry, status))
+    if (entry->totp[0] != '\0' && !check_code(request, entry, status))
         return false;
     count_attempt(caller->address, name, true);
-    text_copy(caller->id, sizeof(caller->id), json_text(entry, "id"));
-    text_copy(caller->stamp, sizeof(caller->stamp), json_text(entry, "stamp"));
+    text_copy(caller->id, sizeof(caller->id), entry->id);
+    text_copy(caller->stamp, sizeof(caller->stamp), entry->stamp);
     return true;
 }

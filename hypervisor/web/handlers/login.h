@@ -7,6 +7,9 @@
 
 #include "hypervisor/web/broker/request.h"
 
+struct people;
+
 // Checks the request's "password", and its "code" if the user has a second factor. Sets the
 // caller's user, ID and stamp. On false it has refused the request; wrong credentials get `status`.
-bool login_check(struct request *request, const char *typed, struct json_object *users, int status);
+bool login_check(struct request *request, const char *typed, const struct people *people,
+                 int status);

@@ -91,12 +91,12 @@ static struct json_object *use_in_cluster(const void *context)
     struct json_object *is_new = NULL;
     TEXT(ignored, 1);
     if (people_store_open(&store, &ignored) == 0) {
-        struct json_object *entry = json_object_object_get(store.users, use->user);
-        bool is_later = entry != NULL && use->step > member_number(entry, "totp_step");
+        struct user *entry = people_get(&store.people, use->user);
+        bool is_later = entry != NULL && (uint64_t)use->step > entry->totp_step;
         is_new = json_object_new_object();
         json_add_flag(is_new, "new", is_later);
         if (is_later) {
-            json_add_signed(entry, "totp_step", use->step);
+            entry->totp_step = (uint64_t)use->step;
             people_store_commit(&store, &ignored); // a full volume must not prevent the login
         }
     }
@@ -118,11 +118,11 @@ static bool use_here(const char *key, int64_t step)
     return state_write_json(AT_FDCWD, USED_STEPS, steps);
 }
 
-bool totp_use_step(const char *user, struct json_object *entry, int64_t step)
+bool totp_use_step(const struct user *user, int64_t step)
 {
-    if (step <= member_number(entry, "totp_step") || !use_here(json_text(entry, "totp"), step))
+    if ((uint64_t)step <= user->totp_step || !use_here(user->totp, step))
         return false;
     CLEANUP_JSON struct json_object *answer =
-        background_run(use_in_cluster, &(struct use){user, step}, RECORD_MS);
+        background_run(use_in_cluster, &(struct use){user->name, step}, RECORD_MS);
     return answer == NULL || json_flag(answer, "new");
 }

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 struct json_object;
+struct user;
 
 // The schema TotpKey with a new key; the caller's. NULL if a library fails.
 struct json_object *totp_make_key(const char *user);
@@ -14,5 +15,5 @@ struct json_object *totp_make_key(const char *user);
 // Spaces in the code are ignored.
 int64_t totp_find_step(const char *key, const char *code);
 // Records that the user has used a step. False if that or a later one was used before. A node that
-// cannot write to the volume knows only its own logins and those in `entry`.
-bool totp_use_step(const char *user, struct json_object *entry, int64_t step);
+// cannot write to the volume knows only its own logins and those in `user`.
+bool totp_use_step(const struct user *user, int64_t step);

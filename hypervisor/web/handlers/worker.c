@@ -70,8 +70,9 @@ static bool identify(struct request *request, struct json_object *head)
     bool is_known = caller_identify(caller);
     if (caller->is_degraded && access_role_for(caller, route) < route->role)
         return request_refuse(request, 503,
-                              "this node cannot check the %s, because it cannot read a volume",
-                              caller->token != NULL ? "token" : "permissions");
+                              "this node cannot check the %s, because it cannot read a volume%s%s",
+                              caller->token != NULL ? "token" : "permissions",
+                              caller->doubt[0] != '\0' ? ": " : "", caller->doubt);
     if (!is_known)
         return request_refuse(request, 401,
                               caller->token != NULL ? "the token is invalid, expired or revoked"

@@ -148,7 +148,7 @@ function actionsOf(store: Store, { name, stored, disabled, totp }: User): Action
         ? confirmed("Delete", "The user is deleted with their permissions and tokens.", "DELETE", "")
         : confirmed(
               "Forget",
-              "The account loses its permissions, second factor and tokens. Its groups still count.",
+              "The account loses its permissions, second factor and tokens. Its groups still count, unless it is disabled.",
               "DELETE",
               "",
           );

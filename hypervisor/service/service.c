@@ -26,12 +26,14 @@
 #include "hypervisor/manage/records/record_folder.h"
 #include "hypervisor/manage/tolerance/standby_service.h"
 #include "hypervisor/service/job_starter.h"
+#include "hypervisor/store/home.h"
+#include "hypervisor/store/store.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 #define SERVICE_LOCK RECORD_RUN "/service.lock"
 
 enum { AT_ONCE_MAX = 16 * STREAMS_MAX }; // connections, with those of strangers
-enum { LOOK_EVERY_MS = 3000, MONITOR_AGAIN_S = 30, WHY_BYTES = 600 };
+enum { LOOK_EVERY_MS = 3000, MONITOR_AGAIN_S = 30, TEND_S = 30, WHY_BYTES = 600 };
 
 struct worker {
     const char *name;
@@ -41,7 +43,7 @@ struct worker {
     struct vm_log_once failure;
 };
 
-enum { WATCHER, STANDBYS, MONITOR, JOBS, WORKERS };
+enum { WATCHER, STANDBYS, MONITOR, JOBS, SETTINGS, WORKERS };
 
 struct service {
     const struct service_config *config;
@@ -95,6 +97,19 @@ static void run_jobs(const struct service_config *config)
 {
     (void)config;
     job_starter_run();
+}
+
+// The first round waits, so that a host that boots has its volumes before a home is chosen.
+static void run_settings(const struct service_config *config)
+{
+    (void)config;
+    for (struct vm_log_once failure = {0};; sleep(TEND_S)) {
+        TEXT(why, STORE_WHY_BYTES);
+        if (store_tend(&why) || why.code == CODE_NO_VOLUME)
+            failure = (struct vm_log_once){0};
+        else
+            vm_log_once(&failure, "cannot put the cluster's settings in order: %s", why.bytes);
+    }
 }
 
 static void start_worker(struct service *service, struct worker *worker)
@@ -245,7 +260,8 @@ void service_run(const struct service_config *config, struct text *why)
         .workers = {[WATCHER] = {"the watcher of high availability", run_watcher, 1, 1},
                     [STANDBYS] = {"the maker of standbys", run_standbys, 0, 1},
                     [MONITOR] = {"the monitor", run_monitor, 0, MONITOR_AGAIN_S},
-                    [JOBS] = {"the starter of jobs", run_jobs, 0, 1}},
+                    [JOBS] = {"the starter of jobs", run_jobs, 0, 1},
+                    [SETTINGS] = {"the care of the settings", run_settings, TEND_S, TEND_S}},
         .worker_count = config->is_listener_only ? JOBS : WORKERS,
         .listener = -1,
         .listens = -1};

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/tool/tool_protected.h"
+#include "hypervisor/store/locks.h"
 
 #include <string.h>
 
@@ -42,7 +43,7 @@ struct start {
     size_t index;
     const char *host_name; // of --on, or NULL
     bool is_anywhere, may_choose;
-    int lock; // see start_placed
+    struct store_lock lock; // see start_placed
 };
 
 static bool is_admitted(struct start *start, int host, struct text *why)
@@ -136,8 +137,7 @@ static void announce(struct start *start, const char *host)
     run_record_set_protected(start->vm, true);
     run_record_forget_crashes(start->vm);
     bool is_told = protection_tell_running(&protection->cib, protection->resource, host, &why);
-    cleanup_close_descriptor(&start->lock);
-    start->lock = -1;
+    store_lock_release(&start->lock);
     if (!is_told || !protection_await(protection->resource, host, &why))
         warn(start->vm->name, &why);
 }
@@ -204,7 +204,7 @@ static int start_placed(struct start *start, tool_work *launch)
     int host = MODEL_NOWHERE;
     TEXT(why, WHY_BYTES);
     TEXT(ignored, 1);
-    start->lock = shared_lock_placement(&ignored); // not on a full volume
+    store_lock_take(&start->lock, STORE_LOCK_PLACEMENT, &ignored); // not on a full or absent volume
     protection_close(protection);
     if (has_pacemaker && (!protection_open(protection, start->vm, &why) ||
                           !protection_claim(protection, start->vm, &why)))
@@ -255,7 +255,7 @@ static int start_somewhere(struct vm *vm, const struct tool_options *options, to
         return TOOL_EXIT_OK;
     }
     int status = start_placed(&start, launch);
-    cleanup_close_descriptor(&start.lock);
+    store_lock_release(&start.lock);
     inventory_free(start.inventory);
     protection_close(&start.protection);
     return status;

@@ -2,111 +2,93 @@
 #include "hypervisor/manage/alerts/settings.h"
 
 #include <fcntl.h>
-#include <string.h>
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
-#include "base/host/paths.h"
 #include "base/json.h"
-#include "base/text.h"
-#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/records/record_folder.h"
+#include "hypervisor/store/host_copy.h"
+#include "hypervisor/store/store.h"
 
-#define FILE_NAME   "destinations.json"
-#define COPY_FOLDER "/var/lib/lunvm"
-#define COPY_NAME   "alerts.json"
-
-enum { WHY_BYTES = 600 };
-
-static struct json_object *fail(struct text *why, const char *what)
+static void complete(struct json_object *settings)
 {
-    if (errno == ENOTCONN)
-        text_fail(
-            why, CODE_VOLUME_UNAVAILABLE,
-            "this host has no usable volume for the destinations of alerts; see `lunfs nodes`");
-    else
-        text_fail(why, code_of_errno(errno),
-                  "cannot %s .lunvm/" SETTINGS_FOLDER "/" FILE_NAME ": %s", what,
-                  record_error_text(errno));
-    return NULL;
-}
-
-// `folder` is -1 with errno if it could not be opened.
-static struct json_object *read_from(int folder, struct text *why)
-{
-    struct json_object *settings = folder >= 0 ? record_read(folder, FILE_NAME) : NULL;
-    if (settings == NULL && errno != ENOENT)
-        return fail(why, "read");
-    if (settings == NULL)
-        settings = json_object_new_object();
     if (json_count(settings, "destinations") == 0)
         json_add_array(settings, "destinations");
-    return settings;
+}
+
+static bool find(struct record *record, struct text *why)
+{
+    return record_find(record, &alert_records, alert_records.only_name, why);
 }
 
 struct json_object *settings_read(struct text *why)
 {
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
-    bool are_all_usable = record_volumes(&volumes);
-    const char *volume = record_folder_find(&volumes, SETTINGS_FOLDER);
-    errno = are_all_usable && volumes.count > 0 ? ENOENT : ENOTCONN;
-    CLEANUP_CLOSE int folder =
-        volume != NULL ? record_folder_open(volume, SETTINGS_FOLDER, false) : -1;
-    struct json_object *settings = read_from(folder, why);
-    if (settings != NULL)
-        json_add_text(settings, "volume", volume);
+    RECORD(record);
+    if (!find(&record, why))
+        return NULL;
+    struct json_object *settings =
+        record.value != NULL ? json_object_get(record.value) : json_object_new_object();
+    complete(settings);
+    json_add_text(settings, "volume", record.value != NULL ? record.volume : NULL);
     return settings;
 }
 
-// The sender's lock is made here, because the volume may be full when the sender needs it.
-static int lock(int folder)
+bool settings_check_original(struct text *why)
 {
-    mkdirat(folder, "sender", S_IRWXU);
-    CLEANUP_CLOSE int senders =
-        path_beneath_open(folder, "sender/lock", O_RDWR | O_CREAT, S_IRUSR | S_IWUSR);
-    int file =
-        senders >= 0 ? path_beneath_open(folder, "lock", O_RDWR | O_CREAT, S_IRUSR | S_IWUSR) : -1;
-    if (file < 0 || fcntl(file, F_OFD_SETLKW, &(struct flock){.l_type = F_WRLCK}) == 0)
-        return file;
-    close(file);
-    return -1;
+    RECORD(record);
+    return find(&record, why) && record_check_original(&record, why);
+}
+
+// The sender's lock is made here, because the volume may be full when the sender needs it.
+static bool prepare_sender(const struct record *record, struct text *why)
+{
+    JSON_FOLDER(folder);
+    if (!json_folder_open(&folder, &record->folder, alert_records.work_folder, true, why))
+        return false;
+    CLEANUP_CLOSE int lock =
+        path_beneath_open(folder.descriptor, alert_records.work_lock, O_RDONLY | O_CREAT, 0600);
+    return lock >= 0 || json_folder_fail(&folder, alert_records.work_lock, why);
 }
 
 bool settings_change(settings_changer *change, const void *context, struct text *why)
 {
-    CLEANUP_CLOSE int folder = record_folder_open_any(SETTINGS_FOLDER, true);
-    CLEANUP_CLOSE int locked = folder >= 0 ? lock(folder) : -1;
-    CLEANUP_JSON struct json_object *settings =
-        locked >= 0 ? read_from(folder, why) : fail(why, "change");
-    if (settings == NULL || !change(json_object_object_get(settings, "destinations"), context, why))
+    RECORD(record);
+    if (!record_take_any(&record, &alert_records, alert_records.only_name, why) ||
+        !prepare_sender(&record, why))
         return false;
-    if (record_write(folder, FILE_NAME, settings))
-        return true;
-    fail(why, "write");
-    return false;
+    if (record.value == NULL)
+        record.value = json_folder_new_value();
+    complete(record.value);
+    size_t count = json_count(record.value, "destinations");
+    // A new destination would get nothing from a copy.
+    return change(json_object_object_get(record.value, "destinations"), context, why) &&
+           (json_count(record.value, "destinations") <= count ||
+            record_check_original(&record, why)) &&
+           record_save(&record, why);
 }
 
 struct json_object *settings_read_copy(void)
 {
-    CLEANUP_CLOSE int folder = open(COPY_FOLDER, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return folder >= 0 ? record_read(folder, COPY_NAME) : NULL;
+    HOST_COPY(copy);
+    host_copy_read(&alert_records, &copy);
+    return host_copy_pack(&copy);
 }
 
 // A volume that is not mounted still has its destinations.
 void settings_renew_copy(void)
 {
-    TEXT(why, WHY_BYTES);
-    CLEANUP_JSON struct json_object *copy = settings_read_copy();
-    CLEANUP_JSON struct json_object *settings = settings_read(&why);
-    if (settings == NULL || json_object_equal(copy, settings) ||
-        (json_string(settings, "volume") == NULL &&
-         (copy == NULL || !record_volume_is_usable(json_text(copy, "volume")))))
+    RECORD(record);
+    HOST_COPY(copy);
+    TEXT(why, STORE_WHY_BYTES);
+    host_copy_read(&alert_records, &copy);
+    if (!find(&record, &why) || (record.value == NULL && !record.is_on_copy &&
+                                 (copy.value == NULL || !record_volume_is_usable(copy.volume))))
         return;
-    if (json_count(settings, "destinations") == 0) {
-        unlink(COPY_FOLDER "/" COPY_NAME);
+    if (record.is_on_copy || json_count(record.value, "destinations") == 0) {
+        host_copy_remove(&alert_records);
         return;
     }
-    mkdir(COPY_FOLDER, S_IRWXU);
-    CLEANUP_CLOSE int folder = open(COPY_FOLDER, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    record_write(folder, COPY_NAME, settings);
+    prepare_sender(&record, &why); // restored destinations come without it
+    host_copy_of(&record, &copy);
+    host_copy_keep(&alert_records, &copy);
 }

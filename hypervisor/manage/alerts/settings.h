@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The destinations of the cluster: {"version": 1, "destinations": [...]} in
-// VOLUME/.lunvm/alerts/destinations.json, on the first volume. Each host also keeps a copy, with
+// one record of the store. Each host also keeps a copy, with
 // the "volume", so that it can still say that it has lost that volume.
 #pragma once
 
@@ -23,7 +23,11 @@ typedef bool settings_changer(struct json_object *destinations, const void *cont
                               struct text *why);
 bool settings_change(settings_changer *change, const void *context, struct text *why);
 
-// Makes this host's copy equal to what is stored, if that can be read.
+// False with a sentence in `why` if the destinations came with a copy of a volume (rule 105).
+bool settings_check_original(struct text *why);
+
+// Makes this host's copy equal to what is stored, if that can be read. On a copy of a volume it has
+// none, and so no alert is sent.
 void settings_renew_copy(void);
 // The caller's; NULL if there is no destination. Touches no volume.
 struct json_object *settings_read_copy(void);

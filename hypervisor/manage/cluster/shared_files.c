@@ -15,10 +15,9 @@
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/vm/vm.h"
 
-#define FOLDER      ".lunvm"
-#define MAINTENANCE FOLDER "/maintenance"
+#define MAINTENANCE ".lunvm/maintenance"
 
-enum { MARK_MODE = 0644, LOCK_MODE = 0600 };
+enum { MARK_MODE = 0644 };
 
 static int by_name(const void *one, const void *other)
 {
@@ -96,39 +95,4 @@ bool maintenance_admits(const struct vm *vm, struct text *why)
               "%s is in maintenance mode; use another host, or run `lunvm maintenance leave %s`",
               host, host);
     return false;
-}
-
-// --- locks ---------------------------------------------------------------------------------------
-
-static int lock(const char *name, int command, struct text *why)
-{
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
-    struct flock whole = {.l_type = F_WRLCK};
-    shared_volumes(&volumes);
-    errno = ENOENT;
-    if (!has_volume(&volumes, why))
-        return -1;
-    int folder = path_named_open_folder(volumes.each[0], FOLDER, true);
-    int file = folder >= 0 ? path_beneath_open(folder, name, O_RDWR | O_CREAT, LOCK_MODE) : -1;
-    int error = file >= 0 && TEMP_FAILURE_RETRY(fcntl(file, command, &whole)) == 0 ? 0 : errno;
-    if (folder >= 0)
-        close(folder);
-    if (error == 0)
-        return file;
-    if (file >= 0)
-        close(file);
-    text_fail(why, code_of_errno(error), "%s/" FOLDER "/%s: %s", volumes.each[0], name,
-              path_beneath_error_text(-error));
-    errno = error;
-    return -1;
-}
-
-int shared_lock_placement(struct text *why)
-{
-    return lock("placement.lock", F_SETLKW, why);
-}
-
-int shared_lock_rebalance(struct text *why)
-{
-    return lock("rebalance.lock", F_SETLK, why);
 }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/plan/site.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -14,12 +13,22 @@
 #include "base/text.h"
 #include "fs/protocol/command_warning.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/store/home.h"
+#include "hypervisor/store/record_volume.h"
+#include "hypervisor/store/store.h"
 #include "hypervisor/vm/files/new_file.h"
 
-#define PLANS     ".lunvm/plans"
-#define PLAN_FILE "plan.json"
-
 enum { LOCK_TRIES = 600, LOCK_REST_US = 100000, LOCK_QUIET_TRIES = 10 };
+
+struct stored_plan {
+    struct json_object *stored;
+    char site[NAME_MAX + 1];
+    struct json_object *plan;
+};
+
+static const struct layout stored_layout =
+    LAYOUT(struct stored_plan, LAYOUT_MEMBER(struct stored_plan, site, LAYOUT_TEXT),
+           LAYOUT_MEMBER(struct stored_plan, plan, LAYOUT_JSON, .is_required = true));
 
 static bool fail(const char *path, struct text *why)
 {
@@ -41,124 +50,56 @@ void site_deinit(struct site *site)
 
 // --- finding plans -------------------------------------------------------------------------------
 
-static bool is_on_volume(const char *volume, const char *name)
+bool site_list(struct paths *names, struct text *why)
 {
-    TEXT(path, PATH_MAX);
-    text_add(&path, "%s/" PLANS "/%s/" PLAN_FILE, volume, name);
-    return access(path.bytes, F_OK) == 0;
+    return record_list(&plan_records, names, why);
 }
 
-void site_list(struct paths *names)
+static bool find(struct site *site, struct record *record, struct text *why)
 {
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
-    mount_type_list_volumes(&volumes);
-    for (size_t i = 0; i < volumes.count; i++) {
-        struct dirent **entries = NULL;
-        TEXT(folder, PATH_MAX);
-        text_add(&folder, "%s/" PLANS, volumes.each[i]);
-        int count = scandir(folder.bytes, &entries, NULL, alphasort);
-        for (int k = 0; k < count; k++) {
-            if (is_on_volume(volumes.each[i], entries[k]->d_name))
-                paths_add(names, entries[k]->d_name);
-            free(entries[k]);
-        }
-        free(entries);
-    }
-}
-
-static enum plan_side side_of(struct json_object *stored)
-{
-    bool is_recovery = strcmp(json_text(stored, "site"), plan_side_names[PLAN_RECOVERY]) == 0;
-    return is_recovery ? PLAN_RECOVERY : PLAN_PROTECTED;
-}
-
-static void set_folder(struct site *site, const char *volume)
-{
-    struct text folder;
-    text_init(&folder, site->folder, sizeof(site->folder));
-    text_add(&folder, "%s/" PLANS "/%s", volume, site->name);
-}
-
-// A copy of a volume has the original's plans, which name the original.
-static bool is_of_other_volume(const struct site *site, const struct paths *volumes, size_t index)
-{
-    TEXT(path, PATH_MAX);
-    TEXT(ignored, 1);
-    text_add(&path, "%s/" PLANS "/%s/" PLAN_FILE, volumes->each[index], site->name);
-    CLEANUP_JSON struct json_object *stored =
-        volumes->count > 1 ? json_object_from_file(path.bytes) : NULL;
-    struct plan *plan = stored != NULL ? plan_parse(json_text(stored, "plan"), &ignored) : NULL;
-    CLEANUP_PATHS struct paths named = {.count = 0};
-    if (plan != NULL)
-        mount_type_find_volume(plan->sites[side_of(stored)].volume, &named);
-    plan_free(plan);
-    return named.count > 0 && strcmp(named.each[0], volumes->each[index]) != 0;
-}
-
-static bool find(struct site *site, struct text *why)
-{
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
-    if (!plan_check_name(site->name, why))
+    if (!plan_check_name(site->name, why) || !record_find(record, &plan_records, site->name, why))
         return false;
-    mount_type_list_volumes(&volumes);
-    for (size_t i = 0; i < volumes.count; i++) {
-        if (is_on_volume(volumes.each[i], site->name) && !is_of_other_volume(site, &volumes, i)) {
-            set_folder(site, volumes.each[i]);
-            return true;
-        }
-    }
-    text_fail(why, CODE_NO_PLAN,
-              "%s: no such plan on a mounted volume; `lunvm plan list` shows the plans",
-              site->name);
-    return false;
+    if (record->value == NULL)
+        text_fail(why, CODE_NO_PLAN,
+                  "%s: no such plan on a mounted volume; `lunvm plan list` shows the plans",
+                  site->name);
+    text_copy(site->folder, sizeof(site->folder), record->folder.path);
+    return record->value != NULL;
 }
 
 bool site_exists(const char *name)
 {
     struct site site = {.name = name};
-    TEXT(ignored, 1);
-    return find(&site, &ignored);
+    RECORD(record);
+    TEXT(why, 1);
+    return find(&site, &record, &why) || (why.code != CODE_NO_PLAN && plan_check_name(name, &why));
 }
 
 // --- loading and storing -------------------------------------------------------------------------
 
-// A plan makes root run ssh, so one that a user could have written is not used.
-static int open_file(const struct site *site, const char *name, int flags, struct text *why)
+static bool read_plan(struct site *site, const struct record *record, struct text *why)
 {
-    struct stat status;
-    CLEANUP_CLOSE int folder = path_named_open(site->folder, O_RDONLY | O_DIRECTORY, 0);
-    if (folder >= 0 && fstat(folder, &status) == 0 && !path_is_root_only(&status)) {
-        text_fail(why, CODE_PLAN, "%s: users other than root can change this directory",
-                  site->folder);
-        return -1;
-    }
-    int file = folder >= 0 ? path_beneath_open(folder, name, flags, 0600) : -1;
-    if (file < 0)
-        fail(site->folder, why);
-    return file;
-}
-
-static bool read_plan(struct site *site, struct text *why)
-{
+    struct stored_plan stored = {.plan = NULL};
     TEXT(problem, PLAN_WHY_BYTES);
-    CLEANUP_CLOSE int file = open_file(site, PLAN_FILE, O_RDONLY, why);
-    if (file < 0)
-        return false;
-    CLEANUP_JSON struct json_object *stored = json_object_from_fd(file);
-    site->side = side_of(stored);
-    site->plan = plan_parse(json_text(stored, "plan"), &problem);
+    if (layout_read(&stored_layout, record->value, &stored, &problem))
+        site->plan = plan_parse(json_object_get_string(stored.plan), &problem);
+    site->side =
+        strcmp(stored.site, plan_side_names[PLAN_RECOVERY]) == 0 ? PLAN_RECOVERY : PLAN_PROTECTED;
+    layout_release(&stored_layout, &stored);
     if (site->plan == NULL)
         text_fail(why, CODE_PLAN_INVALID,
-                  "%s/" PLAN_FILE " is damaged (%s); remove it and define the plan again",
-                  site->folder, problem.bytes);
+                  "%s/%s is damaged (%s); remove it and define the plan again", site->folder,
+                  plan_records.inner_file, problem.bytes);
     return site->plan != NULL;
 }
 
-static bool lock(struct site *site, struct text *why)
+static bool lock(struct site *site, const struct record *record, struct text *why)
 {
     struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    site->lock = open_file(site, "lock", O_RDWR | O_CREAT, why);
-    for (int i = 0; site->lock >= 0; i++) {
+    site->lock = path_beneath_open(record->folder.descriptor, "lock", O_RDWR | O_CREAT, 0600);
+    if (site->lock < 0)
+        return fail(site->folder, why);
+    for (int i = 0;; i++) {
         if (fcntl(site->lock, F_OFD_SETLK, &whole) == 0)
             return true;
         if (errno != EAGAIN && errno != EINTR)
@@ -166,24 +107,38 @@ static bool lock(struct site *site, struct text *why)
         if (i == LOCK_TRIES) {
             text_fail(why, CODE_BUSY, "another command is still working on the plan %s",
                       site->name);
-            break;
+            return false;
         }
         if (i == LOCK_QUIET_TRIES)
             site_say(site, "waiting for another command that works on the plan %s", site->name);
         usleep(LOCK_REST_US);
     }
-    return false;
 }
 
 bool site_load(struct site *site, struct text *why)
 {
-    return find(site, why) && read_plan(site, why);
+    RECORD(record);
+    return find(site, &record, why) && read_plan(site, &record, why);
+}
+
+// The plan's volume may be mounted elsewhere, and another in its place.
+static bool check_own_volume(const struct site *site, const struct record *record, struct text *why)
+{
+    const char *named = site->plan->sites[site->side].volume;
+    CLEANUP_FREE char *real = realpath(named, NULL);
+    if (real != NULL && strcmp(real, record->volume) == 0)
+        return true;
+    text_fail(why, CODE_NO_VOLUME, "the plan %s is for %s, but its volume is mounted at %s",
+              site->name, named, record->volume);
+    return false;
 }
 
 bool site_take(struct site *site, struct text *why)
 {
-    return find(site, why) && lock(site, why) && read_plan(site, why) &&
-           site_check_volume(site->plan, site->side, why);
+    RECORD(record);
+    return find(site, &record, why) && record_check_original(&record, why) &&
+           lock(site, &record, why) && find(site, &record, why) && read_plan(site, &record, why) &&
+           site_check_volume(site->plan, site->side, why) && check_own_volume(site, &record, why);
 }
 
 bool site_check_volume(const struct plan *plan, enum plan_side side, struct text *why)
@@ -202,29 +157,40 @@ bool site_check_volume(const struct plan *plan, enum plan_side side, struct text
     return false;
 }
 
-static bool make_folder(struct site *site, struct text *why)
+// A plan on a copy of a volume would never be found.
+static bool open_on_volume(struct site *site, struct record *record, struct text *why)
 {
-    const char *volume = site->plan->sites[site->side].volume;
-    CLEANUP_CLOSE int plans = path_named_open_folder(volume, PLANS, true);
-    set_folder(site, volume);
-    return (plans >= 0 && (mkdirat(plans, site->name, 0700) == 0 || errno == EEXIST)) ||
-           fail(site->folder, why);
+    STORE(store);
+    TEXT(ignored, 1);
+    store_tend(&ignored); // by its sign, a later copy of the volume is known
+    store_open(&store, &ignored);
+    const struct store_volume *volume =
+        store_need_volume(&store, site->plan->sites[site->side].volume, why);
+    if (volume != NULL && volume->is_copy)
+        store_explain_copy(volume->mount, why);
+    if (volume == NULL || volume->is_copy ||
+        !record_open_on(record, volume->mount, &plan_records, site->name, true, why))
+        return false;
+    text_copy(site->folder, sizeof(site->folder), record->folder.path);
+    return true;
 }
 
 bool site_store(struct site *site, struct plan *plan, enum plan_side side, struct text *why)
 {
-    CLEANUP_JSON struct json_object *stored = json_object_new_object();
-    TEXT(path, PATH_MAX);
+    RECORD(record);
     plan_free(site->plan);
     site->plan = plan;
     site->side = side;
     if (!plan_check_name(site->name, why) || !site_check_volume(plan, side, why) ||
-        (site->lock < 0 && (!make_folder(site, why) || !lock(site, why))))
+        !open_on_volume(site, &record, why) || (site->lock < 0 && !lock(site, &record, why)) ||
+        !record_reload(&record, why))
         return false;
-    json_add_text(stored, "site", plan_side_names[side]);
-    json_object_object_add(stored, "plan", json_object_get(plan->json));
-    text_add(&path, "%s/" PLAN_FILE, site->folder);
-    return site_write_json(path.bytes, stored, why);
+    struct stored_plan stored = {.stored = json_object_get(record.value),
+                                 .plan = json_object_get(plan->json)};
+    text_copy(stored.site, sizeof(stored.site), plan_side_names[side]);
+    bool is_stored = record_store(&record, &stored_layout, &stored, why);
+    layout_release(&stored_layout, &stored);
+    return is_stored;
 }
 
 bool site_remove(struct site *site, struct text *why)

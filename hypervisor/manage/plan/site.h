@@ -35,10 +35,11 @@ void site_deinit(struct site *site);
 #define CLEANUP_SITE __attribute__((cleanup(site_deinit)))
 
 // Adds the names of the plans on the mounted volumes.
-void site_list(struct paths *names);
+bool site_list(struct paths *names, struct text *why);
+// Also true if that cannot be told.
 bool site_exists(const char *name);
 bool site_load(struct site *site, struct text *why);
-// Waits up to a minute for another command, and loads the plan.
+// Waits up to a minute for another command, and loads the plan. Refused on a copy of a volume.
 bool site_take(struct site *site, struct text *why);
 // Stores `plan`, which it takes over in any case, and locks it. An existing plan has been taken.
 bool site_store(struct site *site, struct plan *plan, enum plan_side side, struct text *why);

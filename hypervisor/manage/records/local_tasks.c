@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/records/record_folder.h"
+#include "hypervisor/store/record.h"
 
 #define OUTDATED                                                                                   \
     RECORD_RUN "/tasks-outdated" // while the archive is; locked by the next to renew it
@@ -129,24 +130,21 @@ static bool store(void)
 {
     char host[HOST_NAME_MAX + 1];
     node_name_own(host);
-    CLEANUP_CLOSE int all = record_folder_open_any(TASK_ARCHIVE_FOLDER, true);
-    if (all >= 0)
-        mkdirat(all, host, S_IRWXU);
-    CLEANUP_CLOSE int folder =
-        all >= 0 ? openat(all, host, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
-    CLEANUP_JSON struct json_object *old =
-        folder >= 0 ? record_read(folder, TASK_ARCHIVE_FILE) : NULL;
-    if (folder < 0 || (old == NULL && errno != ENOENT && errno != EBADMSG))
+    RECORD(record);
+    TEXT(why, 1);
+    // A damaged archive is replaced.
+    if (!record_take_any(&record, &task_records, host, &why) && !record.is_damaged)
         return false;
     CLEANUP_JSON struct json_object *present = local_tasks_list();
-    CLEANUP_JSON struct json_object *archive = json_object_new_object();
-    struct json_object *tasks = tasks_merge(json_object_object_get(old, "tasks"), present);
+    struct json_object *tasks = tasks_merge(json_object_object_get(record.value, "tasks"), present);
     for (size_t i = json_length(tasks); i-- > TASK_ARCHIVE_TASKS_MAX;) {
         if (!is_running(json_at(tasks, i)))
             json_object_array_del_idx(tasks, i, 1);
     }
-    json_object_object_add(archive, "tasks", tasks);
-    return record_write(folder, TASK_ARCHIVE_FILE, archive);
+    if (record.value == NULL)
+        record.value = json_folder_new_value();
+    json_object_object_add(record.value, "tasks", tasks);
+    return record_save(&record, &why);
 }
 
 static int open_mark(const char *path)

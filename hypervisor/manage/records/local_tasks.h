@@ -1,16 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // The tasks of this host's lunvm-web, which hypervisor/web/broker/tasks.h describes, and their
-// archive on a volume: {"version": 1, "tasks": [...]} in .lunvm/tasks/HOST/tasks.json, newest
-// first. Only that host writes there.
+// archive in the store: a record {"tasks": [...]} with the host's name, newest first.
 #pragma once
 
 #include <stdbool.h>
 
 struct json_object;
 
-#define LOCAL_TASKS_FOLDER  "/run/lunvm-web/tasks"
-#define TASK_ARCHIVE_FOLDER "tasks"
-#define TASK_ARCHIVE_FILE   "tasks.json"
+#define LOCAL_TASKS_FOLDER "/run/lunvm-web/tasks"
 
 enum { TASK_ARCHIVE_TASKS_MAX = 300 };
 

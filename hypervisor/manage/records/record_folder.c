@@ -40,7 +40,7 @@ bool record_volumes(struct paths *volumes)
     return volumes->count == mounted.count;
 }
 
-const char *record_folder_find(const struct paths *volumes, const char *below)
+static const char *record_folder_find(const struct paths *volumes, const char *below)
 {
     for (size_t i = 0; i < volumes->count; i++) {
         CLEANUP_CLOSE int folder = record_folder_open(volumes->each[i], below, false);

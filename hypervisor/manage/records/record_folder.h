@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The folders of a volume in which hosts keep records for each other: graphs, tasks, alerts, places
-// and backup jobs. Only root can read or change them.
+// Which volumes a host can use, the folder of the hosts' graphs, and the records that a host keeps
+// for itself. The cluster's records are in hypervisor/store.
 #pragma once
 
 #include <stdbool.h>
@@ -18,9 +18,8 @@ bool record_volume_is_usable(const char *volume);
 // Adds the mount points of the usable volumes, sorted. False if another one is mounted too.
 bool record_volumes(struct paths *volumes);
 
-// For a record of the whole cluster: the first of `volumes` that has the folder, or NULL.
-const char *record_folder_find(const struct paths *volumes, const char *below);
-// Opens the folder on that usable volume, or creates it on the first. Negative with errno.
+// Opens the folder on the first usable volume that has it, or creates it on the first. Negative
+// with errno.
 int record_folder_open_any(const char *below, bool creates);
 
 // A record in RECORD_RUN. One that is older than `age_ms_max` is NULL.

@@ -12,6 +12,7 @@
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/agent.h"
 #include "hypervisor/manage/placement/admission.h"
+#include "hypervisor/store/locks.h"
 #include "hypervisor/tool/ha/ha_commands.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/program.h"
@@ -216,9 +217,9 @@ static int run_enable(const struct cli_call *call)
     if (status != CLI_CONTINUE)
         return status;
     shared_volumes(&volumes);
-    CLEANUP_CLOSE int lock = shared_lock_placement(&why);
-    if (lock < 0 || !cib_read(cib, &why) || !check_mount_points(&volumes, &why) ||
-        !ha_check_fencing(&why) || !check_agents(&why))
+    STORE_LOCK(lock);
+    if (!store_lock_take(&lock, STORE_LOCK_PLACEMENT, &why) || !cib_read(cib, &why) ||
+        !check_mount_points(&volumes, &why) || !ha_check_fencing(&why) || !check_agents(&why))
         return tool_fail_why(CODE_HA, &why);
     inventory = inventory_read(cib, &(struct inventory_wish){.directory = NULL}, &why);
     if (inventory == NULL || !check_hosts(inventory, cib, &why))

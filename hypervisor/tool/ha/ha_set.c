@@ -12,6 +12,7 @@
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/manage/placement/layout.h"
 #include "hypervisor/manage/placement/rules.h"
+#include "hypervisor/store/locks.h"
 #include "hypervisor/tool/ha/ha_commands.h"
 #include "hypervisor/tool/ha/ha_settings.h"
 #include "hypervisor/vm/catalog/vm_names.h"
@@ -313,8 +314,8 @@ static int set(struct vm *vm, const struct tool_options *options)
     struct cib *cib = &change.protection.cib;
     TEXT(why, HA_WHY_BYTES);
     TEXT(ignored, 1);
-    CLEANUP_CLOSE int lock = shared_lock_placement(&ignored); // not on a full volume
-    (void)lock;
+    STORE_LOCK(lock);
+    store_lock_take(&lock, STORE_LOCK_PLACEMENT, &ignored); // not on a full or absent volume
     int status;
     if ((cli_has(change.call, "never") || vm_check_no_template(vm, &why)) &&
         protection_open(&change.protection, vm, &why) &&

@@ -19,6 +19,7 @@
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/manage/placement/layout.h"
+#include "hypervisor/store/locks.h"
 #include "hypervisor/tool/ha/ha_commands.h"
 
 enum {
@@ -249,9 +250,9 @@ static int run_rebalance(const struct cli_call *call)
         return status;
     if (!parse(call, &plan, &why))
         return tool_refuse("%s", why.bytes);
-    CLEANUP_CLOSE int lock = cli_has(call, "apply") ? shared_lock_rebalance(&why) : -1;
-    (void)lock;
-    if (why.length > 0 && errno != EAGAIN)
+    STORE_LOCK(lock);
+    if (cli_has(call, "apply") && !store_lock_take(&lock, STORE_LOCK_REBALANCE, &why) &&
+        why.code != CODE_BUSY)
         return tool_fail_why(CODE_HA, &why);
     if (why.length > 0) { // the timer may be enabled on every host
         tool_fail(CODE_BUSY, "another `lunvm rebalance --apply` is running; nothing was done");

@@ -159,7 +159,7 @@ static int send_test(struct json_object *destinations, const char *name)
 {
     TEXT(why, WHY_BYTES);
     size_t index = find(destinations, name, &why);
-    if (index == SIZE_MAX)
+    if (index == SIZE_MAX || !settings_check_original(&why))
         return tool_fail_why(CODE_FAILED, &why);
     CLEANUP_JSON struct json_object *batch = make_test(json_at(destinations, index));
     text_add(&why, "cannot send to %s: ", name);

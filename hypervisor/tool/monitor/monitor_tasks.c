@@ -1,18 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm tasks. The archives say what each host has done. A host whose archive has a running task is
 // asked what has become of it.
-#include <dirent.h>
-#include <fcntl.h>
 #include <string.h>
 
-#include "base/cleanup.h"
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/cli/value.h"
+#include "base/host/paths.h"
 #include "base/json.h"
 #include "hypervisor/manage/cluster/host_records.h"
 #include "hypervisor/manage/records/local_tasks.h"
-#include "hypervisor/manage/records/record_folder.h"
+#include "hypervisor/store/record.h"
 #include "hypervisor/tool/monitor/monitor_command.h"
 #include "hypervisor/tool/tool.h"
 
@@ -33,23 +31,18 @@ static void append(struct json_object *to, struct json_object *from)
 
 static void read_archives(struct gathering *gathering)
 {
-    int all = record_folder_open_any(TASK_ARCHIVE_FOLDER, false);
-    if (all < 0 && errno != ENOENT)
+    CLEANUP_PATHS struct paths hosts = {.count = 0};
+    TEXT(ignored, 1);
+    if (!record_list(&task_records, &hosts, &ignored))
         json_append_text(
             gathering->problems,
             "this host cannot read the volume, so only its own recent tasks are shown");
-    DIR *hosts = all >= 0 ? fdopendir(all) : NULL;
-    for (struct dirent *host; hosts != NULL && (host = readdir(hosts)) != NULL;) {
-        CLEANUP_CLOSE int folder =
-            host->d_name[0] != '.' ? openat(all, host->d_name, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-                                   : -1;
-        CLEANUP_JSON struct json_object *archive =
-            folder >= 0 ? record_read(folder, TASK_ARCHIVE_FILE) : NULL;
-        append(gathering->tasks[nodes_find_host(&gathering->nodes, host->d_name)],
-               json_object_object_get(archive, "tasks"));
+    for (size_t i = 0; i < hosts.count; i++) {
+        RECORD(archive);
+        if (record_find(&archive, &task_records, hosts.each[i], &ignored))
+            append(gathering->tasks[nodes_find_host(&gathering->nodes, hosts.each[i])],
+                   json_object_object_get(archive.value, "tasks"));
     }
-    if (hosts != NULL)
-        closedir(hosts);
 }
 
 static bool has_running(struct json_object *tasks)

@@ -54,8 +54,8 @@ int plan_print_list(const struct cli_call *call)
 {
     CLEANUP_PATHS struct paths names = {.count = 0};
     CLEANUP_JSON struct json_object *rows = json_object_new_array();
-    int status = TOOL_EXIT_OK;
-    site_list(&names);
+    TEXT(problem, PLAN_WHY_BYTES);
+    int status = site_list(&names, &problem) ? TOOL_EXIT_OK : tool_fail_why(CODE_PLAN, &problem);
     for (size_t i = 0; i < names.count; i++) {
         CLEANUP_SITE struct site site;
         TEXT(why, PLAN_WHY_BYTES);

@@ -8,7 +8,7 @@
 #include "hypervisor/vm/events/command_rows.h"
 
 extern const struct cli_command tool_engines_command, tool_export_command, tool_ft_command,
-    tool_metrics_command, tool_plan_command;
+    tool_metrics_command, tool_plan_command, tool_settings_command;
 extern const struct cli_command tool_alert_command, tool_history_command, tool_log_command,
     tool_monitor_command, tool_tasks_command;
 extern const struct cli_command tool_backup_job_command, tool_catalog_command, tool_place_command,
@@ -79,6 +79,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_maintenance_command,
     &tool_rebalance_command,
     &tool_volume_command,
+    &tool_settings_command,
     &tool_host_remove_command,
 
     CLI_HEADING("Snapshots and backups"),

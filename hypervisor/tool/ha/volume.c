@@ -7,6 +7,8 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/store/home.h"
+#include "hypervisor/store/store.h"
 #include "hypervisor/tool/ha/ha_commands.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 
@@ -91,6 +93,18 @@ static bool is_in_pacemaker(const struct volume_work *work)
     return resources_find_volume(&work->cib, work->mount) != NULL;
 }
 
+// The last check, because it moves the home.
+static bool leave_store(const struct volume_work *work, struct text *why)
+{
+    char home[PATH_MAX];
+    bool has_left = store_leave(work->mount, NULL, home, why);
+    if (home[0] != '\0')
+        tool_say("The cluster's settings have moved to %s.", home);
+    if (!has_left && work->is_forced)
+        tool_say_warning("warning: %s", why->bytes);
+    return has_left || work->is_forced;
+}
+
 static int take_offline(const struct volume_work *work)
 {
     TEXT(why, HA_WHY_BYTES);
@@ -99,6 +113,12 @@ static int take_offline(const struct volume_work *work)
                          work->mount);
     if (!check_unused(work, &why))
         return tool_fail(code_or(&why, CODE_HOST_STEP), "%s; nothing was changed", why.bytes);
+    TEXT(problem, STORE_WHY_BYTES);
+    if (work->is_removal && !leave_store(work, &problem))
+        return tool_fail(
+            code_or(&problem, CODE_SETTINGS),
+            "%s; the volume was not removed. With --force, settings on it are given up",
+            problem.bytes);
     if (!host_step_run_everywhere("unmount", work->mount, &why))
         return tool_fail(
             code_or(&why, CODE_HOST_STEP),
@@ -236,11 +256,12 @@ static const struct cli_command remove_command = {
     .name = "remove",
     .operands = "MOUNT",
     .summary = "Unmount a volume on all hosts, and take it out of high availability",
-    .notes = "Refused while a VM has files on it. Its data is not changed.",
+    .notes = "Refused while a VM has files on it. The cluster's settings are moved to another "
+             "volume first, and its other data is not changed.",
     .examples = "lunvm volume remove /old\n",
-    .options = {CLI_OPTIONS(
-                    {.name = "force",
-                     .help = "Remove a volume that is offline although Pacemaker has VMs on it"}),
+    .options = {CLI_OPTIONS({.name = "force",
+                             .help = "Remove a volume that is offline although Pacemaker has VMs "
+                                     "on it, or one that keeps settings"}),
                 tool_outcome_options},
     .run = run_remove,
 };

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/settings/adoption.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/host/path_beneath.h"
+#include "fs/protocol/persistent_id.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/store/recovery.h"
+#include "hypervisor/vm/catalog/vm_search.h"
+#include "hypervisor/vm/vm.h"
+
+enum { UUID_BYTES = 16, HEXADECIMAL = 16 };
+
+static bool parse_uuid(const char *typed, uint8_t uuid[UUID_BYTES])
+{
+    char text[PERSISTENT_ID_BYTES];
+    const char *at = text;
+    if (!persistent_id_parse(typed, text))
+        return false;
+    for (size_t i = 0; i < UUID_BYTES; i++, at += 2) {
+        at += *at == '-';
+        uuid[i] = (uint8_t)strtoul((const char[]){at[0], at[1], '\0'}, NULL, HEXADECIMAL);
+    }
+    return true;
+}
+
+// A link in vms/ may lead to a VM of another volume.
+static bool list_vms(const char *mount, struct paths *vms, struct text *why)
+{
+    CLEANUP_PATHS struct paths found = {.count = 0};
+    if (!vm_search(mount, &found, why))
+        return false;
+    for (size_t i = 0; i < found.count; i++) {
+        CLEANUP_FREE char *real = realpath(found.each[i], NULL);
+        if (real != NULL && path_is_within(real, mount))
+            paths_add(vms, real);
+    }
+    return true;
+}
+
+static bool check_stopped(const char *directory, struct text *why)
+{
+    static struct vm vm;
+    struct vm_runner runner;
+    if (!vm_find(&vm, directory, why))
+        return false;
+    vm_find_runner(&vm, &runner);
+    if (runner.is_running)
+        text_fail(why, CODE_SETTINGS, "%s is running, and its ID would change; stop it first",
+                  directory);
+    vm_unload(&vm);
+    return !runner.is_running;
+}
+
+static bool give_id_back(const char *directory, const uint8_t original[UUID_BYTES],
+                         struct text *why)
+{
+    struct persistent_id id;
+    CLEANUP_CLOSE int file = path_named_open(directory, O_RDONLY | O_DIRECTORY, 0);
+    int result = file < 0 ? file : persistent_id_read_original(file, original, &id);
+    if (result == 0)
+        result = persistent_id_give(file, &id);
+    if (result == 0 && fsync(file) != 0)
+        result = -errno;
+    if (result != 0)
+        text_fail(why, code_of_errno(result), "cannot give %s its ID back: %s", directory,
+                  path_beneath_error_text(result));
+    return result == 0;
+}
+
+static bool give_ids_back(const char *mount, const char *original, struct text *why)
+{
+    CLEANUP_PATHS struct paths vms = {.count = 0};
+    uint8_t uuid[UUID_BYTES];
+    if (!parse_uuid(original, uuid)) {
+        text_fail(why, CODE_FILE, "%s names its original by an invalid UUID", mount);
+        return false;
+    }
+    bool is_done = list_vms(mount, &vms, why);
+    for (size_t i = 0; is_done && i < vms.count; i++)
+        is_done = check_stopped(vms.each[i], why);
+    for (size_t i = 0; is_done && i < vms.count; i++)
+        is_done = give_id_back(vms.each[i], uuid, why);
+    return is_done;
+}
+
+bool adoption_run(const char *mount, struct text *why)
+{
+    return store_adopt(mount, give_ids_back, why);
+}

@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+// A copy of a volume replaces its lost original: its settings count, and its VMs get the IDs that
+// they had there, so that their backups, graphs and protection continue.
+#pragma once
+
+#include <stdbool.h>
+
+struct text;
+
+// Can be repeated after a kill. False with a sentence in `why`.
+bool adoption_run(const char *mount, struct text *why);

@@ -130,6 +130,24 @@ await browserCase("hostile names and notes stay text", async (user) => {
     }
 });
 
+await browserCase("a page, a dialog and a selection stay with their VM when another gets its name", async (user) => {
+    for (const name of ["one", "two"]) await makeVm(name);
+    const swap = () => script("lunvm rename one swapping && lunvm rename two one && lunvm rename swapping two");
+    await user.open("vms");
+    await user.main.getByLabel("Select one", { exact: true }).click();
+    await swap();
+    await user.main.getByLabel("Select two", { exact: true }).and(user.main.locator(":checked")).waitFor();
+    const { id } = await lunvm("show", "one");
+    await user.open("vms", "one");
+    await user.choose("Delete");
+    await swap();
+    await user.page.locator("h1", { hasText: "two" }).waitFor();
+    await user.submit("Delete");
+    assert.ok(!(await vmNames()).includes("two"));
+    assert.notEqual((await lunvm("show", "one")).id, id);
+    await lunvm("delete", "one");
+});
+
 await browserCase("a stopped server is reported, and an ended session leads to the login", async (user) => {
     await user.open("vms", "web");
     await user.seeState("Running");

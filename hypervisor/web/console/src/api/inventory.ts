@@ -53,6 +53,11 @@ export interface Inventory {
     };
 }
 
+/** Names the VM in a route, a link or a selection. Unlike its name and its directory, the ID never means another VM. */
+export function keyOf({ id, directory }: { id?: string | null; directory: string }): string {
+    return id && !directory.includes("/.") ? id : directory; // no ID finds a hidden directory
+}
+
 export function inventoryRoute(wish: VmFilter & VmPaging): string {
     const given = Object.entries(wish).filter(([name, value]) => value || name === "limit");
     return `/inventory?${given.map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`).join("&")}`;
@@ -68,8 +73,8 @@ export function useInventory(wish: VmFilter & VmPaging, everyMs = 60000): Query<
     const held = useRef<{ reply?: Inventory; page?: Inventory }>({}).current;
     if (query.data && query.data !== held.reply) held.reply = held.page = query.data;
     if (held.page && vmChanges && vmChanges.version > held.page.version) {
-        const changed = new Map(vmChanges.changed.map((vm) => [vm.directory, vm]));
-        const vms = held.page.vms.map((vm) => changed.get(vm.directory) ?? vm);
+        const changed = new Map(vmChanges.changed.map((vm) => [keyOf(vm), vm]));
+        const vms = held.page.vms.map((vm) => changed.get(keyOf(vm)) ?? vm);
         held.page = { ...held.page, version: vmChanges.version, vms };
     }
     return { ...query, data: held.page };

@@ -12,6 +12,7 @@ export interface Place {
 }
 
 export interface BackupJobVm {
+    id?: string | null;
     directory: string;
     named: boolean;
     missing: boolean;

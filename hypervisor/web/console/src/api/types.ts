@@ -104,6 +104,7 @@ export interface BalancePlan {
 }
 
 export interface HaVm {
+    id?: string | null;
     directory: string;
     revision?: string;
     protected: boolean;
@@ -131,6 +132,8 @@ export interface HaStatus {
 
 /** What the list and the details of a VM have in common. */
 export interface VmState extends Labels {
+    /** For life. Null until an upgrade is complete. */
+    id?: string | null;
     template?: boolean;
     directory: string;
     status: string;

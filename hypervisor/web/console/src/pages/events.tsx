@@ -34,10 +34,9 @@ function Entries({ events }: { events: ClusterEvent[] }) {
     );
 }
 
-export function EventList({ last, vm }: { last: number; vm?: string }) {
-    const events = useQuery<ClusterEvent[]>(vm ? path`/events?last=${last}&vm=${vm}` : path`/events?last=${last}`, {
-        everyMs: 120000,
-    });
+export function EventList({ last, vm, vmId }: { last: number; vm?: string; vmId?: string | null }) {
+    const filter = (vm ? path`&vm=${vm}` : "") + (vmId ? path`&vm_id=${vmId}` : "");
+    const events = useQuery<ClusterEvent[]>(path`/events?last=${last}` + filter, { everyMs: 120000 });
     return <Loaded query={events}>{(rows) => <Entries events={[...rows].reverse()} />}</Loaded>;
 }
 

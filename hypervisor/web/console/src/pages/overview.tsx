@@ -3,7 +3,7 @@
 import type { ComponentChildren } from "preact";
 
 import { path } from "../api/client";
-import { type Inventory, useInventory } from "../api/inventory";
+import { type Inventory, keyOf, useInventory } from "../api/inventory";
 import { type Query, useQuery } from "../api/query";
 import { useStore } from "../api/store";
 import type { Check, HaStatus, Health, Host, Space, VolumeNodes, VolumeStatus } from "../api/types";
@@ -99,11 +99,11 @@ function findingsOfHost({ name, online, problem, maintenance, missing_volumes: m
 
 function findingsOfVms({ data, error }: Query<Inventory>): Finding[] {
     const ofAll = (text: string): Finding => ({ tone: "warning", subject: "VMs", text, href: link("vms") });
-    const findings = (data?.vms ?? []).map(({ name, directory, status, problem, reason }): Finding => ({
+    const findings = (data?.vms ?? []).map(({ id, name, directory, status, problem, reason }): Finding => ({
         tone: "warning",
         subject: `VM ${name}`,
         text: `${status}: ${problem ?? reason ?? ""}`,
-        href: link("vms", directory),
+        href: link("vms", keyOf({ id, directory })),
     }));
     if (data && data.matched > findings.length)
         findings.push(ofAll(`${count(data.matched, "VM")} in all have a problem`));

@@ -10,6 +10,12 @@ export function go(...parts: string[]): void {
     location.hash = link(...parts);
 }
 
+/** In the place of this page in the history. Unlike a navigation, it leaves a dialog open. */
+export function redirect(...parts: string[]): void {
+    history.replaceState(null, "", link(...parts));
+    dispatchEvent(new HashChangeEvent("hashchange"));
+}
+
 function currentRoute(): string[] {
     try {
         return location.hash.slice(2).split("/").filter(Boolean).map(decodeURIComponent);

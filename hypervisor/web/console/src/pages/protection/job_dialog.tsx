@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Creating and changing a backup job.
 import { path } from "../../api/client";
+import { keyOf } from "../../api/inventory";
 import type { BackupJob, Place } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
@@ -20,8 +21,12 @@ export function startOf({ offset_seconds: offset, interval_seconds: length }: Ba
     return `${length % WEEK_S === 0 ? `${start.slice(0, 3)} ` : ""}${start.slice(17, 22)}`;
 }
 
-function choiceOf({ vms, tags, folders, all }: Values): object {
-    const choice = { vms: listOf(vms), tags: listOf(tags, ","), folders: listOf(folders, ",") };
+function choiceOf({ vms, tags, folders, all }: Values, keys: Map<string, string>): object {
+    const choice = {
+        vms: listOf(vms).map((name) => keys.get(name) ?? name),
+        tags: listOf(tags, ","),
+        folders: listOf(folders, ","),
+    };
     if (all) return { ...choice, all };
     if (Object.values(choice).some((list) => list.length > 0)) return choice;
     throw new Error("Choose the VMs: by name, tag or folder, or all of them.");
@@ -31,6 +36,8 @@ export function JobDialog({ job, places }: { job?: BackupJob; places: Place[] })
     const store = useStore();
     const named = job?.vms.filter((vm) => vm.named) ?? [];
     const missing = named.filter((vm) => vm.missing).map(({ directory }) => baseName(directory));
+    // A name that the dialog has filled in means the VM that had it then.
+    const keys = new Map(named.filter((vm) => !vm.missing).map((vm) => [shortName(store, vm.directory), keyOf(vm)]));
     const current = useQuery<BackupJob[]>("/backup-jobs").data?.find(({ name }) => name === job?.name);
     const { if_revision, conflict } = useRevision(job?.revision, current?.revision);
 
@@ -41,7 +48,7 @@ export function JobDialog({ job, places }: { job?: BackupJob; places: Place[] })
             ...withNumbers(others, "keep", "full_every"),
             ...(job && changes.at === "" && { at: "none" }),
             ...("verify" in changes && { verify }),
-            ...(hasChoice && choiceOf(values)),
+            ...(hasChoice && choiceOf(values, keys)),
             ...(job && { if_revision }),
         });
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The section Protection, and the tab of that name on a VM's page.
 import { path } from "../../api/client";
+import { keyOf } from "../../api/inventory";
 import type { BackupJob, BackupJobVm } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
@@ -61,8 +62,8 @@ const BACKUP_COLUMNS: Column<Membership>[] = [
     },
 ];
 
-export function VmProtectionTab({ vm: { directory } }: { vm: Vm }) {
-    const jobs = useQuery<BackupJob[]>(path`/vms/${directory}/backup-jobs`, { needs: directory });
+export function VmProtectionTab({ vm }: { vm: Vm }) {
+    const jobs = useQuery<BackupJob[]>(path`/vms/${keyOf(vm)}/backup-jobs`, { needs: vm.directory });
     return (
         <>
             <Card title="Backups">
@@ -78,8 +79,8 @@ export function VmProtectionTab({ vm: { directory } }: { vm: Vm }) {
                     )}
                 </Loaded>
             </Card>
-            <SchedulesCard vm={directory} />
-            <ReplicationCard vm={directory} />
+            <SchedulesCard vm={vm} />
+            <ReplicationCard vm={vm} />
         </>
     );
 }

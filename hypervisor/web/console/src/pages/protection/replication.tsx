@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Replication to and from another site, with the age of each copy: all of it, or that of one VM.
 import { path } from "../../api/client";
+import { keyOf } from "../../api/inventory";
 import type { Place, Replication } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
 import { type Store, useStore } from "../../api/store";
+import type { Vm } from "../../api/types";
 import { type Action, Button, Menu } from "../../ui/controls";
 import { FormDialog, type Submission } from "../../ui/dialog";
 import { SelectField, TextField } from "../../ui/fields";
@@ -41,13 +43,19 @@ function siteOf(sites: Place[], job?: Replication): Place | undefined {
     return sites.find(({ address }) => job?.target?.startsWith(`${address}/`));
 }
 
-function ReplicationDialog({ vm, job, sites }: { vm?: string; job?: Replication; sites: Place[] }) {
+type Target = Pick<Vm, "id" | "directory">;
+
+function ReplicationDialog({ vm, job, sites }: { vm?: Target; job?: Replication; sites: Place[] }) {
     function submit({ values, changes, task }: Submission) {
         const { vm: typed, ...settings } = job ? { ...changes, place: values.place } : values;
-        return task("PUT", path`/vms/${vm ?? String(typed)}/replication`, withNumbers(settings, "keep"));
+        return task("PUT", path`/vms/${vm ? keyOf(vm) : String(typed)}/replication`, withNumbers(settings, "keep"));
     }
     return (
-        <FormDialog title={`Replicate ${vm ? baseName(vm) : "a VM"}`} verb={job ? "Save" : "Replicate"} submit={submit}>
+        <FormDialog
+            title={`Replicate ${vm ? baseName(vm.directory) : "a VM"}`}
+            verb={job ? "Save" : "Replicate"}
+            submit={submit}
+        >
             {vm === undefined && <TextField name="vm" label="VM" isRequired />}
             <SelectField
                 name="place"
@@ -79,7 +87,12 @@ function ReplicationDialog({ vm, job, sites }: { vm?: string; job?: Replication;
     );
 }
 
-function actionsOf(store: Store, job: Replication, sites: Place[]): Action[] {
+function actionsOf(
+    store: Store,
+    job: Replication,
+    sites: Place[],
+    vm: Target = { directory: job.directory },
+): Action[] {
     const { directory, role, target } = job;
     const name = baseName(directory);
     const unlessSending = (role !== "primary" || !target) && "This site does not send it";
@@ -108,7 +121,7 @@ function actionsOf(store: Store, job: Replication, sites: Place[]): Action[] {
     return [
         {
             ...{ label: "Replicate now", role: "operator", unless: unlessSending },
-            run: () => store.perform("POST", path`/vms/${directory}/replication/run`),
+            run: () => store.perform("POST", path`/vms/${keyOf(vm)}/replication/run`),
         },
         {
             ...{ label: "Edit", role: "administrator" },
@@ -116,7 +129,7 @@ function actionsOf(store: Store, job: Replication, sites: Place[]): Action[] {
                 role !== "primary"
                     ? "It is a replica"
                     : !!target && !siteOf(sites, job) && "Its site is not registered",
-            run: () => store.show(<ReplicationDialog vm={directory} job={job} sites={sites} />),
+            run: () => store.show(<ReplicationDialog vm={vm} job={job} sites={sites} />),
         },
         { ...handover, unless: !job.handover && unlessSending },
         { ...promotion, unless: role === "primary" && "It is primary" },
@@ -124,11 +137,10 @@ function actionsOf(store: Store, job: Replication, sites: Place[]): Action[] {
     ];
 }
 
-/** `vm` is a VM's directory. */
-export function ReplicationCard({ vm }: { vm?: string }) {
+export function ReplicationCard({ vm }: { vm?: Vm }) {
     const store = useStore();
-    const route = vm === undefined ? "/replication" : path`/vms/${vm}/replication`;
-    const query = useQuery<Replication[] | Replication>(route, { needs: vm });
+    const route = vm === undefined ? "/replication" : path`/vms/${keyOf(vm)}/replication`;
+    const query = useQuery<Replication[] | Replication>(route, { needs: vm?.directory });
     const sites = usePlaces("site").data;
     const rows = [query.data ?? []].flat().filter(({ role }) => role !== "none");
     const columns: Column<Replication>[] = [
@@ -143,7 +155,7 @@ export function ReplicationCard({ vm }: { vm?: string }) {
                 <Menu
                     label={`Actions for the replication of ${baseName(job.directory)}`}
                     isCompact
-                    actions={actionsOf(store, job, sites ?? [])}
+                    actions={actionsOf(store, job, sites ?? [], vm)}
                 />
             ),
         },

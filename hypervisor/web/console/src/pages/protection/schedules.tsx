@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scheduled snapshots: all of them, or those of one VM.
 import { path } from "../../api/client";
+import { keyOf } from "../../api/inventory";
 import type { Schedule } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
+import type { Vm } from "../../api/types";
 import { Button, Menu } from "../../ui/controls";
 import { FormDialog, type Submission } from "../../ui/dialog";
 import { TextField } from "../../ui/fields";
@@ -57,15 +59,14 @@ function problemOf({ state, message }: Schedule): string | false {
         : state === "failed" && message;
 }
 
-/** `vm` is a VM's directory. */
-export function SchedulesCard({ vm }: { vm?: string }) {
+export function SchedulesCard({ vm }: { vm?: Vm }) {
     const store = useStore();
-    const route = vm === undefined ? "/schedules" : path`/vms/${vm}/schedules`;
-    const schedules = useQuery<Schedule[]>(route, { needs: vm });
+    const route = vm === undefined ? "/schedules" : path`/vms/${keyOf(vm)}/schedules`;
+    const schedules = useQuery<Schedule[]>(route, { needs: vm?.directory });
     function menu(schedule: Schedule) {
         const { directory, name } = schedule;
         const query = vm === undefined ? path`?name=${name}&directory=${directory}` : path`?name=${name}`;
-        const editing = <ScheduleDialog vm={directory} schedule={schedule} />;
+        const editing = <ScheduleDialog vm={keyOf(vm ?? { directory })} schedule={schedule} />;
         const removal = confirmed(
             store,
             {
@@ -91,7 +92,7 @@ export function SchedulesCard({ vm }: { vm?: string }) {
         { title: "State", cell: (schedule) => <StateCell state={schedule.state} detail={problemOf(schedule)} /> },
         { title: "", cell: menu },
     ];
-    const adding = () => store.show(<ScheduleDialog vm={vm} />);
+    const adding = () => store.show(<ScheduleDialog vm={vm && keyOf(vm)} />);
     return (
         <Card
             title="Scheduled snapshots"

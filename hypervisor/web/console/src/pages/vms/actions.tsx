@@ -3,6 +3,7 @@
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 
+import { keyOf } from "../../api/inventory";
 import type { Store } from "../../api/store";
 import type { VmState } from "../../api/types";
 import type { Action, Option } from "../../ui/controls";
@@ -140,7 +141,7 @@ function TemplateDialog({ vm }: Props) {
 }
 
 function isOnPageOf(vm: VmState): boolean {
-    return [vm.directory, nameOf(vm)].some((id) => `${location.hash}/`.startsWith(`${link("vms", id)}/`));
+    return `${location.hash}/`.startsWith(`${link("vms", keyOf(vm))}/`);
 }
 
 function RenameDialog({ vm }: Props) {
@@ -150,7 +151,7 @@ function RenameDialog({ vm }: Props) {
             verb="Rename"
             submit={({ values, task }) => task("POST", routeOf(vm, "/rename"), values)}
             onDone={({ name }) => {
-                if (isOnPageOf(vm)) go("vms", `${directoryName(vm.directory)}/${String(name)}`);
+                if (!vm.id && isOnPageOf(vm)) go("vms", `${directoryName(vm.directory)}/${String(name)}`);
             }}
         >
             <TextField name="name" label="New name" value={nameOf(vm)} isRequired />
@@ -246,7 +247,7 @@ export function actionsOf(store: Store, vm: VmState): { main: Action[]; more: Ac
     const always: Action[] = [
         clone,
         asking("Folder and tags", <LabelDialog vm={vm} />),
-        { label: "Snapshots and backups", run: () => go("vms", vm.directory, "snapshots") },
+        { label: "Snapshots and backups", run: () => go("vms", keyOf(vm), "snapshots") },
         { ...asking("Export as OVA", <ExportDialog vm={vm} />), on: "cluster" },
         { ...asking("Move disks", <MoveStorageDialog vm={vm} />), on: "cluster", unless: unlessVm(vm) },
         template,

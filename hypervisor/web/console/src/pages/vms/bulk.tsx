@@ -4,7 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { type Method, messageOf } from "../../api/client";
-import { type Inventory, inventoryRoute, type VmFilter } from "../../api/inventory";
+import { type Inventory, inventoryRoute, keyOf, type VmFilter } from "../../api/inventory";
 import { type Store, useStore } from "../../api/store";
 import type { Role, VmRow } from "../../api/types";
 import { type Action, Button, Menu } from "../../ui/controls";
@@ -27,36 +27,31 @@ async function fetchAll(store: Store, filter: VmFilter): Promise<VmRow[]> {
     const rows = new Map<string, VmRow>();
     for (let offset = 0; ; offset += PAGE_ROWS) {
         const page = await store.request<Inventory>("GET", inventoryRoute({ ...filter, offset, limit: PAGE_ROWS }));
-        for (const vm of page.vms) rows.set(vm.directory, vm);
+        for (const vm of page.vms) rows.set(keyOf(vm), vm);
         if (offset + PAGE_ROWS >= page.matched) return [...rows.values()];
     }
 }
 
 export interface Selection {
-    directories: ReadonlySet<string>;
-    set: (directories: Iterable<string>) => void;
+    keys: ReadonlySet<string>;
+    set: (keys: Iterable<string>) => void;
     filter: VmFilter;
 }
 
 /** Another filter clears it, so that no action reaches a VM that the list does not have. */
 export function useSelection(filter: VmFilter): Selection {
-    const [directories, setDirectories] = useState<ReadonlySet<string>>(new Set());
-    useLayoutEffect(() => setDirectories(new Set()), [filter]);
-    return { directories, set: (next) => setDirectories(new Set(next)), filter };
+    const [keys, setKeys] = useState<ReadonlySet<string>>(new Set());
+    useLayoutEffect(() => setKeys(new Set()), [filter]);
+    return { keys, set: (next) => setKeys(new Set(next)), filter };
 }
 
-export function selectionColumn(store: Store, { directories, set, filter }: Selection, matched: number): Column<VmRow> {
+export function selectionColumn(store: Store, { keys, set, filter }: Selection, matched: number): Column<VmRow> {
     const selectAll = () =>
         void fetchAll(store, filter).then(
-            (rows) => set(rows.map(({ directory }) => directory)),
+            (rows) => set(rows.map(keyOf)),
             (error: unknown) => store.notify(messageOf(error), true),
         );
-    const toggle = ({ directory }: VmRow) =>
-        set(
-            directories.has(directory)
-                ? [...directories].filter((other) => other !== directory)
-                : [...directories, directory],
-        );
+    const toggle = (key: string) => set(keys.has(key) ? [...keys].filter((other) => other !== key) : [...keys, key]);
     return {
         title: "Selected",
         class: "choice",
@@ -65,17 +60,17 @@ export function selectionColumn(store: Store, { directories, set, filter }: Sele
             <input
                 type="checkbox"
                 aria-label="Select all"
-                checked={directories.size > 0 && directories.size >= matched}
-                indeterminate={directories.size > 0 && directories.size < matched}
-                onChange={() => (directories.size > 0 ? set([]) : selectAll())}
+                checked={keys.size > 0 && keys.size >= matched}
+                indeterminate={keys.size > 0 && keys.size < matched}
+                onChange={() => (keys.size > 0 ? set([]) : selectAll())}
             />
         ),
         cell: (vm) => (
             <input
                 type="checkbox"
                 aria-label={`Select ${vm.name}`}
-                checked={directories.has(vm.directory)}
-                onChange={() => toggle(vm)}
+                checked={keys.has(keyOf(vm))}
+                onChange={() => toggle(keyOf(vm))}
             />
         ),
     };
@@ -124,7 +119,7 @@ function Outcomes({ vms, outcomeOf }: { vms: VmRow[]; outcomeOf: (vm: VmRow) => 
             {shown.map((vm) => {
                 const outcome = outcomeOf(vm);
                 return (
-                    <li key={vm.directory}>
+                    <li key={keyOf(vm)}>
                         <span class="clipped">{vm.name}</span>
                         {outcome && <Badge tone={TONES[outcome.state]} text={outcome.state} />}
                         {outcome?.text && <small>{outcome.text}</small>}
@@ -255,7 +250,7 @@ const MORE: BulkAction[] = [
     },
 ];
 
-export function SelectionBar({ selection: { directories, set, filter } }: { selection: Selection }) {
+export function SelectionBar({ selection: { keys, set, filter } }: { selection: Selection }) {
     const store = useStore();
     // The VMs are read again, for most of them may be out of view, and their states have changed.
     const open = (action: BulkAction) =>
@@ -264,7 +259,7 @@ export function SelectionBar({ selection: { directories, set, filter } }: { sele
                 store.show(
                     <BulkDialog
                         action={action}
-                        vms={rows.filter(({ directory }) => directories.has(directory))}
+                        vms={rows.filter((vm) => keys.has(keyOf(vm)))}
                         onDone={() => set([])}
                     />,
                 ),
@@ -279,7 +274,7 @@ export function SelectionBar({ selection: { directories, set, filter } }: { sele
     });
     return (
         <div class="toolbar" role="group" aria-label="Selection">
-            <strong role="status">{directories.size.toLocaleString("en")} selected</strong>
+            <strong role="status">{keys.size.toLocaleString("en")} selected</strong>
             <Button {...actionOf(START)} icon="play" />
             <Button {...actionOf(SHUT_DOWN)} icon="power" />
             <Button {...actionOf(LABEL)} />

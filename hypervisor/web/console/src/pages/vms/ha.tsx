@@ -38,8 +38,12 @@ function choiceOf(ha: HaVm | undefined, name: (typeof CHOICES)[number][0]): stri
     return typeof value === "boolean" ? (value ? "yes" : "no") : value;
 }
 
+function isSame(row: HaVm, vm: Vm): boolean {
+    return row.id && vm.id ? row.id === vm.id : row.directory === vm.directory;
+}
+
 function HaDialog({ vm, ha }: { vm: Vm; ha?: HaVm }) {
-    const now = useQuery<HaStatus>("/ha").data?.vms.find(({ directory }) => directory === vm.directory);
+    const now = useQuery<HaStatus>("/ha").data?.vms.find((row) => isSame(row, vm));
     const { if_revision, conflict } = useRevision(ha?.revision, now?.revision);
     const mayNameOthers = useStore().may("operator");
     function submit({ changes, task }: Submission) {
@@ -101,7 +105,7 @@ function RestartCard({ vm }: { vm: Vm }) {
             </Card>
         );
     }
-    const ha = data.vms.find(({ directory }) => directory === vm.directory);
+    const ha = data.vms.find((row) => isSame(row, vm));
     const excluding = (
         <FormDialog
             title={`Never restart ${nameOf(vm)}`}
@@ -122,12 +126,7 @@ function RestartCard({ vm }: { vm: Vm }) {
                     store.show(
                         <Fresh<HaStatus>
                             route="/ha"
-                            dialog={(now) => (
-                                <HaDialog
-                                    vm={vm}
-                                    ha={now?.vms.find(({ directory }) => directory === vm.directory) ?? ha}
-                                />
-                            )}
+                            dialog={(now) => <HaDialog vm={vm} ha={now?.vms.find((row) => isSame(row, vm)) ?? ha} />}
                         />,
                     )
                 }

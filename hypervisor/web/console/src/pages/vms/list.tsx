@@ -3,7 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 
-import { type Inventory, useInventory, type VmCount, type VmFilter, type VmSortKey } from "../../api/inventory";
+import { type Inventory, keyOf, useInventory, type VmCount, type VmFilter, type VmSortKey } from "../../api/inventory";
 import { type Store, useStore } from "../../api/store";
 import type { VmRow } from "../../api/types";
 import { Button, Filter, Menu, Search } from "../../ui/controls";
@@ -44,7 +44,7 @@ function columnsOf(store: Store, onTag: (tag: string) => void): Column<VmRow>[] 
             sortKey: "name",
             cell: (vm) => (
                 <>
-                    <a href={link("vms", vm.directory)} title={vm.directory}>
+                    <a href={link("vms", keyOf(vm))} title={vm.directory}>
                         {vm.name}
                     </a>
                     <ToleranceMark vm={vm} />
@@ -149,7 +149,7 @@ export function VmListPage({ host, head }: { host?: string; head?: ComponentChil
                     <Button label="Restore backup" role="administrator" run={() => store.show(<UnpackDialog />)} />
                 </PageHead>
             )}
-            {selection.directories.size > 0 ? (
+            {selection.keys.size > 0 ? (
                 <SelectionBar selection={selection} />
             ) : (
                 <Toolbar inventory={query.data} filter={filter} change={change} />
@@ -167,7 +167,7 @@ export function VmListPage({ host, head }: { host?: string; head?: ComponentChil
                             rows={inventory.vms}
                             offset={inventory.offset}
                             total={inventory.matched}
-                            keyOf={(vm) => vm.directory}
+                            keyOf={keyOf}
                             empty={explainEmpty(inventory)}
                             sort={sort}
                             onSort={setSort}

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // One VM: its actions, its tabs, and the first of these.
+import { useLayoutEffect } from "preact/hooks";
+
 import { path } from "../../api/client";
-import { useQuery } from "../../api/query";
+import { keyOf } from "../../api/inventory";
+import { type Query, useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
 import type { Vm } from "../../api/types";
 import { Button, Menu, Scope } from "../../ui/controls";
@@ -10,7 +13,7 @@ import { TextArea } from "../../ui/fields";
 import { baseName, count, size } from "../../ui/format";
 import { Alert, Card, Empty, Facts, Loaded, PageHead, Tabs } from "../../ui/layout";
 import { Fresh, useRevision } from "../../ui/revision";
-import { link } from "../../ui/route";
+import { link, redirect } from "../../ui/route";
 import { EventList } from "../events";
 import { Addresses } from "../monitor/addresses";
 import { GraphsTab } from "../monitor/graphs";
@@ -82,6 +85,7 @@ function SummaryTab({ vm }: { vm: Vm }) {
                             ["Networks", vm.cards.map(networkOf).join("; ") || "None"],
                             ["IP addresses", vm.status === "running" && <Addresses vm={vm} />],
                             ["Directory", vm.directory],
+                            ["ID", vm.id],
                             ["UUID", vm.uuid],
                         ]}
                     />
@@ -108,7 +112,7 @@ function SummaryTab({ vm }: { vm: Vm }) {
                 </Card>
             </div>
             <Card title="Recent events">
-                <EventList last={20} vm={nameOf(vm)} />
+                <EventList last={20} vm={nameOf(vm)} vmId={vm.id} />
             </Card>
         </>
     );
@@ -126,18 +130,35 @@ const TABS = [
     { name: "log", label: "Log", Tab: VmLogTab },
 ] as const;
 
-/** `id` is the VM's name or directory. */
+/** A link with a name or a directory is replaced by one with the ID, so that the page stays with its VM. */
+function useVm(named: string, tab?: string): Query<Vm> {
+    const store = useStore();
+    const route = path`/vms/${named}`;
+    const last = store.replies.get(route) as Vm | undefined;
+    const needs = last?.directory ?? (named.startsWith("/") ? named : store.volumes?.[0]?.mount);
+    const query = useQuery<Vm>(route, { needs, isFresh: last?.id !== named });
+    const vm = query.data;
+    const isLeaving = !!vm?.id && !query.error && keyOf(vm) !== named;
+    useLayoutEffect(() => {
+        if (!isLeaving) return;
+        store.replies.delete(route);
+        store.replies.set(routeOf(vm), vm);
+        redirect("vms", keyOf(vm), ...(tab ? [tab] : []));
+    }, [store, route, tab, vm, isLeaving]);
+    return isLeaving ? {} : query;
+}
+
+/** `id` is the VM's ID, name or directory. */
 export function VmPage({ id, tab }: { id: string; tab?: string }) {
     const store = useStore();
-    const needs = id.startsWith("/") ? id : store.volumes?.[0]?.mount;
-    const query = useQuery<Vm>(path`/vms/${id}`, { needs });
+    const query = useVm(id, tab);
     const vm = query.data;
     const actions = vm && actionsOf(store, vm);
     const { name: current, Tab } = TABS.find(({ name }) => name === tab) ?? TABS[0];
     return (
         <Scope.Provider value={{ on: vm }}>
             <PageHead
-                title={baseName(id)}
+                title={vm ? nameOf(vm) : baseName(id)}
                 detail={
                     vm && (
                         <>

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the pages of VMs need to know about any VM.
 import { path } from "../../api/client";
+import { keyOf } from "../../api/inventory";
 import { useQuery } from "../../api/query";
 import type { Vm, VmState } from "../../api/types";
 import { baseName } from "../../ui/format";
@@ -25,9 +26,8 @@ export function nameOf(vm: VmState): string {
     return baseName(vm.directory);
 }
 
-/** By its directory, because two volumes can each have a VM of one name. */
 export function routeOf(vm: VmState, rest = ""): string {
-    return path`/vms/${vm.directory}` + rest;
+    return path`/vms/${keyOf(vm)}` + rest;
 }
 
 /** The VM as it is now, for a dialog that was opened with an earlier state. */

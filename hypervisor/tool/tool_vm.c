@@ -147,6 +147,8 @@ int tool_make_machine(const char *target,
     command_event_note_vm(vm.directory);
     bool is_done = vm_check_devices(&vm, &why) && card_pool_claim(&vm, vm_id_find, &why);
     if (is_done) {
+        vm_id_note(&vm);
+        tool_outcome_add("vm_id", vm.id[0] != '\0' ? json_object_new_string(vm.id) : NULL);
         tool_warn_if_hidden(&vm);
         tool_firmware_warn_of_bus(&vm);
     } else {

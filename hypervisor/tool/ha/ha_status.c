@@ -82,13 +82,16 @@ static void add_vm(struct report *report, size_t index)
     bool is_excluded = resource == NULL && resources_is_excluded(cib, directory);
     TEXT(state, STATE_BYTES);
     TEXT(reason, HA_WHY_BYTES);
+    struct persistent_id id = {.text = ""};
     if (vm_load(&vm, directory, &reason)) {
+        (void)persistent_id_read_path(directory, &id);
         tool_find_state(&vm, &runner, &state);
         status = vm_status_find(&report->source, &vm, state.bytes, &reason);
         run_record_read(&vm, &record);
         vm_unload(&vm);
     }
     json_add_text(row, "name", entry->name);
+    json_add_text(row, "id", id.text[0] != '\0' ? id.text : NULL);
     json_add_text(row, "directory", directory);
     json_add_text(row, "node", runner.is_running ? runner.node : NULL);
     json_add_text(row, "status", status);

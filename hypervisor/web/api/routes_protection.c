@@ -5,7 +5,8 @@
 
 static const struct field fields_job[] = {
     {FIELD("place", TEXT, "A registered place for backups")},
-    {FIELD("vms", NEW_VM, "VMs by name or directory. This and the next three replace the choice"),
+    {FIELD("vms", NEW_VM,
+           "VMs by ID, name or directory. This and the next three replace the choice"),
      .option = "vm", .repeats = true},
     {FIELD("tags", TEXT, "The VMs that have any of these tags"), .option = "tag", .repeats = true},
     {FIELD("folders", TEXT, "The VMs in and below these folders"), .option = "folder",

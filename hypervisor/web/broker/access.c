@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/web/broker/access.h"
 
+#include <fcntl.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/web/broker/places.h"
 
 enum { LOOKUP_MS = 2000 };
@@ -49,16 +52,50 @@ static bool is_hidden(const char *directory)
     return volume == NULL || strstr(directory + strlen(volume), "/.") != NULL;
 }
 
-struct json_object *access_read_labels(const char *directory)
+// With an `id`, the directory is held open, so the labels are those of that very VM.
+static struct json_object *read_labels_in(const char *directory, const char *id)
 {
     static struct vm vm;
+    struct persistent_id found;
     struct vm_labels labels = {.tag_count = 0};
     struct json_object *described = json_object_new_object();
     TEXT(ignored, 1);
-    if (!is_hidden(directory) && vm_find(&vm, directory, &ignored))
-        vm_labels_read(&vm, &labels, &ignored);
+    if (directory != NULL && !is_hidden(directory) && vm_find(&vm, directory, &ignored)) {
+        CLEANUP_CLOSE int folder =
+            id != NULL ? open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
+        vm.folder = folder;
+        vm.is_pinned = folder >= 0;
+        if (id == NULL ||
+            (vm.is_pinned && vm_id_read(&vm, &found, &ignored) && strcmp(found.text, id) == 0))
+            vm_labels_read(&vm, &labels, &ignored);
+        vm.is_pinned = false;
+    }
     vm_labels_describe(&labels, described);
     return described;
+}
+
+struct json_object *access_read_labels(const char *directory)
+{
+    return read_labels_in(directory, NULL);
+}
+
+static struct json_object *read_labels_by_id(const char *id, const char *last)
+{
+    char directory[PATH_MAX];
+    TEXT(ignored, 1); // without labels it gives no role
+    return read_labels_in(vm_id_find(id, last, directory, &ignored) ? directory : NULL, id);
+}
+
+struct json_object *access_read_own_labels(const struct request *request)
+{
+    return request->vm_id[0] != '\0' ? read_labels_by_id(request->vm_id, request->vm)
+                                     : access_read_labels(request->vm);
+}
+
+enum role access_role_by_id(const struct caller *caller, const char *id, const char *directory)
+{
+    CLEANUP_JSON struct json_object *labels = read_labels_by_id(id, directory);
+    return access_role_on(caller, labels);
 }
 
 enum role access_role_in(const struct caller *caller, const char *directory)
@@ -88,15 +125,6 @@ void access_describe(const struct caller *caller, struct json_object *session)
 
 // --- a request -----------------------------------------------------------------------------------
 
-// The handler gets the directory that was checked, whatever the name means by then.
-static void pin_vm(struct request *request)
-{
-    for (size_t i = 0; i < request->match.parameter_count; i++) {
-        if (strcmp(request->match.parameters[i].name, "vm") == 0)
-            text_copy(request->match.parameters[i].value, PATH_MAX, request->vm);
-    }
-}
-
 bool access_admit(struct request *request)
 {
     const struct route *route = request->match.route;
@@ -105,21 +133,21 @@ bool access_admit(struct request *request)
         return request_refuse(request, 403, "this needs the role %s", role_name(route->role));
     if (request->caller.role >= route->role || name == NULL)
         return true;
-    if (!places_find_vm(request, name, request->vm))
+    if (!places_find_vm(request))
         return false;
-    enum role role = access_role_in(&request->caller, request->vm);
+    CLEANUP_JSON struct json_object *labels = access_read_own_labels(request);
+    enum role role = access_role_on(&request->caller, labels);
     if (role == ROLE_NONE)
         return request_refuse(request, 404, "there is no VM '%.255s'", name);
     if (role < route->role)
         return request_refuse(request, 403, "this needs the role %s on %s", role_name(route->role),
                               basename(request->vm));
-    pin_vm(request);
     return true;
 }
 
-static struct json_object *read_labels(const void *directory)
+static struct json_object *read_labels(const void *request)
 {
-    return access_read_labels(directory);
+    return access_read_own_labels(request);
 }
 
 bool access_still_holds(const struct request *request)
@@ -127,6 +155,6 @@ bool access_still_holds(const struct request *request)
     const struct route *route = request->match.route;
     if (request->caller.role >= route->role || route_scope(route) != SCOPE_VM)
         return access_role_for(&request->caller, route) >= route->role;
-    CLEANUP_JSON struct json_object *labels = background_run(read_labels, request->vm, LOOKUP_MS);
+    CLEANUP_JSON struct json_object *labels = background_run(read_labels, request, LOOKUP_MS);
     return access_role_on(&request->caller, labels) >= route->role;
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a caller without a cluster-wide role sees of lists and events.
 //
-// An event has only the name of its VM. It is shown if the caller may see every VM of that name on
-// its volume, and one of them had the name by then. The events of a deleted VM are not shown.
+// An event is shown if the caller may see the VM with its ID. One of release 0.3.0 has only a name:
+// the caller must see every VM of that name on its volume, and one of them had the name by then.
+// The events of a deleted VM are not shown.
 #include <fcntl.h>
 #include <string.h>
 
@@ -11,6 +12,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/file_identity.h"
+#include "fs/protocol/persistent_id.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/web/api/fields.h"
@@ -91,9 +93,11 @@ struct question {
 static struct json_object *answer(const void *context)
 {
     const struct question *question = context;
-    return is_of_own_vm(question->caller, question->event, question->directories)
-               ? json_object_new_object()
-               : NULL;
+    const char *id = json_string(question->event, "vm_id");
+    bool is_shown = id != NULL
+                        ? access_role_by_id(question->caller, id, NULL) != ROLE_NONE
+                        : is_of_own_vm(question->caller, question->event, question->directories);
+    return is_shown ? json_object_new_object() : NULL;
 }
 
 bool access_sees_event(const struct caller *caller, struct json_object *event)
@@ -116,24 +120,44 @@ bool access_sees_event(const struct caller *caller, struct json_object *event)
 
 // --- lists ---------------------------------------------------------------------------------------
 
+// Has a member for the ID of each VM that the caller may see.
+static struct json_object *list_own_ids(const struct caller *caller,
+                                        struct json_object *directories)
+{
+    struct json_object *ids = json_object_new_object();
+    for (size_t i = 0; i < json_length(directories); i++) {
+        const char *directory = json_object_get_string(json_at(directories, i));
+        struct persistent_id id;
+        if (access_role_in(caller, directory) != ROLE_NONE &&
+            persistent_id_read_path(directory, &id) == 0)
+            json_add_flag(ids, id.text, access_role_by_id(caller, id.text, directory) != ROLE_NONE);
+    }
+    return ids;
+}
+
 // Newest first, so that a long history costs only as much as the events that are wanted.
 static void filter_events(const struct request *request, struct json_object *events)
 {
     CLEANUP_JSON struct json_object *directories = search(NULL);
     CLEANUP_JSON struct json_object *refused = json_object_new_object(); // older ones are too
+    CLEANUP_JSON struct json_object *own = list_own_ids(&request->caller, directories);
     const char *last = fields_value(request->values, "last");
     uint64_t room = last != NULL ? strtoull(last, NULL, 10) : UINT64_MAX;
     for (size_t i = json_length(events); i-- > 0;) {
         struct json_object *event = json_at(events, i);
         TEXT(key, PATH_MAX);
         text_add(&key, "%s/%s", json_text(event, "volume"), json_text(event, "vm"));
-        if (room > 0 && directories != NULL && names_vm(event) && !json_flag(refused, key.bytes) &&
-            is_of_own_vm(&request->caller, event, directories)) {
-            room--;
-        } else {
+        const char *id = json_string(event, "vm_id");
+        bool is_shown =
+            room > 0 && (id != NULL ? json_flag(own, id)
+                                    : directories != NULL && names_vm(event) &&
+                                          !json_flag(refused, key.bytes) &&
+                                          is_of_own_vm(&request->caller, event, directories));
+        room -= is_shown;
+        if (!is_shown && id == NULL)
             json_add_flag(refused, key.bytes, true);
+        if (!is_shown)
             json_object_array_del_idx(events, i, 1);
-        }
     }
 }
 

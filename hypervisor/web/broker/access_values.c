@@ -43,7 +43,7 @@ static bool is_of_own_vm(const struct request *request, const char *path)
            strchr(path + strlen(request->vm) + 1, '/') == NULL;
 }
 
-// Events name a VM without its directory, so a namesake would be shown those of the other.
+// Events of release 0.3.0 have only the name, so a namesake would be shown those of the other.
 static bool admit_new_vm(struct request *request, const char *word)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
@@ -230,9 +230,9 @@ static bool admit_labels(struct request *request)
     const char *vm = route_parameter(&request->match, "vm");
     bool is_new = makes_vm(request->match.route);
     TEXT(why, 400);
-    if (vm != NULL && !places_find_vm(request, vm, request->vm))
+    if (vm != NULL && !places_find_vm(request))
         return false;
-    CLEANUP_JSON struct json_object *before = vm != NULL ? access_read_labels(request->vm) : NULL;
+    CLEANUP_JSON struct json_object *before = vm != NULL ? access_read_own_labels(request) : NULL;
     CLEANUP_JSON struct json_object *after = foresee(request, before, &why);
     if (after == NULL)
         return request_refuse_why(request, 400, &why);
@@ -257,7 +257,7 @@ static bool admit_template(struct request *request)
     if (request->caller.role >= route->role || route_scope(route) != SCOPE_VM ||
         strcmp(route->method, "GET") == 0 || strcmp(route->id, "cloneVm") == 0)
         return true;
-    CLEANUP_JSON struct json_object *labels = access_read_labels(request->vm);
+    CLEANUP_JSON struct json_object *labels = access_read_own_labels(request);
     return (!json_flag(labels, "template") && strcmp(route->id, "makeTemplate") != 0) ||
            access_role_on(&request->caller, labels) == ROLE_ADMINISTRATOR ||
            request_refuse(request, 403,
@@ -285,7 +285,7 @@ void access_label_task(const struct request *request, struct json_object *task)
     const struct route *route = request->match.route;
     TEXT(ignored, 1);
     CLEANUP_JSON struct json_object *present =
-        route_scope(route) == SCOPE_VM ? access_read_labels(request->vm) : NULL;
+        route_scope(route) == SCOPE_VM ? access_read_own_labels(request) : NULL;
     CLEANUP_JSON struct json_object *labels = route_files_vm(route) && makes_vm(route)
                                                   ? foresee(request, present, &ignored)
                                                   : json_object_get(present);

@@ -161,9 +161,12 @@ static bool add_operand(struct builder *builder, const char *name)
         return add_values(builder, field, "");
     }
     if (strcmp(name, "vm") == 0) {
-        if (!places_find_vm(request, value, request->vm))
+        if (!places_find_vm(request))
             return false;
-        value = request->vm;
+        // lunfs knows only directories.
+        bool takes_id =
+            request->vm_id[0] != '\0' && begins_with(request->match.route->command, "lunvm ");
+        value = takes_id ? request->vm_id : request->vm;
     } else if (strcmp(name, "volume") == 0) {
         if (!places_find_volume(request, value, volume))
             return false;

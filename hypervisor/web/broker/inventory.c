@@ -122,6 +122,7 @@ struct inventory_record *inventory_record_new(struct json_object *row)
     CLEANUP_FREE char *folded = inventory_fold_case(words.bytes);
     struct inventory_record *record = pack((const char *const[INVENTORY_TEXTS]){
         [INVENTORY_DIRECTORY] = json_text(row, "directory"),
+        [INVENTORY_ID] = json_text(row, "id"),
         [INVENTORY_NAME] = json_text(row, "name"),
         [INVENTORY_STATUS] = json_text(row, "status"),
         [INVENTORY_HOST] = json_text(row, "node"),

@@ -20,6 +20,7 @@
 
 enum inventory_text {
     INVENTORY_DIRECTORY,
+    INVENTORY_ID, // may be empty
     INVENTORY_NAME,
     INVENTORY_STATUS,
     INVENTORY_HOST,   // empty unless it runs
@@ -47,7 +48,7 @@ struct inventory_record {
     char texts[];
 };
 
-enum { INVENTORY_FORMAT = 1, INVENTORY_PROBLEM_BYTES = 1024, INVENTORY_RESTART_MS = 3000 };
+enum { INVENTORY_FORMAT = 2, INVENTORY_PROBLEM_BYTES = 1024, INVENTORY_RESTART_MS = 3000 };
 
 struct inventory_header {
     int64_t version; // grows with each change, also across a restart of the service

@@ -12,7 +12,9 @@
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_names.h"
+#include "hypervisor/web/broker/inventory.h"
 
 // --- volumes -------------------------------------------------------------------------------------
 
@@ -170,7 +172,7 @@ static bool exists(const char *volume, const char *folder, const char *name, con
     return true;
 }
 
-bool places_find_vm(struct request *request, const char *name, char directory[PATH_MAX])
+static bool find_by_name(struct request *request, const char *name, char directory[PATH_MAX])
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     CLEANUP_PATHS struct paths elsewhere = {.count = 0};
@@ -195,6 +197,64 @@ bool places_find_vm(struct request *request, const char *name, char directory[PA
         return places_find(request, path, S_IFDIR, directory);
     return has_all ? request_refuse(request, 404, "there is no VM '%.255s'", name)
                    : request_refuse_why(request, 503, &why);
+}
+
+static bool has_id(const char *directory, const char *id)
+{
+    struct persistent_id found;
+    return persistent_id_read_path(directory, &found) == 0 && strcmp(found.text, id) == 0;
+}
+
+// The inventory spares a search, but may be behind.
+static bool find_by_id(const char *id, struct paths *found, struct text *why)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    struct vm_inventory inventory;
+    TEXT(ignored, 1); // find_by_name refuses for a volume that is missing
+    places_usable_volumes(&volumes, &ignored);
+    inventory_load(&inventory);
+    for (size_t i = 0; i < inventory.header.count; i++) {
+        const char *directory = inventory_text(inventory.records[i], INVENTORY_DIRECTORY);
+        if (strcmp(inventory_text(inventory.records[i], INVENTORY_ID), id) == 0 &&
+            paths_find_holder(&volumes, directory) != NULL && has_id(directory, id))
+            paths_add(found, directory);
+    }
+    inventory_unload(&inventory);
+    return found->count > 0 || vm_id_search(&volumes, id, found, why);
+}
+
+// lunvm finds no other directory by its ID.
+static void note_id(struct request *request)
+{
+    struct persistent_id id;
+    TEXT(description, PATH_MAX + sizeof(VM_DESCRIPTION));
+    text_add(&description, "%s/" VM_DESCRIPTION, request->vm);
+    if (strstr(request->vm, "/.") == NULL && access(description.bytes, F_OK) == 0 &&
+        persistent_id_read_path(request->vm, &id) == 0)
+        text_copy(request->vm_id, sizeof(request->vm_id), id.text);
+}
+
+bool places_find_vm(struct request *request)
+{
+    CLEANUP_PATHS struct paths found = {.count = 0};
+    const char *name = route_parameter(&request->match, "vm");
+    char id[PERSISTENT_ID_BYTES];
+    TEXT(why, PATH_MAX + MOUNT_REASON_BYTES);
+    if (request->vm[0] != '\0')
+        return true;
+    if (persistent_id_parse(name, id) && !find_by_id(id, &found, &why))
+        return request_refuse_why(request, 503, &why);
+    if (found.count > 1)
+        return request_refuse(request, 400, "several VMs have the ID %s; give the directory", id);
+    if (!find_by_name(request, found.count > 0 ? found.each[0] : name, request->vm))
+        return false;
+    if (found.count > 0 && strstr(request->vm, "/.") == NULL)
+        text_copy(request->vm_id, sizeof(request->vm_id), id);
+    else
+        note_id(request);
+    if (request->vm_id[0] != '\0')
+        vm_id_remember(request->vm_id, request->vm);
+    return true;
 }
 
 // --- names ---------------------------------------------------------------------------------------

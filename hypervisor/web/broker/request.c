@@ -102,6 +102,7 @@ void request_record(const struct request *request, enum event_level level, const
                          .kind = kind,
                          .message = sentence.bytes,
                          .vm = request->vm[0] != '\0' ? basename(request->vm) : NULL,
+                         .vm_id = request->vm_id,
                          .user = caller->user,
                          .origin = caller->origin,
                          .level = level,

@@ -43,8 +43,9 @@ struct request {
     const char *programs; // the directory of lunvm and lunfs
     struct caller caller;
     struct route_match match;
-    struct json_object *values; // fields.h
-    char vm[PATH_MAX];          // the directory of {vm}, or empty
+    struct json_object *values;      // fields.h
+    char vm[PATH_MAX];               // the directory of {vm}, or empty
+    char vm_id[PERSISTENT_ID_BYTES]; // its ID; empty if it is no whole VM, or a hidden one
     int64_t upload_bytes;
     const char *warnings; // the file for those of its commands, or NULL
 };

@@ -48,6 +48,7 @@ static struct json_object *describe(const struct request *request, const char *i
     json_add_text(task, "operation", request->match.route->id);
     json_add_text(task, "role", role_name(request->match.route->role));
     json_add_text(task, "vm", vm_of(request));
+    json_add_text(task, "vm_id", request->vm_id[0] != '\0' ? request->vm_id : NULL);
     access_label_task(request, task);
     json_add_text(task, "user", request->caller.user);
     json_add_text(task, "node", node);
@@ -167,6 +168,7 @@ void handle_task_cancel(struct request *request)
     }
     if (json_string(task, "vm") != NULL)
         text_copy(request->vm, sizeof(request->vm), json_string(task, "vm"));
+    text_copy(request->vm_id, sizeof(request->vm_id), json_text(task, "vm_id"));
     request_record(request, EVENT_INFO, "web.cancel", NULL, "Cancelled the task \"%s\" of %s",
                    json_string(task, "title"), json_string(task, "user"));
     request_reply_json(request, 202, json_object_get(task), NULL);

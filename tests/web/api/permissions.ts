@@ -213,6 +213,26 @@ async function testStreams(admin: Client, team: Client): Promise<void> {
     });
 }
 
+async function testIds(admin: Client, team: Client): Promise<void> {
+    await testCase("an ID stays with its VM, and so do its permissions and events", async () => {
+        await admin.createVm("first", { folder: "team" });
+        const { result } = await admin.run("POST", "/vms", { name: "secret-next", folder: "other", disk: ["1M"] });
+        const [own, other] = [(await team.get("/vms/first")).id, result.vm_id];
+        await team.refuses(404, /there is no VM/, "GET", `/vms/${other}`);
+        await admin.run("POST", `/vms/${own}/rename`, { name: "second" });
+        await admin.run("POST", `/vms/${other}/rename`, { name: "first" });
+        const task = await team.run("PUT", `/vms/${own.toUpperCase()}/notes`, { notes: "ours" });
+        assert.deepEqual([task.vm, task.vm_id, task.title], ["second", own, "Edit the notes of second"]);
+        assert.deepEqual([(await admin.get("/vms/second")).notes, (await admin.get("/vms/first")).notes], ["ours", ""]);
+        await team.refuses(404, /there is no VM/, "GET", "/vms/first");
+        assert.deepEqual(await team.get(`/vms/${own}/schedules`), []);
+        const kinds = async (id: string) => (await team.get(`/events?kind=vm.&vm_id=${id}`)).map((event: Json) => event.kind);
+        assert.deepEqual([await kinds(own), await kinds(other)], [["vm.create", "vm.rename", "vm.notes"], []]);
+        for (const id of [own, other]) await admin.run("DELETE", `/vms/${id}`);
+        await admin.refuses(404, /there is no VM/, "DELETE", `/vms/${own}`);
+    });
+}
+
 export async function testPermissions(admin: Client): Promise<void> {
     await on("n1", "install", "-D", rom, `${LIBRARY}/guest.rom`);
     await admin.createVm("mine", { folder: "team/web", tag: ["shared"] });
@@ -222,4 +242,5 @@ export async function testPermissions(admin: Client): Promise<void> {
     await testRoutes(admin, team);
     await testIndirectWays(admin, team);
     await testStreams(admin, team);
+    await testIds(admin, team);
 }

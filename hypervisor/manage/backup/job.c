@@ -8,61 +8,155 @@
 #include "base/jobs/due_jobs.h"
 #include "base/json.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/manage/places/place.h"
+#include "hypervisor/manage/records/record_folder.h"
+
+#define VM(...)      LAYOUT_MEMBER(struct job_vm, __VA_ARGS__)
+#define SETTING(...) LAYOUT_MEMBER(struct job_settings, __VA_ARGS__)
+#define SERIES(...)  LAYOUT_MEMBER(struct job_series, __VA_ARGS__)
+#define STATE(...)   LAYOUT_MEMBER(struct job_state, __VA_ARGS__)
+
+const struct layout job_named_layout =
+    LAYOUT(struct job_vm, VM(id, LAYOUT_TEXT), VM(identity, LAYOUT_TEXT),
+           VM(directory, LAYOUT_STRING, .is_required = true));
+
+const struct layout job_result_layout =
+    LAYOUT(struct job_vm, VM(id, LAYOUT_TEXT), VM(identity, LAYOUT_TEXT),
+           VM(directory, LAYOUT_STRING, .is_required = true), VM(success, LAYOUT_NUMBER),
+           VM(error, LAYOUT_STRING));
+
+const struct layout job_series_layout =
+    LAYOUT(struct job_series, SERIES(vm_id, LAYOUT_TEXT), SERIES(place, LAYOUT_TEXT),
+           SERIES(number, LAYOUT_NUMBER, .fallback = 1), SERIES(newest, LAYOUT_TEXT));
+
+// Release 0.3.0 lists the required ones as they are stored.
+const struct layout job_settings_layout = LAYOUT(
+    struct job_settings, SETTING(id, LAYOUT_TEXT, .is_required = true),
+    SETTING(added, LAYOUT_NUMBER), SETTING(changed, LAYOUT_NUMBER),
+    SETTING(place, LAYOUT_TEXT, .is_required = true),
+    SETTING(interval_seconds, LAYOUT_NUMBER, .is_required = true),
+    SETTING(offset_seconds, LAYOUT_OPTIONAL), SETTING(keep, LAYOUT_NUMBER, .is_required = true),
+    SETTING(full_every, LAYOUT_NUMBER, .is_required = true),
+    SETTING(verify, LAYOUT_FLAG, .is_required = true),
+    SETTING(enabled, LAYOUT_FLAG, .is_required = true),
+    SETTING(all, LAYOUT_FLAG, .is_required = true),
+    SETTING(vms, LAYOUT_LIST, .item = &job_named_layout),
+    SETTING(tags, LAYOUT_TEXTS, .is_required = true),
+    SETTING(folders, LAYOUT_TEXTS, .is_required = true), SETTING(choice, LAYOUT_TEXT),
+    SETTING(volumes, LAYOUT_TEXTS));
+
+static const struct layout state_layout = LAYOUT(
+    struct job_state, STATE(version, LAYOUT_NUMBER), STATE(id, LAYOUT_TEXT),
+    STATE(attempt, LAYOUT_NUMBER), STATE(success, LAYOUT_NUMBER), STATE(node, LAYOUT_TEXT),
+    STATE(error, LAYOUT_STRING), STATE(unfinished, LAYOUT_FLAG), STATE(freezing, LAYOUT_STRING),
+    STATE(choice, LAYOUT_TEXT), STATE(vms, LAYOUT_LIST, .item = &job_result_layout),
+    STATE(series, LAYOUT_LIST, .item = &job_series_layout));
 
 void backup_job_close(struct backup_job *job)
 {
     record_close(&job->record);
-    json_object_put(job->state);
-    job->state = NULL;
+    layout_release(&job_settings_layout, &job->settings);
+    layout_release(&state_layout, &job->state);
 }
 
-static bool is_valid(struct json_object *settings)
+bool backup_job_decode(struct backup_job *job, struct text *why)
 {
-    return strlen(json_text(settings, "id")) == PLACE_ID_BYTES - 1 &&
-           json_number(settings, "interval_seconds") > 0 && json_number(settings, "keep") > 0 &&
-           json_number(settings, "full_every") > 0;
+    const struct job_settings *settings = &job->settings;
+    if (!record_decode(&job->record, &job_settings_layout, &job->settings, why))
+        return false;
+    if (strlen(settings->id) == PLACE_ID_BYTES - 1 && settings->interval_seconds > 0 &&
+        settings->keep > 0 && settings->full_every > 0)
+        return true;
+    text_fail(why, CODE_FILE, "%s/%s.json is damaged", job->record.folder.path, job->record.name);
+    return false;
+}
+
+static void reset_state(struct backup_job *job)
+{
+    layout_release(&state_layout, &job->state);
+    job->state.version = RECORD_VERSION;
+    text_copy(job->state.id, sizeof(job->state.id), job->settings.id);
+}
+
+bool backup_job_load_state(struct backup_job *job, struct text *why)
+{
+    CLEANUP_JSON struct json_object *value = NULL;
+    const struct record_file file = record_file(&job->record, BACKUP_JOB_STATE);
+    TEXT(problem, NAME_MAX);
+    reset_state(job);
+    if (!json_folder_load(&job->record.folder, file.name, &value, why))
+        return false;
+    // A removal that was cut off can have left the state of an earlier job with this name.
+    if (strcmp(json_text(value, "id"), job->settings.id) != 0 ||
+        layout_read(&state_layout, value, &job->state, &problem))
+        return true;
+    text_fail(why, CODE_FILE, "%s/%s is damaged: %s", job->record.folder.path, file.name,
+              problem.bytes);
+    return false;
 }
 
 bool backup_job_load(struct backup_job *job, const char *name, struct text *why)
 {
-    struct record *record = &job->record;
-    if (!record_load(record, &backup_job_records, name, why) ||
-        !json_folder_load(&record->folder, record_file(record, BACKUP_JOB_STATE).name, &job->state,
-                          why))
-        return false;
-    if (!is_valid(record->value)) {
-        text_fail(why, CODE_FILE, "%s/%s.json is damaged", record->folder.path, name);
-        return false;
-    }
-    // A removal that was cut off can have left the state of an earlier job with this name.
-    if (strcmp(json_text(job->state, "id"), json_text(record->value, "id")) != 0) {
-        json_object_put(job->state);
-        job->state = json_folder_new_value();
-        json_add_text(job->state, "id", json_text(record->value, "id"));
-    }
-    return true;
+    return record_load(&job->record, &backup_job_records, name, why) &&
+           backup_job_decode(job, why) && backup_job_load_state(job, why);
 }
 
 bool backup_job_save_state(const struct backup_job *job, struct text *why)
 {
-    return json_folder_save_spared(
-        &job->record.folder, record_file(&job->record, BACKUP_JOB_STATE).name, job->state, why);
+    CLEANUP_JSON struct json_object *value = layout_write(&state_layout, &job->state);
+    return json_folder_save_spared(&job->record.folder,
+                                   record_file(&job->record, BACKUP_JOB_STATE).name, value, why);
 }
 
-bool backup_job_make_files(const struct record *record, struct text *why)
+bool backup_job_make_files(struct backup_job *job, struct text *why)
 {
-    const struct json_folder *folder = &record->folder;
-    CLEANUP_JSON struct json_object *state = json_folder_new_value();
-    json_add_text(state, "id", json_text(record->value, "id"));
+    const struct record *record = &job->record;
+    reset_state(job);
     CLEANUP_CLOSE int late =
-        json_folder_lock(folder, record_file(record, BACKUP_JOB_LATE).name, true, why);
+        json_folder_lock(&record->folder, record_file(record, BACKUP_JOB_LATE).name, true, why);
     if (late < 0)
         return false;
     CLEANUP_CLOSE int lock =
-        json_folder_lock(folder, record_file(record, BACKUP_JOB_LOCK).name, true, why);
-    return lock >= 0 &&
-           json_folder_save_spared(folder, record_file(record, BACKUP_JOB_STATE).name, state, why);
+        json_folder_lock(&record->folder, record_file(record, BACKUP_JOB_LOCK).name, true, why);
+    return lock >= 0 && backup_job_save_state(job, why);
+}
+
+struct job_vm *job_vm_find(const struct layout_list *vms, const char *id)
+{
+    for (size_t i = 0; i < vms->count; i++) {
+        if (strcmp(job_vm_at(vms, i)->id, id) == 0)
+            return job_vm_at(vms, i);
+    }
+    return NULL;
+}
+
+struct job_vm *job_vm_find_same(const struct layout_list *vms, const struct job_vm *vm)
+{
+    struct job_vm *found = vm->id[0] != '\0' ? job_vm_find(vms, vm->id) : NULL;
+    for (size_t i = 0; found == NULL && i < vms->count; i++) {
+        struct job_vm *other = job_vm_at(vms, i);
+        if ((other->id[0] == '\0' || vm->id[0] == '\0') &&
+            strcmp(other->identity, vm->identity) == 0)
+            found = other;
+    }
+    return found;
+}
+
+struct job_series *backup_job_find_series(const struct backup_job *job, const char *vm_id)
+{
+    struct job_series *all = job->state.series.items;
+    for (size_t i = 0; i < job->state.series.count; i++) {
+        if (strcmp(all[i].vm_id, vm_id) == 0 && strcmp(all[i].place, job->settings.place) == 0)
+            return &all[i];
+    }
+    return NULL;
+}
+
+void backup_job_name_series(const struct backup_job *job, const char *identity, uint64_t number,
+                            struct text *name)
+{
+    text_add(name, "%s-%s", job->settings.id, identity);
+    if (number > 1)
+        text_add(name, "-%llu", (unsigned long long)number);
 }
 
 bool backup_job_is_running(const struct backup_job *job)
@@ -75,13 +169,13 @@ bool backup_job_is_running(const struct backup_job *job)
 
 static uint64_t interval_of(const struct backup_job *job)
 {
-    return json_number(job->record.value, "interval_seconds");
+    return job->settings.interval_seconds;
 }
 
 // What makes the job's periods begin at multiples of its interval, as those of due_jobs.h do.
 static uint64_t shift_of(const struct backup_job *job)
 {
-    return interval_of(job) - json_number(job->record.value, "offset_seconds") % interval_of(job);
+    return interval_of(job) - job->settings.offset_seconds.value % interval_of(job);
 }
 
 uint64_t backup_job_period(const struct backup_job *job, uint64_t now)
@@ -91,11 +185,11 @@ uint64_t backup_job_period(const struct backup_job *job, uint64_t now)
 
 uint64_t backup_job_due_time(const struct backup_job *job, uint64_t now)
 {
-    struct json_object *settings = job->record.value;
-    uint64_t shift = shift_of(job), added = json_number(settings, "added");
-    uint64_t done = json_number(job->state, "success");
+    const struct job_settings *settings = &job->settings;
+    uint64_t shift = shift_of(job), added = settings->added;
+    uint64_t done = job->state.success;
     // With a time of day, also the first run waits for it.
-    if (done == 0 && json_object_object_get(settings, "offset_seconds") != NULL)
+    if (done == 0 && settings->offset_seconds.is_set)
         done = added;
     const struct job_times times = {.interval_s = interval_of(job),
                                     .retry_s = BACKUP_JOB_RETRY_S,
@@ -107,18 +201,17 @@ uint64_t backup_job_due_time(const struct backup_job *job, uint64_t now)
 
 uint64_t backup_job_next_time(const struct backup_job *job, uint64_t now)
 {
-    uint64_t due = backup_job_due_time(job, now), attempt = json_number(job->state, "attempt");
-    bool waits = *json_text(job->state, "error") != '\0' && attempt <= now + BACKUP_JOB_RETRY_S;
+    uint64_t due = backup_job_due_time(job, now), attempt = job->state.attempt;
+    bool waits = job->state.error != NULL && attempt <= now + BACKUP_JOB_RETRY_S;
     return waits ? MAX(due, attempt + MIN(interval_of(job), BACKUP_JOB_RETRY_S)) : due;
 }
 
 bool backup_job_is_overdue(const struct backup_job *job, bool is_running, uint64_t now)
 {
-    if (!json_flag(job->record.value, "enabled"))
+    if (!job->settings.enabled)
         return false;
     if (is_running)
-        return json_flag(job->state, "unfinished") &&
-               now > json_number(job->state, "attempt") + interval_of(job) + BACKUP_JOB_OVERDUE_S;
-    return now > MAX(backup_job_next_time(job, now), json_number(job->record.value, "changed")) +
-                     BACKUP_JOB_OVERDUE_S;
+        return job->state.unfinished &&
+               now > job->state.attempt + interval_of(job) + BACKUP_JOB_OVERDUE_S;
+    return now > MAX(backup_job_next_time(job, now), job->settings.changed) + BACKUP_JOB_OVERDUE_S;
 }

@@ -5,28 +5,78 @@
 //   NAME.state   how its runs went; written only by the holder of NAME.lock
 //   NAME.late    its modification time is the due time that was last reported as overdue
 //
-// The settings are "id", "added", "changed", "place", the selection of selection.h,
-// "interval_seconds", "offset_seconds" (or null), "keep", "full_every", "verify" and "enabled". The
-// state has "id", "attempt", "success", "node", "error", "unfinished", "freezing" and "vms", each
-// with "identity", "directory", "success" and "error". Times are seconds since 1970.
-//
-// Each time the VMs are chosen, the settings get a new random "choice", and the "volumes" that are
-// mounted then. The state has the "choice" that its "vms" come from.
+// Times are seconds since 1970. Release 0.3.0 works on the same files. It keeps the members that it
+// does not know, except the IDs in the state's VMs.
 #pragma once
 
 #include <stdint.h>
 
+#include "base/host/paths.h"
+#include "hypervisor/manage/places/place.h"
 #include "hypervisor/store/record.h"
 
 #define BACKUP_JOB_LOCK  "lock"
 #define BACKUP_JOB_STATE "state"
 #define BACKUP_JOB_LATE  "late"
 
-enum { BACKUP_JOB_RETRY_S = 900, BACKUP_JOB_OVERDUE_S = 900 };
+enum { BACKUP_JOB_RETRY_S = 900, BACKUP_JOB_OVERDUE_S = 900, BACKUP_ID_BYTES = 65 };
+
+// A VM that the settings name, or that the last run had.
+struct job_vm {
+    struct json_object *stored;
+    char id[PERSISTENT_ID_BYTES];            // empty from release 0.3.0, until selection_settle
+    char identity[FILE_IDENTITY_TEXT_BYTES]; // the `first` of the ID, by which that release goes
+    char *directory;                         // where it was last
+    uint64_t success;                        // only in the state, as the next
+    char *error;                             // or NULL
+};
+
+struct job_settings {
+    struct json_object *stored;
+    char id[PLACE_ID_BYTES];
+    uint64_t added, changed;
+    char place[RECORD_NAME_BYTES];
+    uint64_t interval_seconds, keep, full_every;
+    struct layout_optional offset_seconds;
+    bool verify, enabled;
+    bool all;
+    struct layout_list vms; // of struct job_vm
+    struct paths tags, folders;
+    // Each time the VMs are chosen: a new random text, and the volumes that are mounted then.
+    char choice[PLACE_ID_BYTES];
+    struct paths volumes;
+};
+
+// Where this cluster has put a VM's backups in a place (rule 108).
+struct job_series {
+    struct json_object *stored;
+    char vm_id[PERSISTENT_ID_BYTES];
+    char place[RECORD_NAME_BYTES];
+    uint64_t number;              // 1, unless other clusters have the series before it
+    char newest[BACKUP_ID_BYTES]; // empty if it has no backup yet
+};
+
+struct job_state {
+    struct json_object *stored;
+    uint64_t version;
+    char id[PLACE_ID_BYTES]; // of the settings
+    uint64_t attempt, success;
+    char node[HOST_NAME_MAX + 1];
+    char *error; // or NULL
+    bool unfinished;
+    char *freezing;              // the directory of the VM whose snapshot is being taken, or NULL
+    char choice[PLACE_ID_BYTES]; // that `vms` come from
+    struct layout_list vms;      // of struct job_vm
+    struct layout_list series;   // of struct job_series
+};
+
+extern const struct layout job_settings_layout, job_named_layout, job_result_layout,
+    job_series_layout;
 
 struct backup_job {
     struct record record;
-    struct json_object *state;
+    struct job_settings settings;
+    struct job_state state;
 };
 
 void backup_job_close(struct backup_job *job);
@@ -36,9 +86,26 @@ void backup_job_close(struct backup_job *job);
 
 // These return false with one sentence in `why`. A job that has never run gets an empty state.
 bool backup_job_load(struct backup_job *job, const char *name, struct text *why);
+// The settings of `job->record`, which has been loaded or taken.
+bool backup_job_decode(struct backup_job *job, struct text *why);
+bool backup_job_load_state(struct backup_job *job, struct text *why);
 bool backup_job_save_state(const struct backup_job *job, struct text *why);
 // Before a new job is saved: all that its runs need to record a failure on a full volume.
-bool backup_job_make_files(const struct record *record, struct text *why);
+bool backup_job_make_files(struct backup_job *job, struct text *why);
+
+static inline struct job_vm *job_vm_at(const struct layout_list *vms, size_t index)
+{
+    return (struct job_vm *)vms->items + index;
+}
+// NULL if the list lacks it.
+struct job_vm *job_vm_find(const struct layout_list *vms, const char *id);
+// The same for an entry of another list, either of which may lack its ID.
+struct job_vm *job_vm_find_same(const struct layout_list *vms, const struct job_vm *vm);
+// NULL if the job has never begun a backup of that VM in its present place.
+struct job_series *backup_job_find_series(const struct backup_job *job, const char *vm_id);
+// The name of a series' directory in the place. `identity` is as in struct job_vm.
+void backup_job_name_series(const struct backup_job *job, const char *identity, uint64_t number,
+                            struct text *name);
 
 bool backup_job_is_running(const struct backup_job *job);
 // The start of the interval that `now` is in.

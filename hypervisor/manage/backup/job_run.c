@@ -30,6 +30,8 @@ struct run {
     uint64_t begun;
     unsigned count, failed_count;
     struct text *failures;
+    struct candidates all;
+    bool has_news; // of the VMs that the settings name
 };
 
 static uint64_t now_s(void)
@@ -50,90 +52,92 @@ static void post(const struct backup_job *job, enum event_level level, const cha
 
 // --- volumes that this host lacks ----------------------------------------------------------------
 
-static bool is_on_chosen_volume(struct json_object *settings, const char *directory)
+static bool needs_labels(const struct job_settings *settings)
 {
-    for (unsigned i = 0; i < json_count(settings, "volumes"); i++) {
-        const char *volume = json_object_get_string(json_element(settings, "volumes", i));
-        if (volume != NULL && path_is_within(directory, volume))
-            return true;
-    }
-    return false;
+    return settings->tags.count + settings->folders.count > 0;
 }
 
-static bool chooses_at_each_run(struct json_object *settings)
+static bool chooses_at_each_run(const struct job_settings *settings)
 {
-    return json_flag(settings, "all") ||
-           json_count(settings, "tags") + json_count(settings, "folders") > 0;
+    return settings->all || needs_labels(settings);
 }
 
 // Whether a VM of the last run may still be the job's, and this host cannot see it.
-static bool is_out_of_reach(const struct backup_job *job, struct json_object *earlier)
+static bool is_out_of_reach(const struct backup_job *job, const struct job_vm *earlier)
 {
-    struct json_object *settings = job->record.value;
-    const char *directory = json_text(earlier, "directory");
-    return chooses_at_each_run(settings) && !mount_type_is_below_volume(directory) &&
-           (strcmp(json_text(settings, "choice"), json_text(job->state, "choice")) == 0 ||
-            is_on_chosen_volume(settings, directory));
+    const struct job_settings *settings = &job->settings;
+    return chooses_at_each_run(settings) && !mount_type_is_below_volume(earlier->directory) &&
+           (strcmp(settings->choice, job->state.choice) == 0 ||
+            paths_find_holder(&settings->volumes, earlier->directory) != NULL);
 }
 
 static bool has_all_volumes(const struct backup_job *job)
 {
-    struct json_object *settings = job->record.value;
+    const struct job_settings *settings = &job->settings;
     CLEANUP_PATHS struct paths mounted = {.count = 0};
     bool has_all = true;
     mount_type_list_volumes(&mounted);
-    for (unsigned i = 0; chooses_at_each_run(settings) && i < json_count(settings, "volumes");
-         i++) {
-        const char *volume = json_object_get_string(json_element(settings, "volumes", i));
-        has_all &= volume == NULL || paths_have(&mounted, volume);
-    }
-    for (unsigned i = 0; i < json_count(settings, "vms"); i++)
-        has_all &=
-            mount_type_is_below_volume(json_text(json_element(settings, "vms", i), "directory"));
-    for (unsigned i = 0; i < json_count(job->state, "vms"); i++)
-        has_all &= !is_out_of_reach(job, json_element(job->state, "vms", i));
+    for (size_t i = 0; chooses_at_each_run(settings) && i < settings->volumes.count; i++)
+        has_all &= paths_have(&mounted, settings->volumes.each[i]);
+    for (size_t i = 0; i < settings->vms.count; i++)
+        has_all &= mount_type_is_below_volume(job_vm_at(&settings->vms, i)->directory);
+    for (size_t i = 0; i < job->state.vms.count; i++)
+        has_all &= !is_out_of_reach(job, job_vm_at(&job->state.vms, i));
     return has_all;
 }
 
 // --- the VMs -------------------------------------------------------------------------------------
 
 // The state lists the VMs that the job has now, each with what earlier runs have recorded.
-static struct json_object *add_result(struct json_object *results, struct json_object *before,
-                                      struct json_object *vm)
+static struct job_vm *add_result(const struct run *run, const struct layout_list *before,
+                                 const struct job_vm *vm)
 {
-    struct json_object *result = json_append_object(results);
-    struct json_object *earlier = selection_find(before, json_text(vm, "identity"));
-    json_add_text(result, "identity", json_text(vm, "identity"));
-    json_add_text(result, "directory", json_text(vm, "directory"));
-    json_add_number(result, "success", json_number(earlier, "success"));
-    json_add_text(result, "error", json_text_or(earlier, "error", NULL));
+    const struct job_vm *earlier = job_vm_find_same(before, vm);
+    struct job_vm *result = layout_list_add(&run->job->state.vms, &job_result_layout);
+    text_copy(result->id, sizeof(result->id), vm->id);
+    text_copy(result->identity, sizeof(result->identity), vm->identity);
+    layout_string_set(&result->directory, vm->directory);
+    if (earlier != NULL) {
+        result->success = earlier->success;
+        layout_string_set(&result->error, earlier->error);
+    }
     return result;
 }
 
-static void fail_vm(struct run *run, struct json_object *result, const char *error)
+static struct job_vm *add_result_of(const struct run *run, const struct layout_list *before,
+                                    const struct candidate *vm)
 {
-    json_add_text(result, "error", error);
-    text_add(run->failures, "%s%s: %s", run->failed_count++ > 0 ? "; " : "",
-             basename(json_text(result, "directory")), error);
+    struct job_vm entry = {.directory = NULL};
+    selection_describe(vm, &entry);
+    struct job_vm *result = add_result(run, before, &entry);
+    layout_release(&job_named_layout, &entry);
+    return result;
 }
 
-static bool has_backup_of_period(const struct run *run, struct json_object *result)
+static void fail_vm(struct run *run, struct job_vm *result, const char *error)
 {
-    uint64_t success = json_number(result, "success");
-    return *json_text(result, "error") == '\0' && success <= run->begun &&
+    layout_string_set(&result->error, error);
+    text_add(run->failures, "%s%s: %s", run->failed_count++ > 0 ? "; " : "",
+             basename(result->directory), error);
+}
+
+static bool has_backup_of_period(const struct run *run, struct job_vm *result)
+{
+    uint64_t success = result->success;
+    return result->error == NULL && success <= run->begun &&
            success >= backup_job_period(run->job, run->begun);
 }
 
-static void warn(const struct run *run, struct json_object *vm, enum event_level level,
+static void warn(const struct run *run, const struct candidate *vm, enum event_level level,
                  const char *kind, const char *what, const char *detail)
 {
     TEXT(sentence, ERROR_BYTES);
-    text_add(&sentence, "%s: %s: %s", basename(json_text(vm, "directory")), what, detail);
+    text_add(&sentence, "%s: %s: %s", basename(vm->directory), what, detail);
     run->options->warn(sentence.bytes);
     post(run->job, level, kind, "has a problem with ", sentence.bytes);
 }
 
-static void warn_of_loss(const struct run *run, struct json_object *vm, size_t count)
+static void warn_of_loss(const struct run *run, const struct candidate *vm, size_t count)
 {
     TEXT(detail, ERROR_BYTES);
     text_add(&detail, "%zu file%s missing or of the wrong size; see `lunvm catalog show`", count,
@@ -141,101 +145,112 @@ static void warn_of_loss(const struct run *run, struct json_object *vm, size_t c
     warn(run, vm, EVENT_ERROR, "backup.damaged", "older backups are damaged", detail.bytes);
 }
 
-static void back_up(struct run *run, struct json_object *vm, struct json_object *result)
+static void back_up(struct run *run, struct candidate *vm, struct job_vm *result)
 {
     TEXT(leftover, ERROR_BYTES);
     struct vm_backup backup = {.job = run->job,
                                .place = run->place,
                                .vm = vm,
+                               .result = result,
                                .wants_full = run->options->wants_full,
                                .stop = &run->stop,
                                .leftover = &leftover};
     TEXT(why, ERROR_BYTES);
     bool is_done = vm_backup_make(&backup, &why);
     if (backup.made != NULL)
-        run->options->report(json_text(vm, "directory"), backup.made);
+        run->options->report(vm->directory, backup.made);
+    if (backup.has_found_strangers)
+        warn(run, vm, EVENT_WARNING, "backup.foreign", "it has a new series of backups",
+             "the place has backups of this job that this cluster has not made, as from a copy of "
+             "the volume; they were left alone");
     if (backup.lost_count > 0)
         warn_of_loss(run, vm, backup.lost_count);
     if (is_done && leftover.length > 0)
         warn(run, vm, EVENT_WARNING, "backup.leftover", "an old backup or snapshot was not deleted",
              leftover.bytes);
     if (is_done) {
-        json_add_number(result, "success", json_number(backup.made, "time"));
-        json_add_text(result, "error", NULL);
+        result->success = json_number(backup.made, "time");
+        layout_string_set(&result->error, NULL);
     } else if (!stop_request_has_come(&run->stop)) {
         fail_vm(run, result, why.bytes);
     }
     json_object_put(backup.made);
 }
 
-static void miss_vm(struct run *run, struct json_object *result)
+static void miss_vm(struct run *run, struct job_vm *result)
 {
-    if (mount_type_is_below_volume(json_text(result, "directory")))
+    if (mount_type_is_below_volume(result->directory))
         fail_vm(run, result,
-                "the VM was deleted, or moved to another volume; choose the job's VMs again");
+                "the VM was deleted, or is not on this host's volumes; choose the job's VMs again");
     else if (!run->options->is_scheduled || !has_backup_of_period(run, result))
         fail_vm(run, result,
                 "its volume is not mounted on this host; mount it, or choose the job's VMs again");
 }
 
-// A VM that the job names and that is gone fails until it is taken out: it may only have been
-// moved to another volume, and would be without backups. So does one on a volume that is missing.
-static void add_missing(struct run *run, struct json_object *all, struct json_object *before,
-                        struct json_object *results)
+// A VM that the job names and that is gone fails until it is taken out: one that was restored in
+// its place would be without backups. So does one on a volume that is missing.
+static void add_missing(struct run *run, const struct layout_list *before)
 {
-    struct json_object *settings = run->job->record.value;
-    for (unsigned i = 0; i < json_count(settings, "vms"); i++) {
-        struct json_object *named = json_element(settings, "vms", i);
-        if (selection_find(all, json_text(named, "identity")) == NULL)
-            miss_vm(run, add_result(results, before, named));
+    struct backup_job *job = run->job;
+    for (size_t i = 0; i < job->settings.vms.count; i++) {
+        const struct job_vm *named = job_vm_at(&job->settings.vms, i);
+        if (selection_find(&run->all, named->id) == NULL)
+            miss_vm(run, add_result(run, before, named));
     }
-    for (size_t i = 0; i < json_length(before); i++) {
-        struct json_object *earlier = json_at(before, i);
-        const char *identity = json_text(earlier, "identity");
-        if (is_out_of_reach(run->job, earlier) && selection_find(all, identity) == NULL &&
-            selection_find(results, identity) == NULL)
-            miss_vm(run, add_result(results, before, earlier));
+    for (size_t i = 0; i < before->count; i++) {
+        const struct job_vm *earlier = job_vm_at(before, i);
+        if (is_out_of_reach(job, earlier) && job_vm_find_same(&job->state.vms, earlier) == NULL)
+            miss_vm(run, add_result(run, before, earlier));
     }
-    json_add_text(run->job->state, "choice", json_text(settings, "choice"));
+    text_copy(job->state.choice, sizeof(job->state.choice), job->settings.choice);
 }
 
-static void choose_vms(struct run *run, struct json_object *all, struct json_object *chosen)
+static void forget_deleted(const struct run *run)
 {
-    struct json_object *settings = run->job->record.value;
-    CLEANUP_JSON struct json_object *before =
-        json_object_get(json_object_object_get(run->job->state, "vms"));
-    struct json_object *results = json_add_array(run->job->state, "vms");
-    bool needs_labels = json_count(settings, "tags") + json_count(settings, "folders") > 0;
-    for (size_t i = 0; i < json_length(all); i++) {
-        struct json_object *vm = json_at(all, i);
-        TEXT(ignored, 1); // the next run tries again
-        if (selection_includes(settings, vm)) {
-            add_result(results, before, vm);
-            json_object_array_add(chosen, json_object_get(vm));
-        } else if (needs_labels && *json_text(vm, "problem") != '\0') {
-            fail_vm(run, add_result(results, before, vm), json_text(vm, "problem"));
-        } else {
-            vm_backup_drop_snapshots(settings, vm, NULL, &ignored);
-        }
+    struct job_state *state = &run->job->state;
+    for (size_t i = state->series.count; i-- > 0;) {
+        const char *id = ((struct job_series *)state->series.items)[i].vm_id;
+        if (selection_find(&run->all, id) == NULL && job_vm_find(&state->vms, id) == NULL)
+            layout_list_remove(&state->series, &job_series_layout, i);
     }
-    add_missing(run, all, before, results);
-    run->count = (unsigned)json_length(results);
+}
+
+static void choose_vms(struct run *run)
+{
+    struct backup_job *job = run->job;
+    const struct job_settings *settings = &job->settings;
+    struct layout_list before = job->state.vms;
+    job->state.vms = (struct layout_list){.count = 0};
+    run->has_news = selection_settle(&settings->vms, &run->all);
+    selection_settle(&before, &run->all);
+    for (const struct candidate *vm = run->all.each; vm < run->all.each + run->all.count; vm++) {
+        TEXT(ignored, 1); // the next run tries again
+        if (selection_includes(settings, vm))
+            add_result_of(run, &before, vm);
+        else if (needs_labels(settings) && vm->problem != NULL)
+            fail_vm(run, add_result_of(run, &before, vm), vm->problem);
+        else
+            vm_backup_drop_snapshots(settings, vm, NULL, &ignored);
+    }
+    add_missing(run, &before);
+    forget_deleted(run);
+    run->count = (unsigned)job->state.vms.count;
+    for (size_t i = 0; i < before.count; i++)
+        layout_release(&job_result_layout, job_vm_at(&before, i));
+    free(before.items);
 }
 
 static bool back_up_all(struct run *run, struct text *why)
 {
-    CLEANUP_JSON struct json_object *chosen = json_object_new_array();
-    if (!place_open_backups(json_text(run->job->record.value, "place"), run->place, why))
+    const struct job_settings *settings = &run->job->settings;
+    if (!place_open_backups(settings->place, run->place, why) || !selection_survey(&run->all, why))
         return false;
-    CLEANUP_JSON struct json_object *all = selection_survey(why);
-    if (all == NULL)
-        return false;
-    choose_vms(run, all, chosen);
-    for (size_t i = 0; i < json_length(chosen) && !stop_request_has_come(&run->stop); i++) {
-        struct json_object *vm = json_at(chosen, i);
-        struct json_object *result = selection_find(json_object_object_get(run->job->state, "vms"),
-                                                    json_text(vm, "identity"));
-        if (!run->options->is_scheduled || !has_backup_of_period(run, result))
+    choose_vms(run);
+    for (size_t i = 0; i < run->all.count && !stop_request_has_come(&run->stop); i++) {
+        struct candidate *vm = &run->all.each[i];
+        struct job_vm *result = job_vm_find(&run->job->state.vms, vm->id.text);
+        if (selection_includes(settings, vm) &&
+            (!run->options->is_scheduled || !has_backup_of_period(run, result)))
             back_up(run, vm, result);
     }
     if (run->failed_count > 0)
@@ -251,20 +266,39 @@ static bool back_up_all(struct run *run, struct text *why)
 
 // --- a run ---------------------------------------------------------------------------------------
 
+static void thaw(const struct job_state *state)
+{
+    const char *vm = state->freezing;
+    TEXT(ignored, 1); // it may have thawed itself
+    for (size_t i = 0; i < state->vms.count; i++) {
+        const struct job_vm *result = job_vm_at(&state->vms, i);
+        if (result->id[0] != '\0' && strcmp(result->directory, state->freezing) == 0)
+            vm = result->id;
+    }
+    plan_child_run(CHILD_ARGUMENTS("lunvm", "thaw", "--", vm), &ignored);
+}
+
 static void begin(struct run *run)
 {
-    struct json_object *state = run->job->state;
-    char node[HOST_NAME_MAX + 1];
+    struct job_state *state = &run->job->state;
     TEXT(ignored, 1); // on a full volume the first snapshot says why
-    if (*json_text(state, "freezing") != '\0')
-        plan_child_run(CHILD_ARGUMENTS("lunvm", "thaw", "--", json_text(state, "freezing")),
-                       &ignored);
-    json_object_object_del(state, "freezing");
-    node_name_own(node);
-    json_add_text(state, "node", node);
-    json_add_number(state, "attempt", run->begun);
-    json_add_flag(state, "unfinished", true);
+    if (state->freezing != NULL)
+        thaw(state);
+    layout_string_set(&state->freezing, NULL);
+    node_name_own(state->node);
+    state->attempt = run->begun;
+    state->unfinished = true;
     backup_job_save_state(run->job, &ignored);
+}
+
+// Gives the VMs that the settings name their IDs and their present directories.
+static void update_names(const char *name, const struct candidates *all)
+{
+    BACKUP_JOB(job);
+    TEXT(ignored, 1); // the next run tries again
+    if (record_take(&job.record, &backup_job_records, name, false, &ignored) &&
+        backup_job_decode(&job, &ignored) && selection_settle(&job.settings.vms, all))
+        record_store(&job.record, &job_settings_layout, &job.settings, &ignored);
 }
 
 // A failure that lasts is recorded once in each interval. The start of the interval in which that
@@ -279,6 +313,7 @@ static void report_failure(const struct run *run, int lock, const char *error)
     post(run->job, EVENT_ERROR, "backup.failed", "has failed: ", error);
 }
 
+// Closes `lock`.
 static bool run_locked(struct backup_job *job, int lock, const struct backup_run_options *options,
                        struct text *why)
 {
@@ -287,14 +322,14 @@ static bool run_locked(struct backup_job *job, int lock, const struct backup_run
     TEXT(ignored, 1);
     struct run run = {
         .job = job, .options = options, .place = &place, .begun = now_s(), .failures = &failures};
-    bool had_failed = *json_text(job->state, "error") != '\0';
+    bool had_failed = job->state.error != NULL;
     stop_request_init(&run.stop);
     begin(&run);
     bool is_done = back_up_all(&run, why);
     if (is_done)
-        json_add_number(job->state, "success", run.begun);
-    json_add_text(job->state, "error", is_done ? NULL : why->bytes);
-    json_add_flag(job->state, "unfinished", false);
+        job->state.success = run.begun;
+    layout_string_set(&job->state.error, is_done ? NULL : why->bytes);
+    job->state.unfinished = false;
     is_done = backup_job_save_state(job, is_done ? why : &ignored) && is_done;
     if (is_done)
         futimens(lock, NULL);
@@ -302,6 +337,10 @@ static bool run_locked(struct backup_job *job, int lock, const struct backup_run
         post(job, EVENT_INFO, "backup.recovered", "has succeeded again", "");
     if (!is_done && options->is_scheduled) // otherwise the command's own event says it
         report_failure(&run, lock, why->bytes);
+    close(lock); // the store waits for it before it moves the job
+    if (run.has_news)
+        update_names(job->record.name, &run.all);
+    selection_release(&run.all);
     return is_done;
 }
 
@@ -312,10 +351,9 @@ static bool is_for_this_host(const struct backup_job *job)
     JSON_FOLDER(place);
     TEXT(ignored, 1);
     uint64_t now = now_s(), next = backup_job_next_time(job, now);
-    return json_flag(job->record.value, "enabled") && now >= next &&
+    return job->settings.enabled && now >= next &&
            (now >= next + LEFT_TO_OTHERS_S ||
-            (has_all_volumes(job) &&
-             place_open_backups(json_text(job->record.value, "place"), &place, &ignored)));
+            (has_all_volumes(job) && place_open_backups(job->settings.place, &place, &ignored)));
 }
 
 static int lock_job(const struct backup_job *job, struct text *why)
@@ -327,7 +365,7 @@ static int lock_job(const struct backup_job *job, struct text *why)
 static bool refuse_running(const struct backup_job *job, struct text *why)
 {
     text_fail(why, CODE_BUSY, "the backup job %s is running on %s; try again when it has ended",
-              job->record.name, json_text_or(job->state, "node", "another host"));
+              job->record.name, job->state.node[0] != '\0' ? job->state.node : "another host");
     return false;
 }
 
@@ -344,8 +382,11 @@ bool backup_job_run(const char *name, const struct backup_run_options *options, 
     // Another host may just have run it.
     if (lock < 0 || !backup_job_load(&job, name, why))
         return false;
-    return (options->is_scheduled && !is_for_this_host(&job)) ||
-           run_locked(&job, lock, options, why);
+    if (options->is_scheduled && !is_for_this_host(&job))
+        return true;
+    int held = lock;
+    lock = -1;
+    return run_locked(&job, held, options, why);
 }
 
 // --- all jobs ------------------------------------------------------------------------------------
@@ -364,8 +405,7 @@ static void report_overdue(const struct backup_job *job, bool is_running, uint64
         return;
     futimens(late, (const struct timespec[]){{.tv_nsec = UTIME_OMIT}, {.tv_sec = due}});
     if (is_running)
-        text_add(&detail, "its run on %s has lasted for longer than its interval",
-                 json_text(job->state, "node"));
+        text_add(&detail, "its run on %s has lasted for longer than its interval", job->state.node);
     else
         text_add(&detail, "no host has run it for %llu minutes after its time",
                  (unsigned long long)(now - backup_job_next_time(job, now)) / 60);
@@ -387,8 +427,7 @@ bool backup_jobs_list_due(struct paths *names, struct text *why)
         bool is_running = backup_job_is_running(&job);
         if (backup_job_is_overdue(&job, is_running, now))
             report_overdue(&job, is_running, now);
-        if (!is_running && json_flag(job.record.value, "enabled") &&
-            now >= backup_job_next_time(&job, now))
+        if (!is_running && job.settings.enabled && now >= backup_job_next_time(&job, now))
             paths_add(names, all.each[i]);
     }
     return is_whole;
@@ -402,15 +441,16 @@ bool backup_job_remove(const char *name, struct text *why)
     TEXT(ignored, 1);
     if (!record_take(&job.record, &backup_job_records, name, false, why))
         return false;
-    json_folder_load(&record->folder, record_file(record, BACKUP_JOB_STATE).name, &job.state,
-                     &ignored);
+    // A job that is damaged can be removed too.
+    text_copy(job.settings.id, sizeof(job.settings.id), json_text(record->value, "id"));
+    backup_job_load_state(&job, &ignored);
     CLEANUP_CLOSE int lock = lock_job(&job, why);
     if (lock < 0)
         return lock == -EAGAIN && refuse_running(&job, why);
-    CLEANUP_JSON struct json_object *all = selection_survey(why);
-    bool is_done = all != NULL;
-    for (size_t i = 0; is_done && i < json_length(all); i++)
-        is_done = vm_backup_drop_snapshots(record->value, json_at(all, i), NULL, why);
+    CANDIDATES(all);
+    bool is_done = selection_survey(&all, why);
+    for (size_t i = 0; is_done && i < all.count; i++)
+        is_done = vm_backup_drop_snapshots(&job.settings, &all.each[i], NULL, why);
     return is_done && record_remove(record, why) &&
            json_folder_remove_spared(&record->folder, record_file(record, BACKUP_JOB_STATE).name,
                                      why) &&

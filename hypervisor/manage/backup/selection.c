@@ -1,98 +1,138 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/backup/selection.h"
 
-#include <fcntl.h>
+#include <errno.h>
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/host/path_beneath.h"
-#include "base/json.h"
-#include "fs/protocol/file_identity.h"
+#include "base/memory.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/host/cpu_baseline.h"
+#include "hypervisor/store/store.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_names.h"
-#include "hypervisor/vm/vm_labels.h"
 
-static bool add_identity(const struct vm *vm, struct text *identity, struct text *why)
+enum { PROBLEM_BYTES = PATH_MAX + 256 };
+
+void selection_release(struct candidates *all)
 {
-    struct file_identity found;
-    CLEANUP_CLOSE int folder = path_named_open(vm->directory, O_PATH | O_DIRECTORY, 0);
-    int result = folder < 0 ? folder : file_identity_read(folder, &found);
-    if (result != 0)
-        text_fail(why, code_of_errno(result), "%s: %s", vm->directory,
-                  path_beneath_error_text(result));
-    else if (!file_identity_has_birth(&found))
-        text_fail(why, CODE_OTHER_RELEASE,
-                  "the creation time of %s is unknown; complete the upgrade with 'lunfs restart'",
-                  vm->directory);
-    else
-        file_identity_to_text(&found, identity);
-    return identity->length > 0;
+    for (size_t i = 0; i < all->count; i++) {
+        free(all->each[i].directory);
+        free(all->each[i].problem);
+    }
+    free(all->each);
+    *all = (struct candidates){.count = 0};
 }
 
-struct json_object *selection_identify(const char *directory, struct text *why)
+bool selection_add(struct candidates *all, const char *directory, struct text *why)
 {
     struct vm vm;
-    struct vm_labels labels;
-    TEXT(identity, FILE_IDENTITY_TEXT_BYTES);
-    TEXT(problem, PATH_MAX + 256);
-    if (!vm_find(&vm, directory, why) || !add_identity(&vm, &identity, why))
-        return NULL;
-    struct json_object *candidate = json_object_new_object();
-    json_add_text(candidate, "identity", identity.bytes);
-    json_add_text(candidate, "directory", vm.directory);
-    if (!vm_labels_read(&vm, &labels, &problem))
-        json_add_text(candidate, "problem", problem.bytes);
-    vm_labels_describe(&labels, candidate);
-    return candidate;
+    struct candidate found = {.directory = NULL};
+    TEXT(problem, PROBLEM_BYTES);
+    if (!vm_find(&vm, directory, why) || !vm_id_read(&vm, &found.id, why))
+        return false;
+    layout_string_set(&found.directory, vm.directory);
+    if (!vm_labels_read(&vm, &found.labels, &problem))
+        layout_string_set(&found.problem, problem.bytes);
+    all->each = memory_resize(all->each, all->count + 1, sizeof(*all->each));
+    all->each[all->count++] = found;
+    return true;
 }
 
-struct json_object *selection_survey(struct text *why)
+bool selection_survey(struct candidates *all, struct text *why)
 {
     CLEANUP_PATHS struct paths directories = {.count = 0};
-    CLEANUP_JSON struct json_object *all = json_object_new_array();
     if (!vm_names_list(NULL, &directories, why))
-        return NULL;
+        return false;
     for (size_t i = 0; i < directories.count; i++) {
-        TEXT(problem, PATH_MAX + 256);
-        struct json_object *candidate = selection_identify(directories.each[i], &problem);
-        if (candidate != NULL) {
-            json_object_array_add(all, candidate);
-        } else if (access(directories.each[i], F_OK) == 0 || errno != ENOENT) {
+        TEXT(problem, PROBLEM_BYTES);
+        if (!selection_add(all, directories.each[i], &problem) &&
+            (access(directories.each[i], F_OK) == 0 || errno != ENOENT)) {
             text_fail(why, problem.code, "%s", problem.bytes);
-            return NULL;
+            return false;
         }
     }
-    return json_object_get(all);
+    return true;
 }
 
-struct json_object *selection_find(struct json_object *array, const char *identity)
+struct candidate *selection_find(const struct candidates *all, const char *id)
 {
-    for (size_t i = 0; i < json_length(array); i++) {
-        if (strcmp(json_text(json_at(array, i), "identity"), identity) == 0)
-            return json_at(array, i);
+    for (size_t i = 0; i < all->count; i++) {
+        if (strcmp(all->each[i].id.text, id) == 0)
+            return &all->each[i];
     }
     return NULL;
 }
 
-static bool has_tag(struct json_object *candidate, struct json_object *tag)
+bool selection_locate(struct candidate *vm, struct text *why)
 {
-    for (unsigned i = 0; i < json_count(candidate, "tags"); i++) {
-        if (json_object_equal(json_element(candidate, "tags", i), tag))
-            return true;
+    char directory[PATH_MAX];
+    TEXT(problem, PROBLEM_BYTES);
+    if (!vm_id_find(vm->id.text, vm->directory, directory, &problem)) {
+        text_fail(why, problem.code, "%s",
+                  problem.code == CODE_NO_VM ? "the VM was deleted during the run" : problem.bytes);
+        return false;
     }
-    return false;
+    vm_id_remember(vm->id.text, directory);
+    layout_string_set(&vm->directory, directory);
+    return true;
 }
 
-bool selection_includes(struct json_object *job, struct json_object *candidate)
+// --- what release 0.3.0 has recorded -------------------------------------------------------------
+
+// On another volume it has been moved there, or its volume has another mount point, or it is a
+// copy.
+bool selection_is_meant(const struct candidate *vm, const char *directory)
 {
-    bool is_included =
-        json_flag(job, "all") || selection_find(json_object_object_get(job, "vms"),
-                                                json_text(candidate, "identity")) != NULL;
-    for (unsigned i = 0; !is_included && i < json_count(job, "tags"); i++)
-        is_included = has_tag(candidate, json_element(job, "tags", i));
-    for (unsigned i = 0; !is_included && i < json_count(job, "folders"); i++) {
-        const char *folder = json_object_get_string(json_element(job, "folders", i));
-        is_included = folder != NULL && path_is_within(json_text(candidate, "folder"), folder);
+    char mount[PATH_MAX];
+    STORE(store);
+    STORE_FACTS(facts);
+    TEXT(ignored, 1); // the volumes are listed even so
+    if (cpu_volume_of(vm->directory, mount) && path_is_within(directory, mount))
+        return true;
+    store_open(&store, &ignored);
+    const struct store_volume *volume = store_find_volume(&store, mount);
+    return volume != NULL && store_ask(volume, &facts) && !facts.is_copy;
+}
+
+static const struct candidate *find_meant(const struct candidates *all, const struct job_vm *entry)
+{
+    for (size_t i = 0; i < all->count; i++) {
+        if (strcmp(all->each[i].id.first, entry->identity) == 0 &&
+            selection_is_meant(&all->each[i], entry->directory))
+            return &all->each[i];
     }
-    return is_included;
+    return NULL;
+}
+
+void selection_describe(const struct candidate *vm, struct job_vm *entry)
+{
+    text_copy(entry->id, sizeof(entry->id), vm->id.text);
+    text_copy(entry->identity, sizeof(entry->identity), vm->id.first);
+    layout_string_set(&entry->directory, vm->directory);
+}
+
+bool selection_settle(const struct layout_list *vms, const struct candidates *all)
+{
+    bool has_changed = false;
+    for (size_t i = 0; i < vms->count; i++) {
+        struct job_vm *entry = job_vm_at(vms, i);
+        const struct candidate *vm =
+            entry->id[0] != '\0' ? selection_find(all, entry->id) : find_meant(all, entry);
+        if (vm == NULL || (entry->id[0] != '\0' && strcmp(entry->directory, vm->directory) == 0))
+            continue;
+        selection_describe(vm, entry);
+        has_changed = true;
+    }
+    return has_changed;
+}
+
+// --- choosing ------------------------------------------------------------------------------------
+
+bool selection_includes(const struct job_settings *settings, const struct candidate *vm)
+{
+    bool is_included = settings->all || job_vm_find(&settings->vms, vm->id.text) != NULL;
+    for (unsigned i = 0; !is_included && i < vm->labels.tag_count; i++)
+        is_included = paths_have(&settings->tags, vm->labels.tags[i]);
+    return is_included || paths_find_holder(&settings->folders, vm->labels.folder) != NULL;
 }

@@ -2,15 +2,16 @@
 // The backups that one job has made of one VM. They lie in a directory of a place with their
 // catalog, so that they can be listed and restored without the volume:
 //
-//   PLACE/JOB_ID-VM_IDENTITY/catalog.json   "job", "vm", "directory", "backups", "discard"
-//                            ID.backup      a stream of storage/backup.h
-//                            lock           held while the catalog is changed
+//   PLACE/SERIES/catalog.json   "job", "vm", "vm_id", "directory", "backups", "discard"
+//                ID.backup      a stream of storage/backup.h
+//                lock           held while the catalog is changed
 //
-// A backup has "id", "time", "full", "bytes", "snapshot", "crash_consistent", "verified" and
-// "problem". "discard" has the IDs of files that are not complete yet, or no longer wanted. No
+// A backup has "id", "time", "node", "full", "bytes", "snapshot", "crash_consistent", "verified"
+// and "problem". "discard" has the IDs of files that are not complete yet, or no longer wanted. No
 // other file is ever deleted, so a catalog that is lost or damaged costs no backup.
 //
-// What returns false has put one sentence into `why`.
+// Release 0.3.0 writes neither "vm_id" nor "node", and keeps them. What returns false has put one
+// sentence into `why`.
 #pragma once
 
 #include <stddef.h>

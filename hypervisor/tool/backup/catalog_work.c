@@ -42,6 +42,7 @@ static void summarize(struct json_object *row, const char *id, struct series *se
     }
     json_add_text(row, "id", id);
     json_add_text(row, "vm", json_text(series->catalog, "vm"));
+    json_add_text(row, "vm_id", json_string(series->catalog, "vm_id"));
     json_add_text(row, "directory", json_text(series->catalog, "directory"));
     json_add_text(row, "job", json_text(series->catalog, "job"));
     json_add_number(row, "count", series_count(series));
@@ -137,6 +138,14 @@ static int refuse_series(const struct json_folder *place, const char *wanted)
                      place->path, wanted);
 }
 
+static bool is_of_vm(const struct series *series, const char *wanted)
+{
+    char id[PERSISTENT_ID_BYTES];
+    return strcmp(json_text(series->catalog, "vm"), wanted) == 0 ||
+           (persistent_id_parse(wanted, id) &&
+            strcmp(json_text(series->catalog, "vm_id"), id) == 0);
+}
+
 int work_catalog_show(const struct cli_call *call)
 {
     JSON_FOLDER(place);
@@ -155,7 +164,7 @@ int work_catalog_show(const struct cli_call *call)
         bool is_open = series_open(&series, &place, ids.each[i], false, &problem);
         if (!is_open && is_id)
             return tool_fail_why(CODE_BACKUP, &problem);
-        if (is_open && (is_id || strcmp(json_text(series.catalog, "vm"), wanted) == 0)) {
+        if (is_open && (is_id || is_of_vm(&series, wanted))) {
             add_backups(rows, &series);
             is_found = true;
         }

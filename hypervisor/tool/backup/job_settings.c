@@ -31,7 +31,7 @@ enum {
 
 // --- the VMs -------------------------------------------------------------------------------------
 
-static bool add_vm(struct json_object *vms, const char *name, struct text *why)
+static bool add_vm(struct layout_list *vms, const char *name, struct text *why)
 {
     static struct vm vm;
     char directory[PATH_MAX];
@@ -42,22 +42,21 @@ static bool add_vm(struct json_object *vms, const char *name, struct text *why)
         text_fail(why, CODE_NO_VOLUME, "%s is not on a lunfs volume", directory);
         return false;
     }
-    CLEANUP_JSON struct json_object *found = selection_identify(directory, why);
-    if (found != NULL && selection_find(vms, json_text(found, "identity")) == NULL) {
-        struct json_object *entry = json_append_object(vms);
-        json_add_text(entry, "identity", json_text(found, "identity"));
-        json_add_text(entry, "directory", json_text(found, "directory"));
-    }
-    return found != NULL;
+    CANDIDATES(found);
+    if (!selection_add(&found, directory, why))
+        return false;
+    if (job_vm_find(vms, found.each->id.text) == NULL)
+        selection_describe(found.each, layout_list_add(vms, &job_named_layout));
+    return true;
 }
 
-static bool add_choice(struct json_object *job, const struct cli_given *given, struct text *why)
+static bool add_choice(struct job_settings *job, const struct cli_given *given, struct text *why)
 {
     char label[VM_FOLDER_BYTES];
     const char *option = given->option->name;
     bool is_tag = strcmp(option, "tag") == 0;
     if (strcmp(option, "vm") == 0)
-        return add_vm(json_object_object_get(job, "vms"), given->value, why);
+        return add_vm(&job->vms, given->value, why);
     if (!is_tag && strcmp(option, "folder") != 0)
         return true;
     if (!(is_tag ? vm_labels_parse_tag(given->value, label, why)
@@ -67,7 +66,7 @@ static bool add_choice(struct json_object *job, const struct cli_given *given, s
         text_fail(why, CODE_SETTING, "--folder needs the name of a folder; --all selects all VMs");
         return false;
     }
-    json_append_text(json_object_object_get(job, is_tag ? "tags" : "folders"), label);
+    paths_add(is_tag ? &job->tags : &job->folders, label);
     return true;
 }
 
@@ -77,28 +76,25 @@ static bool has_choice(const struct cli_call *call)
            cli_has(call, "all");
 }
 
-// By these a run tells a volume that its host lacks from one that has been given up.
-static void note_choice(struct json_object *job)
+static void clear_texts(struct paths *texts)
 {
-    CLEANUP_PATHS struct paths mounted = {.count = 0};
-    struct json_object *volumes = json_add_array(job, "volumes");
-    char id[PLACE_ID_BYTES];
-    place_make_id(id);
-    json_add_text(job, "choice", id);
-    mount_type_list_volumes(&mounted);
-    for (size_t i = 0; i < mounted.count; i++)
-        json_append_text(volumes, mounted.each[i]);
+    paths_deinit(texts);
+    *texts = (struct paths){.count = 0};
 }
 
-static bool take_choice(const struct cli_call *call, struct json_object *job, struct text *why)
+static bool take_choice(const struct cli_call *call, struct job_settings *job, struct text *why)
 {
     if (!has_choice(call))
         return true;
-    note_choice(job);
-    json_add_flag(job, "all", cli_has(call, "all"));
-    json_add_array(job, "vms");
-    json_add_array(job, "tags");
-    json_add_array(job, "folders");
+    // By these two a run tells a volume that its host lacks from one that has been given up.
+    place_make_id(job->choice);
+    clear_texts(&job->volumes);
+    mount_type_list_volumes(&job->volumes);
+    job->all = cli_has(call, "all");
+    clear_texts(&job->tags);
+    clear_texts(&job->folders);
+    while (job->vms.count > 0)
+        layout_list_remove(&job->vms, &job_named_layout, job->vms.count - 1);
     for (int i = 0; i < call->given_count; i++) {
         if (!add_choice(job, &call->given[i], why))
             return false;
@@ -115,7 +111,7 @@ static bool is_word(const char *value, const char *word)
            value[strlen(word) + strspn(value + strlen(word), " ")] == '\0';
 }
 
-static bool take_switch(const struct cli_call *call, const char *name, struct json_object *job,
+static bool take_switch(const struct cli_call *call, const char *name, bool *is_on,
                         struct text *why)
 {
     const char *value = cli_value(call, name);
@@ -125,22 +121,17 @@ static bool take_switch(const struct cli_call *call, const char *name, struct js
         text_add(why, "invalid --%s '%.40s': use on or off", name, value);
         return false;
     }
-    json_add_flag(job, name, is_word(value, "on"));
+    *is_on = is_word(value, "on");
     return true;
 }
 
-static bool take_count(const char *value, const struct value_rule *rule, const char *member,
-                       struct json_object *job, struct text *why)
+static bool take_count(const char *value, const struct value_rule *rule, uint64_t *count,
+                       struct text *why)
 {
-    uint64_t count = 0;
-    if (value != NULL && !value_parse_number(value, rule, &count, why))
-        return false;
-    if (value != NULL)
-        json_add_number(job, member, count);
-    return true;
+    return value == NULL || value_parse_number(value, rule, count, why);
 }
 
-static bool take_interval(const char *value, struct json_object *job, struct text *why)
+static bool take_interval(const char *value, struct job_settings *job, struct text *why)
 {
     static const struct value_rule rule = {.name = "interval",
                                            .example = "1d",
@@ -151,33 +142,33 @@ static bool take_interval(const char *value, struct json_object *job, struct tex
     if (value != NULL && !value_parse_duration(value, &rule, &ms, why))
         return false;
     if (value != NULL)
-        json_add_number(job, "interval_seconds", ms / MS_PER_S);
+        job->interval_seconds = ms / MS_PER_S;
     return true;
 }
 
-static bool take_start(const char *value, struct json_object *job, struct text *why)
+static bool take_start(const char *value, struct job_settings *job, struct text *why)
 {
     struct tm start = {.tm_wday = THURSDAY};
     if (value == NULL)
         return true;
     if (is_word(value, "none")) {
-        json_add_text(job, "offset_seconds", NULL);
+        job->offset_seconds = (struct layout_optional){.is_set = false};
         return true;
     }
     bool has_day = isalpha((unsigned char)value[strspn(value, " ")]);
     const char *rest = strptime(value, has_day ? " %a %H:%M " : " %H:%M ", &start);
     if (rest == NULL || *rest != '\0')
         text_add(why, "invalid --at '%.40s' (examples: 02:30, 'sat 02:30', none)", value);
-    else if (has_day && json_number(job, "interval_seconds") % ((uint64_t)WEEK_DAYS * DAY_S) != 0)
+    else if (has_day && job->interval_seconds % ((uint64_t)WEEK_DAYS * DAY_S) != 0)
         text_add(why, "a day in --at needs an interval of whole weeks, such as --interval 1w");
     else
-        json_add_signed(job, "offset_seconds",
-                        (start.tm_wday - THURSDAY + WEEK_DAYS) % WEEK_DAYS * DAY_S +
-                            start.tm_hour * HOUR_S + start.tm_min * MINUTE_S);
+        job->offset_seconds = (struct layout_optional){
+            true, (uint64_t)((start.tm_wday - THURSDAY + WEEK_DAYS) % WEEK_DAYS * DAY_S +
+                             start.tm_hour * HOUR_S + start.tm_min * MINUTE_S)};
     return why->length == 0;
 }
 
-static bool take_values(const struct cli_call *call, struct json_object *job, struct text *why)
+static bool take_values(const struct cli_call *call, struct job_settings *job, struct text *why)
 {
     static const struct value_rule keep = {
         .name = "number of backups", .example = "14", .min = 1, .max = 10000};
@@ -185,55 +176,57 @@ static bool take_values(const struct cli_call *call, struct json_object *job, st
         .name = "--full-every", .example = "7", .min = 1, .max = 1000};
     return take_interval(cli_value(call, "interval"), job, why) &&
            take_start(cli_value(call, "at"), job, why) &&
-           take_count(cli_value(call, "keep"), &keep, "keep", job, why) &&
-           take_count(cli_value(call, "full-every"), &full_every, "full_every", job, why) &&
-           take_switch(call, "verify", job, why) && take_switch(call, "enabled", job, why);
+           take_count(cli_value(call, "keep"), &keep, &job->keep, why) &&
+           take_count(cli_value(call, "full-every"), &full_every, &job->full_every, why) &&
+           take_switch(call, "verify", &job->verify, why) &&
+           take_switch(call, "enabled", &job->enabled, why);
 }
 
 // The place need not be mounted on this host.
-static bool take_place(const char *name, struct json_object *job, struct text *why)
+static bool take_place(const char *name, struct job_settings *job, struct text *why)
 {
     RECORD(place);
     if (name != NULL && !place_load(&place, name, PLACE_BACKUP, why))
         return false;
     if (name != NULL)
-        json_add_text(job, "place", name);
+        text_copy(job->place, sizeof(job->place), name);
     return true;
 }
 
-static void set_defaults(struct json_object *job, uint64_t now)
+static void set_defaults(struct job_settings *job, uint64_t now)
 {
-    char id[PLACE_ID_BYTES];
-    place_make_id(id);
-    json_add_text(job, "id", id);
-    json_add_number(job, "added", now);
-    json_add_number(job, "interval_seconds", DAY_S);
-    json_add_number(job, "keep", COUNT_DEFAULT);
-    json_add_number(job, "full_every", COUNT_DEFAULT);
-    json_add_flag(job, "verify", true);
-    json_add_flag(job, "enabled", true);
+    place_make_id(job->id);
+    job->added = now;
+    job->interval_seconds = DAY_S;
+    job->keep = job->full_every = COUNT_DEFAULT;
+    job->verify = job->enabled = true;
 }
 
 int work_job_change(const struct cli_call *call)
 {
-    RECORD(job);
+    BACKUP_JOB(job);
+    struct job_settings *settings = &job.settings;
     bool is_new = call->command->id == BACKUP_JOB_ADD;
     uint64_t now = clock_now_s(CLOCK_REALTIME);
     TEXT(why, WORK_WHY_BYTES);
     if (is_new && (!cli_has(call, "place") || !has_choice(call)))
         return tool_refuse("a job needs --place, and its VMs: --vm, --tag, --folder or --all");
-    if (!record_take(&job, &backup_job_records, call->operands[0], is_new, &why))
+    if (!record_take(&job.record, &backup_job_records, call->operands[0], is_new, &why))
         return tool_fail_why(CODE_BACKUP, &why);
-    if (is_new)
-        set_defaults(job.value, now);
-    else if (!revision_check(call, revision_of_json(json_object_get(job.value)), "the settings",
-                             job.name, &why))
+    if (is_new) {
+        settings->stored = json_object_get(job.record.value);
+        set_defaults(settings, now);
+    } else if (!record_decode(&job.record, &job_settings_layout, settings, &why) ||
+               !revision_check(call, revision_of_json(json_object_get(job.record.value)),
+                               "the settings", job.record.name, &why)) {
         return tool_fail_why(CODE_BACKUP, &why);
-    json_add_number(job.value, "changed", now);
-    if (!take_values(call, job.value, &why))
+    }
+    settings->changed = now;
+    if (!take_values(call, settings, &why))
         return tool_refuse("%s", why.bytes);
-    bool is_done = take_place(cli_value(call, "place"), job.value, &why) &&
-                   take_choice(call, job.value, &why) &&
-                   (!is_new || backup_job_make_files(&job, &why)) && record_save(&job, &why);
+    bool is_done = take_place(cli_value(call, "place"), settings, &why) &&
+                   take_choice(call, settings, &why) &&
+                   (!is_new || backup_job_make_files(&job, &why)) &&
+                   record_store(&job.record, &job_settings_layout, settings, &why);
     return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_BACKUP, &why);
 }

@@ -25,82 +25,91 @@ static const char *state_of(const struct backup_job *job, uint64_t now)
     bool is_running = backup_job_is_running(job);
     if (is_running)
         return "running";
-    if (!json_flag(job->record.value, "enabled"))
+    if (!job->settings.enabled)
         return "disabled";
     if (backup_job_is_overdue(job, false, now))
         return "overdue";
-    if (*json_text(job->state, "error") != '\0' || json_flag(job->state, "unfinished"))
+    if (job->state.error != NULL || job->state.unfinished)
         return "failed";
-    return json_number(job->state, "success") != 0 ? "ok" : "new";
+    return job->state.success != 0 ? "ok" : "new";
 }
 
 static void add_member(struct json_object *members, const struct backup_job *job,
-                       struct json_object *vm, bool is_missing)
+                       const struct job_vm *vm, bool is_missing)
 {
-    const char *identity = json_text(vm, "identity");
     struct json_object *member = json_append_object(members);
-    struct json_object *result =
-        selection_find(json_object_object_get(job->state, "vms"), identity);
+    const struct job_vm *result = job_vm_find_same(&job->state.vms, vm);
+    const struct job_series *own = backup_job_find_series(job, vm->id);
     TEXT(series, NAME_MAX + 1);
-    text_add(&series, "%s-%s", json_text(job->record.value, "id"), identity);
-    json_add_text(member, "directory", json_text(vm, "directory"));
-    json_add_flag(member, "named",
-                  selection_find(json_object_object_get(job->record.value, "vms"), identity) !=
-                      NULL);
+    backup_job_name_series(job, vm->identity, own != NULL ? own->number : 1, &series);
+    json_add_text(member, "id", vm->id[0] != '\0' ? vm->id : NULL);
+    json_add_text(member, "directory", vm->directory);
+    json_add_flag(member, "named", is_missing || job_vm_find(&job->settings.vms, vm->id) != NULL);
     json_add_flag(member, "missing", is_missing);
     json_add_text(member, "series", series.bytes);
-    work_add_time(member, "last_success", json_number(result, "success"));
-    json_add_text(member, "error", json_text_or(result, "error", NULL));
+    work_add_time(member, "last_success", result != NULL ? result->success : 0);
+    json_add_text(member, "error", result != NULL ? result->error : NULL);
 }
 
 // For one VM it says nothing about the others, which its user may not be allowed to see.
-static struct json_object *list_members(const struct backup_job *job, struct json_object *vms,
+static struct json_object *list_members(const struct backup_job *job, const struct candidates *vms,
                                         bool is_of_one)
 {
-    struct json_object *settings = job->record.value, *members = json_object_new_array();
-    for (size_t i = 0; i < json_length(vms); i++) {
-        if (selection_includes(settings, json_at(vms, i)))
-            add_member(members, job, json_at(vms, i), false);
+    const struct job_settings *settings = &job->settings;
+    struct json_object *members = json_object_new_array();
+    selection_settle(&settings->vms, vms);
+    selection_settle(&job->state.vms, vms);
+    for (size_t i = 0; i < vms->count; i++) {
+        struct job_vm entry = {.directory = NULL};
+        selection_describe(&vms->each[i], &entry);
+        if (selection_includes(settings, &vms->each[i]))
+            add_member(members, job, &entry, false);
+        layout_release(&job_named_layout, &entry);
     }
-    for (unsigned i = 0; !is_of_one && i < json_count(settings, "vms"); i++) {
-        struct json_object *named = json_element(settings, "vms", i);
-        if (selection_find(vms, json_text(named, "identity")) == NULL)
-            add_member(members, job, named, true);
+    for (size_t i = 0; !is_of_one && i < settings->vms.count; i++) {
+        if (selection_find(vms, job_vm_at(&settings->vms, i)->id) == NULL)
+            add_member(members, job, job_vm_at(&settings->vms, i), true);
     }
     return members;
 }
 
-static void copy_members(struct json_object *row, struct json_object *settings,
-                         const char *const *names)
+static void add_texts(struct json_object *row, const char *name, const struct paths *texts)
 {
-    for (; *names != NULL; names++)
-        json_object_object_add(row, *names,
-                               json_object_get(json_object_object_get(settings, *names)));
+    struct json_object *all = json_add_array(row, name);
+    for (size_t i = 0; i < texts->count; i++)
+        json_append_text(all, texts->each[i]);
 }
 
 static void describe(struct json_object *row, const struct backup_job *job, bool is_of_one)
 {
-    static const char *const always[] = {"place",          "enabled", "interval_seconds",
-                                         "offset_seconds", "keep",    "full_every",
-                                         "verify",         NULL};
-    static const char *const choice[] = {"all", "tags", "folders", NULL};
+    const struct job_settings *settings = &job->settings;
     uint64_t now = clock_now_s(CLOCK_REALTIME);
     const char *state = state_of(job, now);
-    bool was_cut_off = json_flag(job->state, "unfinished") && strcmp(state, "running") != 0;
+    bool was_cut_off = job->state.unfinished && strcmp(state, "running") != 0;
     json_add_text(row, "name", job->record.name);
-    copy_members(row, job->record.value, always);
+    json_add_text(row, "place", settings->place);
+    json_add_flag(row, "enabled", settings->enabled);
+    json_add_number(row, "interval_seconds", settings->interval_seconds);
+    json_object_object_add(row, "offset_seconds",
+                           settings->offset_seconds.is_set
+                               ? json_object_new_uint64(settings->offset_seconds.value)
+                               : NULL);
+    json_add_number(row, "keep", settings->keep);
+    json_add_number(row, "full_every", settings->full_every);
+    json_add_flag(row, "verify", settings->verify);
     json_add_text(row, "state", state);
-    work_add_time(row, "last_success", json_number(job->state, "success"));
-    work_add_time(row, "next_run",
-                  json_flag(job->record.value, "enabled") ? backup_job_next_time(job, now) : 0);
-    json_add_text(row, "node", json_text_or(job->state, "node", NULL));
+    work_add_time(row, "last_success", job->state.success);
+    work_add_time(row, "next_run", settings->enabled ? backup_job_next_time(job, now) : 0);
+    json_add_text(row, "node", job->state.node[0] != '\0' ? job->state.node : NULL);
     if (is_of_one)
         return;
-    copy_members(row, job->record.value, choice);
+    json_add_flag(row, "all", settings->all);
+    add_texts(row, "tags", &settings->tags);
+    add_texts(row, "folders", &settings->folders);
     json_add_text(row, "revision", revision_of_json(json_object_get(job->record.value)).digits);
     json_add_text(row, "error",
                   was_cut_off ? "the last run was killed, or its host has failed"
-                              : json_text_or(job->state, "error", NULL));
+                              : job->state.error);
 }
 
 static void add_job_row(struct cli_table *table, struct json_object *row)
@@ -114,31 +123,27 @@ static void add_job_row(struct cli_table *table, struct json_object *row)
     cli_table_add(table, "%s%s%s", json_text(row, "state"), *error != '\0' ? ": " : "", error);
 }
 
-static struct json_object *survey_one(const char *name, struct text *why)
+static bool survey_one(const char *name, struct candidates *vms, struct text *why)
 {
     char directory[PATH_MAX];
-    struct json_object *vm =
-        vm_name_resolve(name, NULL, directory, why) ? selection_identify(directory, why) : NULL;
-    struct json_object *vms = vm != NULL ? json_object_new_array() : NULL;
-    if (vm != NULL)
-        json_object_array_add(vms, vm);
-    return vms;
+    return vm_name_resolve(name, NULL, directory, why) && selection_add(vms, directory, why);
 }
 
 int work_job_list(const struct cli_call *call)
 {
     CLEANUP_PATHS struct paths names = {.count = 0};
     CLEANUP_JSON struct json_object *rows = json_object_new_array();
-    CLEANUP_JSON struct json_object *vms = NULL;
+    CANDIDATES(vms);
     bool is_of_one = call->operand_count > 0;
     TEXT(why, WORK_WHY_BYTES);
     if (record_list(&backup_job_records, &names, &why) && (is_of_one || names.count > 0))
-        vms = is_of_one ? survey_one(call->operands[0], &why) : selection_survey(&why);
+        (void)(is_of_one ? survey_one(call->operands[0], &vms, &why)
+                         : selection_survey(&vms, &why));
     for (size_t i = 0; i < names.count && why.length == 0; i++) {
         BACKUP_JOB(job);
         if (!backup_job_load(&job, names.each[i], &why))
             break;
-        CLEANUP_JSON struct json_object *members = list_members(&job, vms, is_of_one);
+        CLEANUP_JSON struct json_object *members = list_members(&job, &vms, is_of_one);
         if (is_of_one && json_length(members) == 0)
             continue;
         struct json_object *row = json_append_object(rows);

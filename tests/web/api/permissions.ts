@@ -213,7 +213,8 @@ async function testStreams(admin: Client, team: Client): Promise<void> {
     });
 }
 
-async function testIds(admin: Client, team: Client): Promise<void> {
+async function testIds(admin: Client): Promise<void> {
+    const team = await makeUser(admin, "by-id", { role: "operator", folder: "team" });
     await testCase("an ID stays with its VM, and so do its permissions and events", async () => {
         await admin.createVm("first", { folder: "team" });
         const { result } = await admin.run("POST", "/vms", { name: "secret-next", folder: "other", disk: ["1M"] });
@@ -242,5 +243,5 @@ export async function testPermissions(admin: Client): Promise<void> {
     await testRoutes(admin, team);
     await testIndirectWays(admin, team);
     await testStreams(admin, team);
-    await testIds(admin, team);
+    await testIds(admin);
 }

@@ -57,6 +57,7 @@ static bool run(const struct cached_result *cache, int lock)
     struct json_object *result = cache->produce(cache->context);
     bool is_stored = result != NULL && store(cache, result);
     int64_t pause_s = PAUSE_FACTOR * (now_s() - began_s - 1);
+    pause_s = cache->interval_s > 0 ? pause_s : 0;
     pause_s = pause_s > PAUSE_S_MAX ? PAUSE_S_MAX : pause_s; // it may have waited out a stall
     int64_t due_s = now_s() + (pause_s > cache->interval_s ? pause_s : cache->interval_s);
     return pwrite(lock, &due_s, sizeof(due_s), 0) == sizeof(due_s) && is_stored;

@@ -15,7 +15,7 @@ struct cached_result {
     const char *path;
     mode_t mode;
     // The least time between two runs. After a slow run it is 20 times as long as that run took,
-    // up to five minutes.
+    // up to five minutes. With 0 a run is always due.
     unsigned interval_s;
     // In the detached process. NULL: it failed, and the last result stays.
     struct json_object *(*produce)(const void *context);

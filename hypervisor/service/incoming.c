@@ -15,6 +15,7 @@
 #include "hypervisor/link/viewing/screen_relay.h"
 #include "hypervisor/manage/cluster/host_request.h"
 #include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/health/health.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/memory/pool.h"
 #include "hypervisor/vm/log/vm_log.h"
@@ -67,7 +68,7 @@ int incoming_serve(int socket, const struct sockaddr *address, socklen_t length,
         return EXIT_SUCCESS;
     }
     if (is_known && section_is(&arrival.from, "request")) {
-        host_request_serve(&arrival.from);
+        host_request_serve(&arrival.from, health_answer);
         arrival_end(&arrival);
         return EXIT_SUCCESS;
     }

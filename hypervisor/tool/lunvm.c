@@ -10,7 +10,7 @@
 extern const struct cli_command tool_engines_command, tool_export_command, tool_ft_command,
     tool_metrics_command, tool_plan_command, tool_settings_command;
 extern const struct cli_command tool_alert_command, tool_history_command, tool_log_command,
-    tool_monitor_command, tool_tasks_command;
+    tool_monitor_command, tool_status_command, tool_tasks_command;
 extern const struct cli_command tool_backup_job_command, tool_catalog_command, tool_place_command,
     tool_replicate_command;
 
@@ -39,6 +39,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_run_command,
 
     CLI_HEADING("Inspect VMs"),
+    &tool_status_command,
     &tool_list_command,
     &tool_watch_command,
     &tool_show_command,

@@ -521,6 +521,26 @@ tests:
     alert_rule_test:
       - {eval_time: 20m, alertname: LunvmHaWarning, exp_alerts: []}
 
+  - name: LunvmCondition fires
+    interval: 1m
+    input_series:
+      - {series: 'lunvm_condition{instance="h1",kind="vm-backup-failed",level="warning",vm="db"}', values: "1x60"}
+      - {series: 'lunvm_condition{instance="h2",kind="vm-backup-failed",level="warning",vm="db"}', values: "1x60"}
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: LunvmCondition
+        exp_alerts:
+          - exp_labels: {kind: vm-backup-failed, vm: db, severity: warning}
+            exp_annotations:
+              summary: "lunvm reports vm-backup-failed for db"
+              description: "lunvm status gives the cause."
+  - name: LunvmCondition is quiet
+    interval: 1m
+    input_series:
+      - {series: 'lunvm_condition{instance="h1",kind="no-backup",level="note"}', values: "1x60"}
+      - {series: 'lunvm_condition{instance="h1",kind="vm-down",level="error",vm="db"}', values: "1x60"}
+    alert_rule_test:
+      - {eval_time: 25m, alertname: LunvmCondition, exp_alerts: []}
   - name: LunvmNoStandby fires
     interval: 1m
     input_series:

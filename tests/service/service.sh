@@ -29,6 +29,7 @@ service_stop() {
     wait_until 30 "the service and its workers to end" not on "$1" pgrep --session "$pid" --runstates D,R,S
 }
 
+# service_cluster_start [NODE]: lun_path_set works on that node.
 service_cluster_start() {
     cd "$RUN_DIR" || return
     mkdir vault
@@ -36,7 +37,12 @@ service_cluster_start() {
     mount -t tmpfs -o mode=0755 lunfs-test /var/lib # for the copy of the alerts' destinations
     mkdir /var/lib/corosync
     echo "ProxyCommand false" > ssh_config
-    LUN_MIB=512 lunfs_start_all n1 n2
+    lun_make 512
+    lunfs_format -L test
+    cluster_start main n1 n2
+    [ $# -eq 0 ] || lun_path_watch "$1"
+    lunfs_mount n1
+    lunfs_mount n2
     create web
     on n1 lunvm place add vault --backup "$RUN_DIR/vault"
 }

@@ -677,10 +677,10 @@ tests/unit/test_board_extremes_SOURCES   := tests/unit/hypervisor/board/test_ext
 tests/unit/test_board_extremes_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_board_extremes_LDLIBS    := -lcmocka
 
-UNIT_TESTS += tests/unit/test_alert_conditions
-tests/unit/test_alert_conditions_SOURCES   := tests/unit/hypervisor/test_alert_conditions.c
-tests/unit/test_alert_conditions_LIBRARIES := hypervisor fs/protocol vhd base
-tests/unit/test_alert_conditions_LDLIBS    := -lcmocka
+UNIT_TESTS += tests/unit/test_health
+tests/unit/test_health_SOURCES   := tests/unit/hypervisor/test_health.c
+tests/unit/test_health_LIBRARIES := hypervisor fs/protocol vhd base
+tests/unit/test_health_LDLIBS    := -lcmocka
 
 UNIT_TESTS += tests/unit/test_alert_ledger
 tests/unit/test_alert_ledger_SOURCES   := tests/unit/hypervisor/test_alert_ledger.c

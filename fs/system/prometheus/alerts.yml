@@ -238,6 +238,14 @@ groups:
           summary: "The fault-tolerant VM {{ $labels.vm }} has no standby"
           description: "It would lose its memory if {{ $labels.instance }} failed. lunvm ft status gives the reason."
 
+      - alert: LunvmCondition
+        expr: max by (job, kind, vm) (lunvm_condition{level!="note", kind=~".*backup.*|job-.*|alerts-.*|store-.*|unchecked"})
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "lunvm reports {{ $labels.kind }} for {{ or $labels.vm \"the cluster\" }}"
+          description: "lunvm status gives the cause."
+
       - alert: LunvmVmRestarted
         expr: increase(lunvm_ha_restarts_total[15m]) > 0
         labels: {severity: warning}

@@ -119,7 +119,8 @@ static void post(struct json_object *outbox, struct json_object *notice)
 static struct json_object *make_notice(const char *type, const char *id, uint64_t time_ms,
                                        struct json_object *cause)
 {
-    static const char *const members[] = {"level", "kind", "message", "vm", "user"};
+    static const char *const members[] = {"level", "kind",  "message", "detail",
+                                          "vm",    "vm_id", "user"};
     struct json_object *notice = json_object_new_object();
     json_add_text(notice, "id", id);
     json_add_text(notice, "type", type);
@@ -233,17 +234,23 @@ void ledger_take_conditions(const struct ledger *ledger, struct json_object *rep
     struct json_object *known = part_of(ledger->state, "conditions");
     for (unsigned i = 0; i < json_count(report, "conditions"); i++) {
         struct json_object *found = json_element(report, "conditions", i);
-        const char *message = json_text(found, "message");
-        json_add_flag(holding, message, true);
-        if (begins && !json_object_object_get_ex(known, message, NULL))
-            json_object_object_add(known, message, json_object_get(found));
+        const char *key = json_text_or(found, "key", json_text(found, "message"));
+        json_add_flag(holding, key, true);
+        if (begins && !json_object_object_get_ex(known, key, NULL))
+            json_object_object_add(known, key, json_object_get(found));
     }
-    json_object_object_foreach(known, message, condition)
+    json_object_object_foreach(known, key, condition)
     {
-        bool holds = json_flag(holding, message) && (begins || json_flag(condition, "firing"));
+        bool holds = json_flag(holding, key) && (begins || json_flag(condition, "firing"));
         if (!follow(ledger, condition, holds, json_object_object_get(report, "sources")))
-            json_object_object_del(known, message);
+            json_object_object_del(known, key);
     }
+}
+
+bool ledger_is_announced(struct json_object *condition)
+{
+    return json_flag(condition, "firing") && json_number(condition, "absent_ms") == 0 &&
+           json_number(condition, "silent_ms") == 0;
 }
 
 // --- sending -------------------------------------------------------------------------------------

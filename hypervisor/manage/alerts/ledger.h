@@ -4,7 +4,7 @@
 //
 //   found ─► pending ─ for "for_s" ─► firing ─ absent for a minute ─► resolved
 //
-// A condition is known by its message, which therefore has no figure that changes. It is absent
+// A condition is known by its "key" or its message, which has no figure that changes. It is absent
 // only if its "source" has been looked at, so silence resolves nothing.
 #pragma once
 
@@ -25,9 +25,11 @@ struct ledger {
 
 // Before the others: makes what `state` lacks, and forgets destinations that have been removed.
 void ledger_prepare(const struct ledger *ledger);
-// `report` has the arrays "conditions" and "sources" (conditions.h). Unless it `begins`, only known
-// conditions are followed to their end.
+// `report` has the arrays "conditions" and "sources" (health/condition.h). Unless it `begins`, only
+// known conditions are followed to their end.
 void ledger_take_conditions(const struct ledger *ledger, struct json_object *report, bool begins);
+// Of a member of the state's "conditions": it is firing, and has held in the last round.
+bool ledger_is_announced(struct json_object *condition);
 // Of `lunfs events --json`. One that is repeated has no effect.
 void ledger_take_event(const struct ledger *ledger, struct json_object *event);
 // After those of a round: forgets old events. Ones that are as old are ignored from then on.

@@ -55,6 +55,11 @@ static void add_sentence(struct text *line, struct json_object *notice)
 {
     text_add(line, "%s: ", is_resolved(notice) ? "resolved" : json_text(notice, "level"));
     escape_add(line, json_text(notice, "message"));
+    if (!is_resolved(notice) && json_string(notice, "detail") != NULL) {
+        text_add(line, " (");
+        escape_add(line, json_text(notice, "detail"));
+        text_add(line, ")");
+    }
     if (json_number(notice, "count") > 1)
         text_add(line, " (%llu times)", json_number(notice, "count"));
 }

@@ -15,7 +15,6 @@
 #include "base/text.h"
 #include "fs/protocol/event_post.h"
 #include "fs/protocol/mount_health.h"
-#include "hypervisor/manage/alerts/conditions.h"
 #include "hypervisor/manage/alerts/delivery.h"
 #include "hypervisor/manage/alerts/destination.h"
 #include "hypervisor/manage/alerts/ledger.h"
@@ -23,13 +22,14 @@
 #include "hypervisor/manage/alerts/settings.h"
 #include "hypervisor/manage/alerts/survey.h"
 #include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/manage/health/health.h"
 #include "hypervisor/manage/records/record_folder.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 #define STORED_LEDGER "ledger.json"
 #define LOCAL_LEDGER  "local-ledger.json"
 
-enum { ROUND_MS = 20000, CHECK_MS = 55000, SPEED_MAX = 100, PAGES_MAX = 400 };
+enum { ROUND_MS = 20000, CHECK_MS = 50000, CHECK_WAIT_MS = 2000, SPEED_MAX = 100, PAGES_MAX = 400 };
 enum { FIRST_REPORT_MS = 6 * ROUND_MS };
 
 struct round {
@@ -224,21 +224,20 @@ static void take_events(const struct ledger *ledger)
 
 // --- the rounds ----------------------------------------------------------------------------------
 
-// A host in maintenance mode is expected to be down.
-static void check_members(struct json_object *report, const struct survey *survey,
-                          const char *volume)
+static struct health_wish make_wish(void)
 {
-    CLEANUP_CLOSE int marks = record_folder_open(volume, "maintenance", false);
-    for (unsigned i = 0; i < survey->nodes.count; i++) {
-        const char *host = survey->nodes.each[i].name;
-        bool is_online = (survey->online >> i & 1) != 0;
-        if (is_online || marks < 0 || faccessat(marks, host, F_OK, AT_SYMLINK_NOFOLLOW) != 0)
-            conditions_check_member(report, host, !is_online);
-    }
+    return (struct health_wish){CHECK_MS / read_speed(), CHECK_WAIT_MS};
+}
+
+// The local round has those whose notices cannot wait for the volume.
+static bool is_for_stored_round(struct json_object *condition)
+{
+    return condition_level(condition) != LEVEL_NOTE &&
+           !condition_is(condition, KIND_VOLUME_UNAVAILABLE);
 }
 
 // Two hosts may both take themselves for the first, as when one's listener is slow.
-static void run_as_sender(struct json_object *settings, struct survey *survey)
+static void run_as_sender(struct json_object *settings)
 {
     const char *volume = json_text(settings, "volume");
     CLEANUP_CLOSE int folder = record_folder_open(volume, SETTINGS_SENDER_FOLDER, false);
@@ -249,9 +248,9 @@ static void run_as_sender(struct json_object *settings, struct survey *survey)
     CLEANUP_JSON struct json_object *stored = record_read(folder, STORED_LEDGER);
     if (stored == NULL && errno != ENOENT && errno != EBADMSG)
         return; // a new ledger would send every event again
-    CLEANUP_JSON struct json_object *report = survey_merge(survey, false);
-    check_members(report, survey, volume);
-    survey_note_sending();
+    const struct health_wish wish = make_wish();
+    CLEANUP_JSON struct json_object *report = health_gather(&wish);
+    report_filter(report, is_for_stored_round);
     round_init(&round, settings, STORED_LEDGER, stored);
     round.folder = folder;
     if (json_number(round.saved, "serial") > json_number(stored, "serial"))
@@ -271,7 +270,7 @@ void sender_run_stored_round(void)
         return;
     survey_init(&survey);
     if (survey_is_sender(&survey))
-        run_as_sender(settings, &survey);
+        run_as_sender(settings);
     survey_deinit(&survey);
 }
 
@@ -283,12 +282,13 @@ void sender_run_local_round(void)
     CLEANUP_JSON struct json_object *settings = settings_read_copy();
     if (settings == NULL)
         return;
-    survey_renew_own(json_text(settings, "volume"), CHECK_MS / read_speed());
+    const struct health_wish wish = make_wish();
+    survey_renew_own(json_text(settings, "volume"), &wish);
     survey_init(&survey);
     bool is_first = survey_find_first(&survey) == survey.nodes.own;
     round_init(&round, settings, LOCAL_LEDGER, NULL);
     if (is_first || ledger_is_busy(round.ledger.state)) {
-        CLEANUP_JSON struct json_object *report = survey_merge(&survey, true);
+        CLEANUP_JSON struct json_object *report = survey_merge_mounts(&survey);
         ledger_take_conditions(&round.ledger, report, is_first);
         send_due(&round);
     }
@@ -326,7 +326,7 @@ static void add_condition(struct json_object *rows, struct json_object *conditio
 static void add_conditions(struct json_object *rows, struct survey *survey,
                            struct json_object *state)
 {
-    CLEANUP_JSON struct json_object *mounts = survey_merge(survey, true);
+    CLEANUP_JSON struct json_object *mounts = survey_merge_mounts(survey);
     struct json_object *known = json_object_object_get(state, "conditions");
     for (unsigned i = 0; i < json_count(mounts, "conditions"); i++)
         add_condition(rows, json_element(mounts, "conditions", i));
@@ -335,7 +335,7 @@ static void add_conditions(struct json_object *rows, struct survey *survey,
     json_object_object_foreach(known, message, condition)
     {
         (void)message;
-        if (json_flag(condition, "firing"))
+        if (ledger_is_announced(condition))
             add_condition(rows, condition);
     }
 }
@@ -367,8 +367,9 @@ struct json_object *sender_describe(struct json_object *settings)
     for (unsigned i = 0; i < json_count(settings, "destinations"); i++)
         add_destination(destinations, json_element(settings, "destinations", i), state);
     survey_init(&survey);
-    add_conditions(conditions, &survey, state);
     unsigned sender = find_sender(&survey, settings);
+    // Without a sender nothing would take out those that have ended.
+    add_conditions(conditions, &survey, sender != NODES_MAX ? state : NULL);
     json_add_text(result, "sender", sender != NODES_MAX ? survey.nodes.each[sender].name : NULL);
     survey_deinit(&survey);
     return result;

@@ -5,47 +5,29 @@
 
 #include "base/host/paths.h"
 #include "base/json.h"
-#include "hypervisor/manage/alerts/conditions.h"
 #include "hypervisor/manage/cluster/host_records.h"
+#include "hypervisor/manage/health/health.h"
 #include "hypervisor/manage/records/record_answer.h"
 #include "hypervisor/manage/records/record_folder.h"
 
-#define CHECKED "checked.json" // the last result of the costly checks
-#define SENDING "sending.json"
-
-enum { SENDING_MS = 100000 };
-
 // --- this host -----------------------------------------------------------------------------------
 
-void survey_note_sending(void)
+// A sender of release 0.3.0 knows a condition by its message, and every level is a problem to it.
+static bool suits_any_sender(struct json_object *condition)
 {
-    CLEANUP_JSON struct json_object *note = json_object_new_object();
-    record_write_own(SENDING, note);
+    return condition_level(condition) != LEVEL_NOTE && json_string(condition, "key") == NULL;
 }
 
-static struct json_object *check(const char *host, uint64_t check_ms)
-{
-    struct json_object *checked = record_read_own(CHECKED, check_ms);
-    if (checked != NULL)
-        return checked;
-    CLEANUP_JSON struct json_object *sending = record_read_own(SENDING, SENDING_MS);
-    checked = conditions_new_report();
-    conditions_check_host(checked, host);
-    if (sending != NULL)
-        conditions_check_vms(checked);
-    record_write_own(CHECKED, checked);
-    return checked;
-}
-
-void survey_renew_own(const char *volume, uint64_t check_ms)
+void survey_renew_own(const char *volume, const struct health_wish *wish)
 {
     static struct nodes nodes;
     CLEANUP_PATHS struct paths usable = {.count = 0};
-    CLEANUP_JSON struct json_object *report = conditions_new_report();
+    CLEANUP_JSON struct json_object *report = report_new();
     host_records_nodes(&nodes);
-    CLEANUP_JSON struct json_object *checked = check(nodes.each[nodes.own].name, check_ms);
-    conditions_check_mounts(report, nodes.each[nodes.own].name);
-    conditions_merge(report, checked);
+    CLEANUP_JSON struct json_object *checked =
+        parts_collect(nodes.each[nodes.own].name, false, wish);
+    report_merge(report, checked);
+    report_filter(report, suits_any_sender);
     record_volumes(&usable);
     json_add_number(report, "volumes", paths_have(&usable, volume) ? usable.count : 0);
     record_write_own(RECORD_REPORT, report);
@@ -131,17 +113,17 @@ bool survey_is_sender(struct survey *survey)
     return find_best(survey) == own && survey_find_sender(survey) == own;
 }
 
-struct json_object *survey_merge(struct survey *survey, bool is_of_mounts)
+static bool is_of_mount(struct json_object *condition)
 {
-    struct json_object *report = conditions_new_report();
-    struct json_object *conditions = json_object_object_get(report, "conditions");
+    return condition_is(condition, KIND_VOLUME_UNAVAILABLE);
+}
+
+struct json_object *survey_merge_mounts(struct survey *survey)
+{
+    struct json_object *report = report_new();
     ask(survey, UINT64_MAX);
     for (unsigned i = 0; i < survey->nodes.count; i++)
-        conditions_merge(report, survey->reports[i]);
-    for (size_t i = json_length(conditions); i-- > 0;) {
-        const char *kind = json_text(json_at(conditions, i), "kind");
-        if ((strcmp(kind, CONDITION_VOLUME_UNAVAILABLE) == 0) != is_of_mounts)
-            json_object_array_del_idx(conditions, i, 1);
-    }
+        report_merge(report, survey->reports[i]);
+    report_filter(report, is_of_mount);
     return report;
 }

@@ -180,9 +180,15 @@ static struct json_object *take_step(struct json_object *request, const char *st
     return result;
 }
 
-static struct json_object *work(const void *text)
+struct order {
+    const char *text;
+    host_request_answerer *answer_other;
+};
+
+static struct json_object *work(const void *context)
 {
-    struct json_object *request = json_tokener_parse(text);
+    const struct order *order = context;
+    struct json_object *request = json_tokener_parse(order->text);
     const char *what = json_text_or(request, "what", NULL);
     uint64_t measure_ms = json_number(request, "measure_ms");
     if (what != NULL && strcmp(what, "report") == 0 && measure_ms <= HOST_MEASURE_MS_MAX)
@@ -198,13 +204,13 @@ static struct json_object *work(const void *text)
     if (what != NULL && host_step_exists(what))
         return take_step(request, what);
     bool starts = what != NULL && (strcmp(what, "start") == 0 || strcmp(what, "restore") == 0);
-    return starts ? start(request, what) : NULL;
+    return starts ? start(request, what) : order->answer_other(request);
 }
 
-void host_request_serve(struct section_stream *peer)
+void host_request_serve(struct section_stream *peer, host_request_answerer *answer_other)
 {
     struct background job;
-    background_begin(&job, work, peer->bytes);
+    background_begin(&job, work, &(struct order){(const char *)peer->bytes, answer_other});
     while (!background_wait(&job, clock_now_ms(CLOCK_MONOTONIC) + WORKING_EVERY_MS) &&
            section_say(peer, "working"))
         continue;

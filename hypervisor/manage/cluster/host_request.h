@@ -7,7 +7,7 @@
 //              {"what": "release", "directory": D}
 //              {"what": "survey", "command": C}
 //              {"what": a step of host_steps.h, "argument": A}
-//              a request of record_answer.h
+//              a request of record_answer.h or health.h
 //                                                              ◄─  "working" ... every few seconds
 //                                                              ◄─  "result", or "error"
 #pragma once
@@ -50,8 +50,10 @@ bool host_request_step(const char *host, const char *step, const char *argument,
 // stale_claims_release on that host, if it can be reached.
 void host_request_release(const char *host, const char *directory);
 
+// The result for a request of a higher layer, or NULL if it is unknown there too.
+typedef struct json_object *host_request_answerer(struct json_object *request);
 // The other end, after `peer` has got a section "request".
-void host_request_serve(struct section_stream *peer);
+void host_request_serve(struct section_stream *peer, host_request_answerer *answer_other);
 
 // A result that reports a failure has the members "error" and, after release 8e960478, "code".
 void host_request_add_error(struct json_object *result, const struct text *why);

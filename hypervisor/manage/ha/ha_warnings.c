@@ -144,3 +144,22 @@ struct json_object *ha_warnings_find(const struct cib *cib)
     ha_plan_deinit(&search.plan);
     return search.found;
 }
+
+void ha_warnings_of_options(const struct cib *cib, struct paths *sentences)
+{
+    if (cib_is_false(cib_get_option(cib, "stonith-enabled")))
+        paths_add(sentences, "Pacemaker's fencing is switched off; run `lunvm ha enable`");
+    if (cib_is_true(cib_get_option(cib, "maintenance-mode")))
+        paths_add(sentences, "Pacemaker's maintenance-mode is on, so no VM is restarted");
+}
+
+const char *ha_warnings_of_running(const struct cib *cib, const struct xml *resource,
+                                   const char *directory)
+{
+    if (resource == NULL ? resources_is_excluded(cib, directory)
+                         : resources_wants_running(cib, resource))
+        return NULL;
+    return resource == NULL || resources_is_managed(cib, resource)
+               ? "protect it with `lunvm ha set`"
+               : "it is unmanaged";
+}

@@ -6,7 +6,14 @@
 #include "hypervisor/manage/pacemaker/cib.h"
 
 struct json_object;
+struct paths;
 
 // An array of {"kind", "directory", "text"}, which is the caller's. The directory is "" for the
 // whole cluster. Kinds: off, crashed, no-host, rule, tolerance, volume and configuration.
 struct json_object *ha_warnings_find(const struct cib *cib);
+// Adds a sentence for each option of Pacemaker that keeps it from restarting VMs.
+void ha_warnings_of_options(const struct cib *cib, struct paths *sentences);
+// For a VM that runs, and its resource or NULL: advice if Pacemaker would not restart it, else
+// NULL.
+const char *ha_warnings_of_running(const struct cib *cib, const struct xml *resource,
+                                   const char *directory);

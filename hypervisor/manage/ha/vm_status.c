@@ -69,3 +69,8 @@ const char *vm_status_find(struct vm_status_source *source, const struct vm *vm,
         text_add(reason, "%s, on %s", record.reason, record.node);
     return will_restart(source, vm) ? "restarting" : "crashed";
 }
+
+bool vm_status_is_down(const char *status)
+{
+    return strcmp(status, "crashed") == 0 || strcmp(status, "restarting") == 0;
+}

@@ -18,3 +18,5 @@ struct vm_status_source {
 // `state` is that of tool_find_state. Returns a constant; `reason` may get a phrase.
 const char *vm_status_find(struct vm_status_source *source, const struct vm *vm, const char *state,
                            struct text *reason);
+// Whether a VM with this status should run, and does not.
+bool vm_status_is_down(const char *status);

@@ -106,12 +106,10 @@ static void add_vm(struct report *report, size_t index)
         json_add_text(row, "next_host", resources_get_plan(cib, resource).next);
         ha_settings_describe(cib, report->inventory, index, row);
     }
-    if (runner.is_running && !is_excluded &&
-        (resource == NULL || !resources_wants_running(cib, resource)))
-        add_problem(report, "%s runs, but Pacemaker would not restart it; %s", entry->name,
-                    resource == NULL || resources_is_managed(cib, resource)
-                        ? "protect it with `lunvm ha set`"
-                        : "it is unmanaged");
+    const char *advice =
+        runner.is_running ? ha_warnings_of_running(cib, resource, directory) : NULL;
+    if (advice != NULL)
+        add_problem(report, "%s runs, but Pacemaker would not restart it; %s", entry->name, advice);
     else if (runner.is_running && resource != NULL && !is_watched(report, resource))
         add_problem(report, "%s runs on %s, where Pacemaker does not watch it; migrate it",
                     entry->name, runner.node);
@@ -171,10 +169,10 @@ static void add_pacemaker(struct report *report)
     json_add_flag(report->all, "quorate", xml_has(coordinator, "with_quorum", "true"));
     if (!xml_has(coordinator, "with_quorum", "true"))
         add_problem(report, "this host has no quorum, so no VM is restarted here");
-    if (cib_is_false(cib_get_option(cib, "stonith-enabled")))
-        add_problem(report, "Pacemaker's fencing is switched off; run `lunvm ha enable`");
-    if (cib_is_true(cib_get_option(cib, "maintenance-mode")))
-        add_problem(report, "Pacemaker's maintenance-mode is on, so no VM is restarted");
+    CLEANUP_PATHS struct paths options = {.count = 0};
+    ha_warnings_of_options(cib, &options);
+    for (size_t i = 0; i < options.count; i++)
+        add_problem(report, "%s", options.each[i]);
     for (const struct xml *failure =
              xml_child(xml_child(report->source.monitor, "failures"), "failure");
          failure != NULL; failure = failure->next)

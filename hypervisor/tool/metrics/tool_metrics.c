@@ -1,30 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
-// lunvm metrics. The VMs of this host are asked directly. The states of all VMs are on the volumes,
-// which may be slow or stalled, so they come from an inventory that is renewed in the background.
+// lunvm metrics. The VMs of this host are asked directly. All about the cluster comes from its
+// health, whose checks run in the background.
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cli/metrics.h"
-#include "base/host/cached_result.h"
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "hypervisor/manage/ha/ha_warnings.h"
+#include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/ha/vm_status.h"
+#include "hypervisor/manage/health/health.h"
 #include "hypervisor/manage/host/local_usage.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/metrics/host_counters.h"
-#include "hypervisor/vm/vm.h"
 
 enum {
     SUPERVISORS_MS = 1500,
-    INVENTORY_INTERVAL_S = 10,
-    INVENTORY_WAIT_MS = 500,
+    HEALTH_AGE_MS = 10000,
+    HEALTH_WAIT_MS = 1000,
+    HEALTH_LIMIT_MS = HEALTH_WAIT_MS + HEALTH_TRAVEL_MS + 500, // lunvm-web waits for 4 s
+    LABELS_BYTES = 2 * PATH_MAX,
     NS_PER_US = 1000
 };
 
 enum vm_metric {
+    CONDITION,
+    HEALTH_COMPLETE,
+    HEALTH_AGE,
     VMS,
     VM_DOWN,
     INVENTORY_AGE,
@@ -49,6 +52,10 @@ enum vm_metric {
 };
 
 static const struct metric table[VM_METRICS] = {
+    [CONDITION] = {"lunvm_condition", METRIC_GAUGE, "Conditions that `lunvm status` shows."},
+    [HEALTH_COMPLETE] = {"lunvm_health_complete", METRIC_GAUGE,
+                         "1 if all of the cluster could be checked for conditions."},
+    [HEALTH_AGE] = {"lunvm_health_age_seconds", METRIC_GAUGE, "Age of the oldest of those checks."},
     [VMS] = {"lunvm_vms", METRIC_GAUGE, "VMs of the whole cluster in each state."},
     [VM_DOWN] = {"lunvm_vm_down", METRIC_GAUGE,
                  "1 for each VM of the cluster that has crashed or waits for its restart."},
@@ -88,98 +95,86 @@ static const struct metric table[VM_METRICS] = {
                    "Standbys that a VM has lost since it came to this host."},
 };
 
-// --- the cluster's VMs ---------------------------------------------------------------------------
+// --- the cluster ---------------------------------------------------------------------------------
 
-// No supervisor is asked, so a VM that is paused or migrating counts as running.
-static const char *find_state(struct vm_status_source *source, const char *directory)
+static struct json_object *gather(const void *unused)
 {
-    static struct vm vm;
-    struct vm_runner runner;
-    TEXT(ignored, 1);
-    if (!vm_find(&vm, directory, &ignored))
-        return "unknown";
-    vm_find_runner(&vm, &runner);
-    if (runner.is_running)
-        return runner.error == 0 ? "running" : "unknown";
-    return vm_status_find(source, &vm, vm_is_saved(&vm) ? "saved" : "off", &ignored);
-}
-
-// The state of each VM by its directory.
-static struct json_object *take_inventory(const void *unused)
-{
-    static struct vm_status_source source;
-    CLEANUP_PATHS struct paths directories = {.count = 0};
-    TEXT(ignored, 1);
     (void)unused;
-    if (!vm_names_list(NULL, &directories, &ignored))
-        return NULL;
-    struct json_object *states = json_object_new_object();
-    for (size_t i = 0; i < directories.count; i++)
-        json_add_text(states, directories.each[i], find_state(&source, directories.each[i]));
-    return states;
+    return health_gather(&(struct health_wish){HEALTH_AGE_MS, HEALTH_WAIT_MS});
 }
 
-static void add_state_count(struct metrics *metrics, struct json_object *states, const char *state)
+// Conditions with the same labels are one sample. `report` is NULL if it did not come in time.
+static void add_health(struct metrics *metrics, struct json_object *report)
 {
-    bool is_down = strcmp(state, "crashed") == 0 || strcmp(state, "restarting") == 0;
-    uint64_t count = 0;
-    json_object_object_foreach(states, directory, value)
+    CLEANUP_JSON struct json_object *samples = json_object_new_object();
+    for (unsigned i = 0; i < json_count(report, "conditions"); i++) {
+        struct json_object *condition = json_element(report, "conditions", i);
+        TEXT(key, LABELS_BYTES);
+        text_add(&key, "%s %s %s %s %s", json_text(condition, "kind"),
+                 json_text(condition, "level"), json_text(condition, "host"),
+                 json_text(condition, "vm_id"), json_text(condition, "vm"));
+        json_add_number(condition, "count",
+                        json_number(json_object_object_get(samples, key.bytes), "count") + 1);
+        json_object_object_add(samples, key.bytes, json_object_get(condition));
+    }
+    json_object_object_foreach(samples, key, each)
     {
-        if (strcmp(json_object_get_string(value), state) != 0)
+        (void)key;
+        metrics_add(metrics, CONDITION,
+                    METRIC_LABELS("kind", json_text(each, "kind"), "level",
+                                  json_text(each, "level"), "host", json_text(each, "host"), "vm",
+                                  json_text(each, "vm"), "vm_id", json_text(each, "vm_id")),
+                    json_number(each, "count"));
+    }
+    metrics_add(metrics, HEALTH_COMPLETE, NULL, json_flag(report, "complete"));
+    if (report != NULL)
+        metrics_add(metrics, HEALTH_AGE, NULL, json_number(report, "age_ms") / 1000);
+}
+
+static void add_state_count(struct metrics *metrics, struct json_object *vms, const char *state)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < json_length(vms); i++) {
+        struct json_object *vm = json_at(vms, i);
+        if (strcmp(json_text(vm, "status"), state) != 0)
             continue;
         count++;
-        if (is_down)
-            metrics_add(
-                metrics, VM_DOWN,
-                METRIC_LABELS("vm", basename(directory), "directory", directory, "state", state),
-                1);
+        if (vm_status_is_down(state))
+            metrics_add(metrics, VM_DOWN,
+                        METRIC_LABELS("vm", json_text(vm, "name"), "directory",
+                                      json_text(vm, "directory"), "state", state),
+                        1);
     }
     metrics_add(metrics, VMS, METRIC_LABELS("state", state), count);
 }
 
+// These have an age of their own, and so stay while a volume is stalled.
 static void add_inventory(struct metrics *metrics)
 {
     static const char *const all[] = {"running", "stopped",    "saved",
                                       "crashed", "restarting", "unknown"};
-    static const struct cached_result cache = {VM_RUN "/.inventory", 0600, INVENTORY_INTERVAL_S,
-                                               take_inventory, NULL};
-    uint64_t age_s;
-    mkdir(VM_RUN, S_IRWXU);
-    cached_result_renew_if_due(&cache, INVENTORY_WAIT_MS);
-    struct json_object *states = cached_result_read(&cache, &age_s);
-    if (states == NULL)
+    uint64_t age_ms;
+    CLEANUP_JSON struct json_object *last = parts_read_last("vms", &age_ms);
+    struct json_object *vms = json_object_object_get(last, "vms");
+    if (vms == NULL)
         return;
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
-        add_state_count(metrics, states, all[i]);
-    metrics_add(metrics, INVENTORY_AGE, NULL, age_s);
-    json_object_put(states);
-}
-
-static struct json_object *find_warnings(const void *unused)
-{
-    CLEANUP_CIB struct cib cib = {.root = NULL};
-    TEXT(ignored, 1);
-    (void)unused;
-    cib_read(&cib, &ignored);
-    return ha_warnings_find(&cib);
+        add_state_count(metrics, vms, all[i]);
+    metrics_add(metrics, INVENTORY_AGE, NULL, age_ms / 1000);
 }
 
 static void add_warnings(struct metrics *metrics)
 {
-    static const struct cached_result cache = {VM_RUN "/.ha-warnings", 0600, INVENTORY_INTERVAL_S,
-                                               find_warnings, NULL};
-    uint64_t age_s;
-    cached_result_renew_if_due(&cache, INVENTORY_WAIT_MS);
-    struct json_object *warnings = cached_result_read(&cache, &age_s);
-    for (size_t i = 0; i < json_length(warnings); i++) {
-        struct json_object *warning = json_object_array_get_idx(warnings, i);
+    uint64_t age_ms;
+    CLEANUP_JSON struct json_object *last = parts_read_last("ha", &age_ms);
+    for (unsigned i = 0; i < json_count(last, "ha_warnings"); i++) {
+        struct json_object *warning = json_element(last, "ha_warnings", i);
         const char *directory = json_text(warning, "directory");
         metrics_add(metrics, HA_WARNING,
                     METRIC_LABELS("kind", json_text(warning, "kind"), "vm", basename(directory),
                                   "directory", directory),
                     1);
     }
-    json_object_put(warnings);
 }
 
 // --- this host -----------------------------------------------------------------------------------
@@ -264,9 +259,14 @@ static int run_metrics(const struct cli_call *call)
     if (geteuid() != 0)
         return tool_fail(CODE_PERMISSION, "permission denied: run as root");
     struct metrics *metrics = metrics_new(table, VM_METRICS, cli_has(call, "json"));
+    struct background gathering;
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + HEALTH_LIMIT_MS;
+    background_begin(&gathering, gather, NULL);
+    struct json_object *rows = local_usage_collect(SUPERVISORS_MS);
+    CLEANUP_JSON struct json_object *health = background_end(&gathering, deadline_ms);
+    add_health(metrics, health);
     add_inventory(metrics);
     add_warnings(metrics);
-    struct json_object *rows = local_usage_collect(SUPERVISORS_MS);
     for (size_t i = 0; i < json_object_array_length(rows); i++)
         add_local_vm(metrics, json_object_array_get_idx(rows, i));
     json_object_put(rows);

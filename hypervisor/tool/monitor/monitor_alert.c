@@ -148,7 +148,9 @@ static struct json_object *make_test(struct json_object *destination)
     json_add_text(notice, "level", "info");
     json_add_text(notice, "kind", "test");
     json_add_text(notice, "message", message.bytes);
+    json_add_text(notice, "detail", NULL);
     json_add_text(notice, "vm", NULL);
+    json_add_text(notice, "vm_id", NULL);
     json_add_text(notice, "user", user.bytes);
     json_add_text(notice, "host", json_text(batch, "sender"));
     json_add_number(notice, "count", 1);

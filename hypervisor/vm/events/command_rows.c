@@ -113,6 +113,7 @@ const struct command_event_row lunvm_command_rows[] = {
     {.name = "metrics"},
     {.name = "monitor"},
     {.name = "service"},
+    {.name = "status"},
     {.name = "passthrough"},
     {.name = "place list"},
     {.name = "place vms"},

@@ -19,7 +19,7 @@ static const struct field fields_destination[] = {
 
 const struct route routes_alerts[] = {
     {ROUTE("GET", "/alerts", "listAlerts", ADMINISTRATOR, QUERY),
-     .summary = "List the destinations of alerts, and the conditions that hold",
+     .summary = "List the destinations of alerts, and the conditions that were announced",
      .command = "lunvm alert list --json", .schema = "Alerts"},
     {ROUTE("POST", "/alerts", "addAlert", ADMINISTRATOR, TASK),
      .summary = "Add a destination for mail or a webhook",

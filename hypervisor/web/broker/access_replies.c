@@ -14,6 +14,7 @@
 #include "fs/protocol/file_identity.h"
 #include "fs/protocol/persistent_id.h"
 #include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/manage/health/health.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/broker/access.h"
@@ -198,6 +199,28 @@ static void filter_hosts(struct json_object *hosts)
         json_add_text(json_at(hosts, i / 3), sums[i % 3], NULL);
 }
 
+// The labels in the list may be a minute old, so the VM must also be the caller's now. A detail
+// may name other VMs.
+static void keep_own_vms(const struct caller *caller, struct json_object *rows)
+{
+    for (size_t i = json_length(rows); i-- > 0;) {
+        struct json_object *row = json_at(rows, i);
+        if (access_role_on(caller, row) == ROLE_NONE ||
+            access_role_in(caller, json_text(row, "directory")) == ROLE_NONE)
+            json_object_array_del_idx(rows, i, 1);
+        else if (!condition_is(row, KIND_VM_DOWN))
+            json_object_object_del(row, "detail");
+    }
+}
+
+static void filter_health(const struct caller *caller, struct json_object *health)
+{
+    keep_own_vms(caller, json_object_object_get(health, "conditions"));
+    keep_own_vms(caller, json_object_object_get(health, "vms"));
+    json_object_object_del(health, "passed");
+    health_conclude(health);
+}
+
 void access_filter_reply(const struct request *request, struct json_object *reply)
 {
     const char *schema = request->match.route->schema;
@@ -209,6 +232,8 @@ void access_filter_reply(const struct request *request, struct json_object *repl
         filter_tasks(&request->caller, json_object_object_get(reply, "tasks"));
     else if (strcmp(schema, "Hosts") == 0)
         filter_hosts(reply);
+    else if (strcmp(schema, "ClusterHealth") == 0)
+        filter_health(&request->caller, reply);
     else if (strcmp(schema, "Ha") == 0)
         filter_ha(&request->caller, reply);
 }

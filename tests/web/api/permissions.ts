@@ -77,6 +77,21 @@ async function testRoutes(admin: Client, team: Client): Promise<void> {
         await team.expect(404, "GET", `/tasks/${foreign.id}`);
         await team.expect(404, "POST", `/tasks/${foreign.id}/cancel`);
     });
+
+    await testCase("a folder's operator sees the conditions of her own VMs, by their IDs", async () => {
+        const files = ["mine", "secret-db"].map((name) => `${VMS}/${name}/vm.json`);
+        const problems = (health: Json) => health.conditions.filter(({ kind }: Json) => kind === "vm-unreadable");
+        const [{ id }] = await team.get("/vms");
+        await on("n1", "sed", "-i", "1s/^/broken/", ...files);
+        try {
+            await waitFor("both conditions", async () => problems(await admin.get("/conditions?vms")).length === 2, 90);
+            const health = await team.get("/conditions?vms");
+            assert.doesNotMatch(JSON.stringify(health), /secret/);
+            assert.deepEqual([health.state, health.conditions.map(({ vm_id }: Json) => vm_id), health.vms.length], ["warning", [id], 1]);
+        } finally {
+            await on("n1", "sed", "-i", "1s/^broken//", ...files);
+        }
+    });
 }
 
 async function testIndirectWays(admin: Client, team: Client): Promise<void> {

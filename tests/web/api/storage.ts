@@ -28,6 +28,8 @@ async function testVolumes(admin: Client): Promise<void> {
         assert.ok((await viewer.get(`${volume}/stats`)).nodes.every((n: Json) => n.stats.luns[0].read.requests > 0));
         assert.ok((await viewer.get(`${volume}/stats?history`)).nodes.every((n: Json) => n.history.length > 0));
         assert.ok((await viewer.get("/health")).passed > 0);
+        const health = await viewer.get("/conditions?vms");
+        assert.ok(health.passed["fencing.method"] && health.vms.some((vm: Json) => vm.name === "mover"), JSON.stringify(health));
         const metrics = (await viewer.expect(200, "GET", "^/metrics")).bytes.toString();
         assert.ok(/^lunfs_/m.test(metrics) && /^lunvm_/m.test(metrics), metrics);
         await viewer.expect(404, "GET", "/volumes/%2Fetc");

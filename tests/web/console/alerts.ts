@@ -36,10 +36,10 @@ await testCase("there is no default destination, and bad ones are refused", asyn
 });
 
 await testCase("every condition reads metrics that exist", async () => {
-    const rules = readFileSync(`${process.env.REPOSITORY}/hypervisor/manage/alerts/conditions.c`, "utf8");
+    const rules = readFileSync(`${process.env.REPOSITORY}/hypervisor/manage/health/check_host.c`, "utf8");
     const described = (await script("lunfs metrics --describe; lunvm metrics --describe")).split(/\s+/);
     const used = [...rules.matchAll(/"(lun(?:fs|vm)_\w+)"/g)].map((match) => match[1]);
-    assert.ok(used.length > 10);
+    assert.ok(used.length > 6);
     assert.deepEqual(used.filter((name) => !described.includes(name)), []);
 });
 
@@ -79,7 +79,7 @@ await browserCase("an administrator adds, tests and changes destinations", async
         await user.see(`Send a test to ${name}: done`);
     }
     await user.see("Sent by n1");
-    await user.see("Nothing is wrong");
+    await user.see("no problems found");
     assert.match(mails().at(-1).subject, /^\[.+\] info: this is a test of the destination mail$/);
     const { path, authorization, json } = received().at(-1);
     assert.deepEqual([path, authorization, json.notices[0].user], ["/path-s3cret", `Basic ${btoa("hook:t0ken-s3cret")}`, "admin"]);

@@ -67,18 +67,6 @@ export interface Token {
     expires_ms: number | null;
 }
 
-export interface Check {
-    name: string;
-    volume: string;
-    status: "ok" | "note" | "skipped" | "warning" | "error";
-    finding: string;
-    remedy: string;
-}
-
-export interface Health {
-    checks: Check[];
-}
-
 export interface Host {
     bridges?: { name: string }[] | null;
     name: string;

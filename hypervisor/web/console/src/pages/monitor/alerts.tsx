@@ -11,6 +11,7 @@ import { Icon } from "../../ui/icon";
 import { Alert, Badge, Card, Empty, Loaded, PageHead } from "../../ui/layout";
 import { type Column, Table } from "../../ui/table";
 import { EventTabs } from "../events";
+import { HealthCard, useHealth } from "./health";
 import type { Alerts, Destination } from "./types";
 
 const LEVELS = [
@@ -135,26 +136,7 @@ const COLUMNS: Column<Destination>[] = [
     { title: "", cell: (destination) => <Actions {...destination} /> },
 ];
 
-function Conditions({ conditions }: Alerts) {
-    if (conditions.length === 0) return <Empty>Nothing is wrong.</Empty>;
-    return (
-        <ul class="entries">
-            {conditions.map(({ level, kind, message, since_ms }) => (
-                <li key={message}>
-                    <Icon name={level} />
-                    <div>
-                        <span class="unseen">{level}: </span>
-                        {message}
-                        <small>{since_ms ? `${kind} · since ${time(since_ms)}` : kind}</small>
-                    </div>
-                </li>
-            ))}
-        </ul>
-    );
-}
-
-function Overview(alerts: Alerts) {
-    const { sender, destinations } = alerts;
+function Overview({ sender, destinations }: Alerts) {
     return (
         <>
             {destinations.length > 0 && !sender && (
@@ -171,11 +153,6 @@ function Overview(alerts: Alerts) {
                     empty="No alerts are sent. Add a destination to hear of events, and of conditions such as a full volume."
                 />
             </Card>
-            {sender && (
-                <Card title="Conditions">
-                    <Conditions {...alerts} />
-                </Card>
-            )}
         </>
     );
 }
@@ -183,6 +160,7 @@ function Overview(alerts: Alerts) {
 export function AlertsPage() {
     const store = useStore();
     const alerts = useQuery<Alerts>("/alerts", { everyMs: 5000 });
+    const health = useHealth();
     const adding = (label: string, type: Destination["type"]) => (
         <Button
             label={label}
@@ -199,6 +177,7 @@ export function AlertsPage() {
             </PageHead>
             <EventTabs current="alerts" />
             <Loaded query={alerts}>{(data) => <Overview {...data} />}</Loaded>
+            <HealthCard health={health} />
         </>
     );
 }

@@ -57,5 +57,23 @@ export interface Destination {
 export interface Alerts {
     sender: string | null;
     destinations: Destination[];
-    conditions: { kind: string; level: "warning" | "error"; message: string; since_ms: number | null }[];
+}
+
+export interface Condition {
+    kind: string;
+    level: "note" | "warning" | "error";
+    message: string;
+    detail?: string | null;
+    remedy: string | null;
+    check: string | null;
+    hosts: string[] | null;
+    vm_id: string | null;
+}
+
+export interface ClusterHealth {
+    state: "ok" | "warning" | "error" | "unknown";
+    age_ms: number;
+    host: string;
+    passed?: Record<string, string> | null;
+    conditions: Condition[];
 }

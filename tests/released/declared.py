@@ -305,7 +305,11 @@ def compare_events(old, new):
                 programs += file.read()
         return {name for name in names if name.encode() + b"\0" in programs}
 
-    kinds = old.source("docs/admin/events.md").partition("\n## Kinds")[2].partition("\n## ")[0]
+    try:
+        page = old.source("docs/admin/events.md")
+    except FileNotFoundError:  # after 0.3.0
+        page = old.source("docs/admin/metrics.md")
+    kinds = page.partition("\n## Kinds")[2].partition("\n## ")[0]
     qmp = old.source("docs/reference/control-protocol.md").partition("\n### Events")[2]
     names = names_in(old, re.findall(r"`([a-z]+\.[a-z.-]+)`", kinds) + re.findall(r"`([A-Z_]+)`", qmp))
     require("events", len(names), 120)

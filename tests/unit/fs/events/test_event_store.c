@@ -205,7 +205,7 @@ static void test_archive_is_unused_space_however_the_volume_grows(void **state)
     }
 }
 
-// The figures of docs/admin/events.md.
+// The figures of docs/admin/monitoring.md.
 static void test_archive_sizes(void **state)
 {
     (void)state;

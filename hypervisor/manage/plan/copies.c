@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/plan/child.h"
+#include "hypervisor/manage/plan/members.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
@@ -52,7 +53,11 @@ static struct json_object *describe(const struct site *site, const struct plan_m
         json_add_text(copy, "role", "demoting");
     json_add_text(copy, "name", member->name);
     json_add_flag(copy, "vm", member->is_vm);
-    if (member->is_vm)
+    if (member->directory != NULL)
+        json_add_text(copy, "moved_to", member->directory);
+    if (member->conflict != NULL)
+        json_add_text(copy, "conflict", member->conflict);
+    if (member->is_vm && !member->is_lost)
         add_node(copy, path);
     return copy;
 }
@@ -81,15 +86,18 @@ bool copy_has_role(struct json_object *copy, const char *role)
 bool copy_check_primary(const struct site *site, const struct plan_member *member, struct text *why)
 {
     CLEANUP_JSON struct json_object *copy = replicate(site, member, "status", NULL, why);
-    if (copy != NULL && !copy_has_role(copy, "primary"))
+    bool is_stranger = member->is_lost && access(json_text(copy, "directory"), F_OK) == 0;
+    bool is_primary = copy_has_role(copy, "primary") && !is_stranger;
+    if (copy != NULL && !is_primary)
         text_fail(why, CODE_WRONG_SITE, "this site has no primary copy of it");
-    return copy_has_role(copy, "primary");
+    return is_primary;
 }
 
 bool copy_check_target(const struct plan_member *member, struct json_object *copy, struct text *why)
 {
     const char *target = json_text(copy, "target");
-    if (!member->is_vm || !copy_has_role(copy, "primary") || *target == '\0' ||
+    if (!member->is_vm || (member->id[0] != '\0' && !member->is_lost) ||
+        !copy_has_role(copy, "primary") || *target == '\0' ||
         strcmp(basename(target), basename(member->path)) == 0)
         return true;
     text_fail(why, CODE_PLAN_INVALID,
@@ -118,6 +126,28 @@ bool copy_find_state(const struct site *site, const struct plan_member *member,
 
 // --- changes -------------------------------------------------------------------------------------
 
+// The directory in its job's target, or "".
+static const char *target_of(struct json_object *copy)
+{
+    const char *colon = strchr(json_text(copy, "target"), ':');
+    return colon != NULL ? colon + 1 : "";
+}
+
+// The other site may have renamed the VM. Unless that site has answered, the job stays as it is.
+static void add_peer(const struct site *site, const struct plan_member *member, struct text *target)
+{
+    TEXT(ignored, 1); // adding the job says why
+    CLEANUP_JSON struct json_object *copy = member->peer == NULL && member->id[0] != '\0'
+                                                ? replicate(site, member, "status", NULL, &ignored)
+                                                : NULL;
+    const char *known = member->peer != NULL ? member->peer : target_of(copy);
+    if (*known != '\0')
+        text_add(target, ":%s", known);
+    else
+        text_add(target, ":%s/%s", site->plan->sites[plan_other_side(site->side)].volume,
+                 member->path);
+}
+
 bool copy_add_job(const struct site *site, const struct plan_member *member, struct text *why)
 {
     const struct plan *plan = site->plan;
@@ -133,7 +163,7 @@ bool copy_add_job(const struct site *site, const struct plan_member *member, str
         text_add(&target, "%s@", other->user);
     for (size_t i = 0; i < other->host_count; i++)
         text_add(&target, "%s%s", i > 0 ? "," : "", other->hosts[i]);
-    text_add(&target, ":%s/%s", other->volume, member->path);
+    add_peer(site, member, &target);
     const char *arguments[ARGUMENTS_MAX] = {"lunfs", "replicate", "add", path, target.bytes};
     const char **next = arguments;
     while (*next != NULL)
@@ -164,7 +194,9 @@ static bool transfer(const struct site *site, const struct plan_member *member, 
 static bool ensure_job(const struct site *site, const struct plan_member *member,
                        struct json_object *copy, struct text *why)
 {
-    return json_text(copy, "target")[0] != '\0' || copy_add_job(site, member, why);
+    bool is_right = member->peer != NULL ? strcmp(target_of(copy), member->peer) == 0
+                                         : json_text(copy, "target")[0] != '\0';
+    return is_right || copy_add_job(site, member, why);
 }
 
 bool copies_send(const struct site *site, bool overwrites, struct text *why)
@@ -194,11 +226,11 @@ struct volume_of_plan {
 static bool stays_behind(const void *context, const struct vm_use *use)
 {
     const struct volume_of_plan *volume = context;
-    size_t length = strlen(volume->path);
     CLEANUP_FREE char *vm = realpath(use->vm, NULL);
-    bool is_member = vm != NULL && strncmp(vm, volume->path, length) == 0 && vm[length] == '/' &&
-                     plan_has_member(volume->plan, vm + length + 1);
-    return !is_member && plan_has_member(volume->plan, use->below);
+    TEXT(file, 2 * PATH_MAX);
+    text_add(&file, "%s/%s", volume->path, use->below);
+    return (vm == NULL || !members_hold(volume->plan, volume->path, vm)) &&
+           members_hold(volume->plan, volume->path, file.bytes);
 }
 
 bool copies_check_users(const struct site *site, struct text *why)

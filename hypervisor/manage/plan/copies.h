@@ -5,7 +5,8 @@
 #include "hypervisor/manage/plan/site.h"
 
 // An array with an object for each member: what `lunfs replicate status` says, "name", "group",
-// "vm" and, of a VM whose files are here, "node" if it runs. The caller releases it.
+// "vm" and, of a VM whose files are here, "node" if it runs; "moved_to" and "conflict" as
+// in struct plan_member. The caller releases it.
 struct json_object *copies_report(const struct site *site, struct text *why);
 // For an element of a report.
 bool copy_has_role(struct json_object *copy, const char *role);
@@ -25,6 +26,7 @@ bool copies_check_users(const struct site *site, struct text *why);
 bool copies_hand_over(const struct site *site, struct text *why);
 // Makes this site the primary of the member, without the other site.
 bool copy_promote(const struct site *site, const struct plan_member *member, struct text *why);
-// A renamed VM keeps its replica, which a plan would then take for another member.
+// A VM that was renamed before the plan had its ID keeps its replica, which the plan would then
+// take for another member.
 bool copy_check_target(const struct plan_member *member, struct json_object *copy,
                        struct text *why);

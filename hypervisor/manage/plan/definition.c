@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/plan/copies.h"
+#include "hypervisor/manage/plan/members.h"
 #include "hypervisor/manage/plan/networks.h"
 #include "hypervisor/manage/plan/rehearsal.h"
 #include "hypervisor/manage/plan/remote.h"
@@ -47,11 +48,29 @@ static bool check_directory(const struct site *site, const struct plan_member *m
     return error == 0;
 }
 
+// A VM stays a member under the name that it had.
+static bool check_named_once(const struct site *site, const struct plan_member *member,
+                             struct text *why)
+{
+    char path[PATH_MAX];
+    site_path(site, member, path);
+    for (size_t i = 0; i < site->plan->member_count; i++) {
+        const struct plan_member *other = &site->plan->members[i];
+        if (other != member && other->directory != NULL && strcmp(other->directory, path) == 0) {
+            text_fail(why, CODE_PLAN_INVALID, "'%s' and '%s' are the same VM", other->name,
+                      member->name);
+            return false;
+        }
+    }
+    return true;
+}
+
 // `earlier` is NULL for a new plan.
 static bool check_members(const struct site *site, const struct plan *earlier, struct text *why)
 {
     for (size_t i = 0; i < site->plan->member_count; i++) {
-        if (!check_directory(site, &site->plan->members[i], why))
+        if (!check_directory(site, &site->plan->members[i], why) ||
+            !check_named_once(site, &site->plan->members[i], why))
             return false;
     }
     CLEANUP_JSON struct json_object *report = copies_report(site, why);
@@ -76,7 +95,10 @@ static void tell_dropped(const struct site *site, const struct plan *later)
     for (size_t i = 0; site->plan != NULL && i < site->plan->member_count; i++) {
         char path[PATH_MAX];
         site_path(site, &site->plan->members[i], path);
-        if (later == NULL || !plan_has_member(later, site->plan->members[i].path))
+        const struct plan_member *member = &site->plan->members[i];
+        if (later == NULL ||
+            (member->directory != NULL ? !members_hold(later, later->sites[site->side].volume, path)
+                                       : !plan_has_member(later, member->path)))
             site_say(site, "%s is still replicated; `lunfs replicate remove` ends that", path);
     }
 }
@@ -102,6 +124,7 @@ static bool prepare(struct site *site, struct plan *plan, bool is_local, struct 
         return false;
     struct site later = *site;
     later.plan = plan;
+    members_inherit(plan, site->plan, true);
     if (!site_check_volume(plan, later.side, why) ||
         (!is_local && !check_members(&later, site->plan, why)) ||
         (exists && !rehearsal_clean(site, why)))
@@ -110,6 +133,7 @@ static bool prepare(struct site *site, struct plan *plan, bool is_local, struct 
         if (!copy_add_job(&later, &plan->members[i], why))
             return false;
     }
+    members_identify(&later);
     return is_local || remote_call(&later, REMOTE_DEFINE, why);
 }
 

@@ -86,6 +86,19 @@ static bool check_undivided(const struct site *site, struct json_object *own,
     return false;
 }
 
+// After "rename, then restore under the old name", the plan seems to protect the restored VM.
+static bool check_no_conflict(struct json_object *report, struct text *why)
+{
+    for (size_t i = 0; i < json_length(report); i++) {
+        const char *conflict = json_string(json_at(report, i), "conflict");
+        if (conflict != NULL && !copy_has_role(json_at(report, i), "replica")) {
+            text_fail(why, CODE_PLAN_INVALID, "%s", conflict);
+            return false;
+        }
+    }
+    return true;
+}
+
 // --- before the VMs are shut down ----------------------------------------------------------------
 
 static bool check_roles(const struct site *site, struct json_object *own, struct json_object *other,
@@ -263,7 +276,8 @@ bool failover_planned(const struct site *site, bool is_dry_run, struct text *why
     if (own != NULL && other == NULL)
         text_add(why, ". If that site is lost, use --force");
     if (other == NULL || !check_undivided(site, own, other, why) ||
-        !check_roles(site, own, other, why) || (!is_dry_run && !rehearsal_clean(site, why)))
+        !check_no_conflict(other, why) || !check_roles(site, own, other, why) ||
+        (!is_dry_run && !rehearsal_clean(site, why)))
         return false;
     if (count_role(other, "primary") > 0 &&
         (!remote_call(site, REMOTE_SEND, why) || !failover_check_replicas(site, why)))
@@ -362,6 +376,20 @@ static bool check_other_idle(const struct site *site, struct json_object *other,
     return true;
 }
 
+static bool check_replicated(const struct site *site, struct json_object *own,
+                             struct json_object *other, struct text *why)
+{
+    for (size_t i = 0; i < site->plan->member_count; i++) {
+        if (copy_has_role(json_at(own, i), "none") &&
+            !copy_has_role(json_at(other, i), "primary")) {
+            text_fail(why, CODE_PLAN_INVALID, "%s is not replicated; define the plan again",
+                      site->plan->members[i].name);
+            return false;
+        }
+    }
+    return true;
+}
+
 bool failover_sync(const struct site *site, bool overwrites, struct text *why)
 {
     CLEANUP_JSON struct json_object *own = copies_report(site, why);
@@ -384,5 +412,5 @@ bool failover_sync(const struct site *site, bool overwrites, struct text *why)
     if (has_diverged)
         site_say(site, "the %s site keeps its replaced files in the snapshots replaced-*",
                  other_name(site));
-    return true;
+    return check_no_conflict(own, why) && check_replicated(site, own, other, why);
 }

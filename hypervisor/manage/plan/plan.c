@@ -340,6 +340,11 @@ struct plan *plan_read(int file, struct text *why)
 
 void plan_free(struct plan *plan)
 {
+    for (size_t i = 0; plan != NULL && i < plan->member_count; i++) {
+        free(plan->members[i].directory);
+        free(plan->members[i].conflict);
+        free(plan->members[i].peer);
+    }
     if (plan != NULL)
         json_object_put(plan->json);
     free(plan);
@@ -359,4 +364,13 @@ bool plan_has_member(const struct plan *plan, const char *path)
             return true;
     }
     return false;
+}
+
+struct plan_member *plan_find_member(struct plan *plan, const char *path)
+{
+    for (size_t i = 0; i < plan->member_count; i++) {
+        if (strcmp(plan->members[i].path, path) == 0)
+            return &plan->members[i];
+    }
+    return NULL;
 }

@@ -7,6 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "fs/protocol/persistent_id.h"
+
 struct card_options;
 struct json_object;
 struct text;
@@ -41,6 +43,12 @@ struct plan_member {
     const char *name;           // as the plan writes it
     char path[PLAN_PATH_BYTES]; // below the volume
     bool is_vm;
+    // Of a VM, as this site has found it (members.h). The plan owns the strings.
+    char id[PERSISTENT_ID_BYTES]; // or ""
+    char *directory;              // NULL: it is at `path`
+    char *conflict;               // why the VM at `path` is not the member, or NULL
+    bool is_lost;                 // its ID is nowhere
+    char *peer;                   // the other site's directory, if that has answered
 };
 
 struct plan_group {
@@ -80,3 +88,5 @@ void plan_free(struct plan *plan); // accepts NULL
 const struct plan_network *plan_find_network(const struct plan *plan, enum plan_side side,
                                              const char *network);
 bool plan_has_member(const struct plan *plan, const char *path);
+// The one with exactly this path, or NULL.
+struct plan_member *plan_find_member(struct plan *plan, const char *path);

@@ -135,7 +135,7 @@ static bool stop_together(const struct site *site, size_t first, size_t end, boo
     size_t failures = 0;
     for (size_t i = first; i < end; i++) {
         site_path(site, &site->plan->members[i], path);
-        if (site->plan->members[i].is_vm && needs_stop(path))
+        if (site->plan->members[i].is_vm && !site->plan->members[i].is_lost && needs_stop(path))
             begin_stop(site, path, is_forced, &children[i - first]);
     }
     for (size_t i = first; i < end; i++) {

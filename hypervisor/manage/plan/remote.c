@@ -16,6 +16,7 @@
 #include "hypervisor/errors/relay.h"
 #include "hypervisor/manage/plan/copies.h"
 #include "hypervisor/manage/plan/divergence.h"
+#include "hypervisor/manage/plan/members.h"
 #include "hypervisor/manage/plan/power.h"
 #include "hypervisor/manage/plan/rehearsal.h"
 
@@ -134,6 +135,7 @@ struct json_object *remote_report(const struct site *site, struct json_object *o
     CLEANUP_JSON struct json_object *other = call(site, REMOTE_REPORT, own, why);
     if (other == NULL || !check_report(site, other, why))
         return NULL;
+    members_note_peers(site, other);
     divergence_measure(site, own, other);
     return json_object_get(other);
 }
@@ -170,8 +172,10 @@ static bool serve_define(struct site *site, struct plan *plan, enum plan_side si
                          struct text *why)
 {
     if (!site_exists(site->name) ||
-        (site_take(site, why) && check_side(site, side, why) && rehearsal_clean(site, why)))
+        (site_take(site, why) && check_side(site, side, why) && rehearsal_clean(site, why))) {
+        members_inherit(plan, site->plan, false);
         return site_store(site, plan, side, why);
+    }
     plan_free(plan);
     return false;
 }

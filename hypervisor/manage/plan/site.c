@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "fs/protocol/command_warning.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/plan/members.h"
 #include "hypervisor/store/home.h"
 #include "hypervisor/store/record_volume.h"
 #include "hypervisor/store/store.h"
@@ -20,15 +21,29 @@
 
 enum { LOCK_TRIES = 600, LOCK_REST_US = 100000, LOCK_QUIET_TRIES = 10 };
 
+struct stored_vm {
+    struct json_object *stored;
+    char path[PLAN_PATH_BYTES];
+    char id[PERSISTENT_ID_BYTES];
+    char *directory;
+};
+
+static const struct layout vm_layout =
+    LAYOUT(struct stored_vm, LAYOUT_MEMBER(struct stored_vm, path, LAYOUT_TEXT),
+           LAYOUT_MEMBER(struct stored_vm, id, LAYOUT_TEXT),
+           LAYOUT_MEMBER(struct stored_vm, directory, LAYOUT_STRING));
+
 struct stored_plan {
     struct json_object *stored;
     char site[NAME_MAX + 1];
     struct json_object *plan;
+    struct layout_list vms;
 };
 
 static const struct layout stored_layout =
     LAYOUT(struct stored_plan, LAYOUT_MEMBER(struct stored_plan, site, LAYOUT_TEXT),
-           LAYOUT_MEMBER(struct stored_plan, plan, LAYOUT_JSON, .is_required = true));
+           LAYOUT_MEMBER(struct stored_plan, plan, LAYOUT_JSON, .is_required = true),
+           LAYOUT_MEMBER(struct stored_plan, vms, LAYOUT_MAP, .item = &vm_layout));
 
 static bool fail(const char *path, struct text *why)
 {
@@ -85,6 +100,14 @@ static bool read_plan(struct site *site, const struct record *record, struct tex
         site->plan = plan_parse(json_object_get_string(stored.plan), &problem);
     site->side =
         strcmp(stored.site, plan_side_names[PLAN_RECOVERY]) == 0 ? PLAN_RECOVERY : PLAN_PROTECTED;
+    const struct stored_vm *vms = stored.vms.items;
+    for (size_t i = 0; site->plan != NULL && i < stored.vms.count; i++) {
+        struct plan_member *member = plan_find_member(site->plan, vms[i].path);
+        if (member == NULL || !member->is_vm)
+            continue;
+        text_copy(member->id, sizeof(member->id), vms[i].id);
+        layout_string_set(&member->directory, vms[i].directory);
+    }
     layout_release(&stored_layout, &stored);
     if (site->plan == NULL)
         text_fail(why, CODE_PLAN_INVALID,
@@ -115,10 +138,45 @@ static bool lock(struct site *site, const struct record *record, struct text *wh
     }
 }
 
-bool site_load(struct site *site, struct text *why)
+static bool write_plan(const struct site *site, struct record *record, struct text *why)
+{
+    const struct plan *plan = site->plan;
+    struct stored_plan stored = {.stored = json_object_get(record->value),
+                                 .plan = json_object_get(plan->json)};
+    text_copy(stored.site, sizeof(stored.site), plan_side_names[site->side]);
+    for (size_t i = 0; i < plan->member_count; i++) {
+        if (plan->members[i].id[0] == '\0')
+            continue;
+        struct stored_vm *vm = layout_list_add(&stored.vms, &vm_layout);
+        text_copy(vm->path, sizeof(vm->path), plan->members[i].path);
+        text_copy(vm->id, sizeof(vm->id), plan->members[i].id);
+        layout_string_set(&vm->directory, plan->members[i].directory);
+    }
+    bool is_stored = record_store(record, &stored_layout, &stored, why);
+    layout_release(&stored_layout, &stored);
+    return is_stored;
+}
+
+bool site_read(struct site *site, struct text *why)
 {
     RECORD(record);
     return find(site, &record, why) && read_plan(site, &record, why);
+}
+
+bool site_load(struct site *site, struct text *why)
+{
+    if (!site_read(site, why))
+        return false;
+    members_locate(site);
+    return true;
+}
+
+void site_follow(struct site *site)
+{
+    RECORD(record);
+    TEXT(ignored, 1); // a fail-over must work on a full volume, and the next command tries again
+    if (members_locate(site) && find(site, &record, &ignored))
+        write_plan(site, &record, &ignored);
 }
 
 // The plan's volume may be mounted elsewhere, and another in its place.
@@ -136,9 +194,13 @@ static bool check_own_volume(const struct site *site, const struct record *recor
 bool site_take(struct site *site, struct text *why)
 {
     RECORD(record);
-    return find(site, &record, why) && record_check_original(&record, why) &&
-           lock(site, &record, why) && find(site, &record, why) && read_plan(site, &record, why) &&
-           site_check_volume(site->plan, site->side, why) && check_own_volume(site, &record, why);
+    bool is_taken =
+        find(site, &record, why) && record_check_original(&record, why) &&
+        lock(site, &record, why) && find(site, &record, why) && read_plan(site, &record, why) &&
+        site_check_volume(site->plan, site->side, why) && check_own_volume(site, &record, why);
+    if (is_taken)
+        site_follow(site);
+    return is_taken;
 }
 
 bool site_check_volume(const struct plan *plan, enum plan_side side, struct text *why)
@@ -185,12 +247,7 @@ bool site_store(struct site *site, struct plan *plan, enum plan_side side, struc
         !open_on_volume(site, &record, why) || (site->lock < 0 && !lock(site, &record, why)) ||
         !record_reload(&record, why))
         return false;
-    struct stored_plan stored = {.stored = json_object_get(record.value),
-                                 .plan = json_object_get(plan->json)};
-    text_copy(stored.site, sizeof(stored.site), plan_side_names[side]);
-    bool is_stored = record_store(&record, &stored_layout, &stored, why);
-    layout_release(&stored_layout, &stored);
-    return is_stored;
+    return write_plan(site, &record, why);
 }
 
 bool site_remove(struct site *site, struct text *why)
@@ -203,12 +260,20 @@ bool site_remove(struct site *site, struct text *why)
 
 // --- what the steps share ------------------------------------------------------------------------
 
-void site_path(const struct site *site, const struct plan_member *member, char path[PATH_MAX])
+void site_name_path(const struct site *site, const struct plan_member *member, char path[PATH_MAX])
 {
     const char *volume = site->plan->sites[site->side].volume;
     struct text text;
     text_init(&text, path, PATH_MAX);
     text_add(&text, "%s%s%s", volume, volume[strlen(volume) - 1] == '/' ? "" : "/", member->path);
+}
+
+void site_path(const struct site *site, const struct plan_member *member, char path[PATH_MAX])
+{
+    if (member->directory != NULL)
+        text_copy(path, PATH_MAX, member->directory);
+    else
+        site_name_path(site, member, path);
 }
 
 void site_say(const struct site *site, const char *format, ...)

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A plan as one of its two sites has it. Each site keeps a copy, so either works alone:
 //
-//   VOLUME/.lunvm/plans/NAME/plan.json   {"site": "protected" or "recovery", "plan": {...}}
+//   VOLUME/.lunvm/plans/NAME/plan.json   {"site": "protected" or "recovery", "plan": {...},
+//                                         "vms": {PATH: {"id", "directory"}}} (members.h)
 //                            lock        held by the command that works on the plan
 //                            test/       the clones of a test, laid out as on the volume
 //
@@ -38,16 +39,21 @@ void site_deinit(struct site *site);
 bool site_list(struct paths *names, struct text *why);
 // Also true if that cannot be told.
 bool site_exists(const char *name);
+// Only the first leaves the VMs where they were last.
+bool site_read(struct site *site, struct text *why);
 bool site_load(struct site *site, struct text *why);
 // Waits up to a minute for another command, and loads the plan. Refused on a copy of a volume.
 bool site_take(struct site *site, struct text *why);
 // Stores `plan`, which it takes over in any case, and locks it. An existing plan has been taken.
 bool site_store(struct site *site, struct plan *plan, enum plan_side side, struct text *why);
+// Looks for the VMs again, and stores what is new, if it can. The plan has been taken.
+void site_follow(struct site *site);
 bool site_remove(struct site *site, struct text *why);
 
 // Whether the volume that the plan names for that side is mounted on this host.
 bool site_check_volume(const struct plan *plan, enum plan_side side, struct text *why);
-// Where this site has the member.
+// Where the plan's file has the member at this site; and where it is.
+void site_name_path(const struct site *site, const struct plan_member *member, char path[PATH_MAX]);
 void site_path(const struct site *site, const struct plan_member *member, char path[PATH_MAX]);
 // Reports progress to the administrator.
 void site_say(const struct site *site, const char *format, ...)

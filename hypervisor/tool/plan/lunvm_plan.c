@@ -120,6 +120,8 @@ static int change(const struct cli_call *call)
     bool is_done = id == PLAN_DEFINE   ? define(&site, call, &why)
                    : id == PLAN_DELETE ? definition_delete(&site, cli_has(call, "local"), &why)
                                        : site_take(&site, &why) && work_on_plan(&site, call, &why);
+    if (is_done && (id == PLAN_FAILOVER || id == PLAN_FAILBACK))
+        site_follow(&site); // its transfer may have been the first that gave a replica its ID
     return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_PLAN, &why);
 }
 

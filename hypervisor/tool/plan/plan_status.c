@@ -60,7 +60,7 @@ int plan_print_list(const struct cli_call *call)
         CLEANUP_SITE struct site site;
         TEXT(why, PLAN_WHY_BYTES);
         site_init(&site, names.each[i], print_line);
-        if (site_load(&site, &why))
+        if (site_read(&site, &why))
             json_object_array_add(rows, describe_plan(&site));
         else
             status = tool_fail_why(CODE_PLAN, &why);
@@ -77,7 +77,7 @@ int plan_print_file(const struct cli_call *call)
     CLEANUP_SITE struct site site;
     TEXT(why, PLAN_WHY_BYTES);
     site_init(&site, call->operands[0], print_line);
-    if (!site_load(&site, &why))
+    if (!site_read(&site, &why))
         return tool_fail_why(CODE_PLAN, &why);
     cli_json_print(site.plan->json);
     return TOOL_EXIT_OK;
@@ -117,11 +117,16 @@ static void print_members(const struct site *site, struct json_object *const rep
     }
     cli_table_finish(&table, stdout);
     for (size_t i = 0; i < site->plan->member_count * PLAN_SIDES; i++) {
-        const char *error = json_text(element(reports[i % PLAN_SIDES], i / PLAN_SIDES), "error");
+        struct json_object *copy = element(reports[i % PLAN_SIDES], i / PLAN_SIDES);
+        const char *error = json_text(copy, "error"), *side = plan_side_names[i % PLAN_SIDES];
+        if (json_string(copy, "conflict") != NULL)
+            site_say(site, "warning: at the %s site, %s", side, json_text(copy, "conflict"));
+        else if (json_string(copy, "moved_to") != NULL)
+            site_say(site, "%s is now %s at the %s site", site->plan->members[i / PLAN_SIDES].name,
+                     json_text(copy, "moved_to"), side);
         if (error[0] != '\0')
             site_say(site, "%s: the last transfer from the %s site failed: %s",
-                     site->plan->members[i / PLAN_SIDES].name, plan_side_names[i % PLAN_SIDES],
-                     error);
+                     site->plan->members[i / PLAN_SIDES].name, side, error);
     }
 }
 

@@ -107,6 +107,7 @@ export interface PlanCopy extends Replication {
     name: string;
     group: string;
     node?: string | null;
+    conflict?: string;
     changes?: { bytes: number; file_count: number };
 }
 

@@ -31,6 +31,7 @@ function CopyCell({ copy }: { copy?: PlanCopy }) {
             {copy.role === "none" ? "No copy" : capitalized(copy.role)}
             {copy.node && `, running on ${copy.node}`}
             {(changes ?? copy.error) && <small class="detail">{changes ?? copy.error}</small>}
+            {copy.conflict && <Alert tone="warning">{copy.conflict}</Alert>}
         </>
     );
 }

@@ -30,10 +30,10 @@ static size_t discard(char *bytes, size_t size, size_t count,
     return size * count;
 }
 
-static CURLcode perform(CURL *curl, struct json_object *destination, struct text *why)
+static CURLcode perform(CURL *curl, const struct destination *destination, struct text *why)
 {
     char error[CURL_ERROR_SIZE] = "";
-    bool verifies = json_flag(destination, "verify");
+    bool verifies = destination->verify;
     curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, error);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, discard);
     curl_easy_setopt(curl, CURLOPT_PROXY, "");
@@ -47,10 +47,10 @@ static CURLcode perform(CURL *curl, struct json_object *destination, struct text
     return code;
 }
 
-static void choose_server(CURL *curl, struct json_object *destination)
+static void choose_server(CURL *curl, const struct destination *destination)
 {
-    const char *server = json_text(destination, "server"), *colon = strrchr(server, ':');
-    const char *security = json_text(destination, "security");
+    const char *server = destination->server, *colon = strrchr(server, ':');
+    const char *security = destination->security;
     bool is_plain = strcmp(security, "none") == 0, is_wrapped = strcmp(security, "tls") == 0;
     TEXT(url, URL_BYTES);
     text_add(&url, "%s://%s", is_wrapped ? "smtps" : "smtp", server);
@@ -60,22 +60,23 @@ static void choose_server(CURL *curl, struct json_object *destination)
         curl_easy_setopt(curl, CURLOPT_USE_SSL, (long)CURLUSESSL_ALL);
     if (!is_plain && !is_wrapped && (colon == NULL || strchr(colon, ']') != NULL))
         curl_easy_setopt(curl, CURLOPT_PORT, (long)SUBMISSION_PORT);
-    curl_easy_setopt(curl, CURLOPT_USERNAME, json_string(destination, "user"));
-    curl_easy_setopt(curl, CURLOPT_PASSWORD, json_string(destination, "password"));
+    curl_easy_setopt(curl, CURLOPT_USERNAME,
+                     destination->user[0] != '\0' ? destination->user : NULL);
+    curl_easy_setopt(curl, CURLOPT_PASSWORD,
+                     destination->user[0] != '\0' ? destination->password : NULL);
 }
 
-static enum delivery send_mail(CURL *curl, struct json_object *destination,
+static enum delivery send_mail(CURL *curl, const struct destination *destination,
                                struct json_object *batch, struct text *why)
 {
     CLEANUP_FREE char *mail = message_make_mail(destination, batch);
     struct curl_slist *recipients = NULL;
     FILE *input = fmemopen(mail, strlen(mail), "r");
     CHECK(input != NULL);
-    for (unsigned i = 0; i < json_count(destination, "to"); i++)
-        recipients = curl_slist_append(recipients,
-                                       json_object_get_string(json_element(destination, "to", i)));
+    for (size_t i = 0; i < destination->to.count; i++)
+        recipients = curl_slist_append(recipients, destination->to.each[i]);
     choose_server(curl, destination);
-    curl_easy_setopt(curl, CURLOPT_MAIL_FROM, json_text(destination, "from"));
+    curl_easy_setopt(curl, CURLOPT_MAIL_FROM, destination->from);
     curl_easy_setopt(curl, CURLOPT_MAIL_RCPT, recipients);
     curl_easy_setopt(curl, CURLOPT_UPLOAD, 1L);
     curl_easy_setopt(curl, CURLOPT_READDATA, input);
@@ -91,13 +92,13 @@ static enum delivery send_mail(CURL *curl, struct json_object *destination,
     return code == CURLE_OK ? DELIVERY_SENT : DELIVERY_FAILED;
 }
 
-static enum delivery send_webhook(CURL *curl, struct json_object *destination,
+static enum delivery send_webhook(CURL *curl, const struct destination *destination,
                                   struct json_object *batch, struct text *why)
 {
     CLEANUP_FREE char *body = message_make_webhook(batch);
     struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
     long status = 0;
-    curl_easy_setopt(curl, CURLOPT_URL, json_text(destination, "url"));
+    curl_easy_setopt(curl, CURLOPT_URL, destination->url);
     curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(curl, CURLOPT_USERAGENT, "lunvm");
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
@@ -112,15 +113,18 @@ static enum delivery send_webhook(CURL *curl, struct json_object *destination,
     return has_reply && is_accepted ? DELIVERY_SENT : DELIVERY_FAILED;
 }
 
-enum delivery delivery_send(struct json_object *destination, struct json_object *batch,
-                            bool is_strict, struct text *why)
+enum delivery delivery_send(struct json_object *stored, struct json_object *batch, bool is_strict,
+                            struct text *why)
 {
+    DESTINATION(destination);
+    if (!destination_read(stored, &destination, why))
+        return DELIVERY_FAILED;
     CURL *curl = curl_easy_init();
     CHECK(curl != NULL);
     curl_easy_setopt(curl, CURLOPT_MAIL_RCPT_ALLLOWFAILS, is_strict ? 0L : 1L);
-    enum delivery result = destination_is_mail(destination)
-                               ? send_mail(curl, destination, batch, why)
-                               : send_webhook(curl, destination, batch, why);
+    enum delivery result = destination_is_mail(&destination)
+                               ? send_mail(curl, &destination, batch, why)
+                               : send_webhook(curl, &destination, batch, why);
     curl_easy_cleanup(curl);
     return result;
 }

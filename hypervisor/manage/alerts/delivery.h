@@ -19,5 +19,5 @@ enum delivery {
 
 // Takes at most that long. A mail is sent only if the server accepts all its recipients, or unless
 // `is_strict` one. `why` gets a sentence unless it is sent.
-enum delivery delivery_send(struct json_object *destination, struct json_object *batch,
-                            bool is_strict, struct text *why);
+enum delivery delivery_send(struct json_object *stored, struct json_object *batch, bool is_strict,
+                            struct text *why);

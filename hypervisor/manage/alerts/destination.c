@@ -8,11 +8,41 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/store/layout.h"
 
 #define BLANKS       " \t\r\n"
 #define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
-enum { NAME_BYTES_MAX = 64, ADDRESS_BYTES_MAX = 254, VALUE_BYTES = 4096 };
+enum {
+    NAME_BYTES_MAX = DESTINATION_WORD_BYTES - 1,
+    ADDRESS_BYTES_MAX = DESTINATION_ADDRESS_BYTES - 1
+};
+enum { VALUE_BYTES = 4096, PROBLEM_BYTES = 200 };
+
+#define MEMBER(field, type) LAYOUT_MEMBER(struct destination, field, type)
+
+static const struct layout destination_layout =
+    LAYOUT(struct destination, MEMBER(name, LAYOUT_TEXT), MEMBER(type, LAYOUT_TEXT),
+           MEMBER(level, LAYOUT_TEXT),
+           LAYOUT_MEMBER(struct destination, verify, LAYOUT_FLAG, .is_required = true),
+           MEMBER(added_ms, LAYOUT_NUMBER), MEMBER(to, LAYOUT_TEXTS), MEMBER(from, LAYOUT_TEXT),
+           MEMBER(server, LAYOUT_TEXT), MEMBER(security, LAYOUT_TEXT), MEMBER(user, LAYOUT_TEXT),
+           MEMBER(password, LAYOUT_TEXT), MEMBER(url, LAYOUT_TEXT));
+
+void destination_release(struct destination *destination)
+{
+    layout_release(&destination_layout, destination);
+}
+
+bool destination_read(struct json_object *stored, struct destination *destination, struct text *why)
+{
+    TEXT(problem, PROBLEM_BYTES);
+    if (layout_read(&destination_layout, stored, destination, &problem))
+        return true;
+    text_fail(why, CODE_FILE, "the destination '%.80s' is damaged (%s); remove it and add it again",
+              json_text(stored, "name"), problem.bytes);
+    return false;
+}
 
 int level_rank(const char *level)
 {
@@ -40,7 +70,7 @@ static bool consists_of(const char *text, const char *characters)
     return text[0] != '\0' && text[strspn(text, characters)] == '\0';
 }
 
-static bool take_choice(struct json_object *destination, const char *member, const char *value,
+static bool take_choice(char chosen[DESTINATION_WORD_BYTES], const char *member, const char *value,
                         const char *choices, struct text *why)
 {
     char typed[VALUE_BYTES], all[NAME_BYTES_MAX];
@@ -50,7 +80,7 @@ static bool take_choice(struct json_object *destination, const char *member, con
     for (char *rest = all; rest != NULL;) {
         const char *choice = strsep(&rest, "|");
         if (strcasecmp(choice, copy_trimmed(value, typed)) == 0) {
-            json_add_text(destination, member, choice);
+            text_copy(chosen, DESTINATION_WORD_BYTES, choice);
             return true;
         }
     }
@@ -58,13 +88,14 @@ static bool take_choice(struct json_object *destination, const char *member, con
     return false;
 }
 
-static bool take_verify(struct json_object *destination, const char *value, struct text *why)
+static bool take_verify(struct destination *destination, const char *value, struct text *why)
 {
+    char chosen[DESTINATION_WORD_BYTES];
     if (value == NULL)
         return true;
-    if (!take_choice(destination, "verify", value, "on|off", why))
+    if (!take_choice(chosen, "verify", value, "on|off", why))
         return false;
-    json_add_flag(destination, "verify", strcmp(json_text(destination, "verify"), "on") == 0);
+    destination->verify = strcmp(chosen, "on") == 0;
     return true;
 }
 
@@ -88,30 +119,32 @@ static const char *parse_address(char *text, struct text *why)
     return NULL;
 }
 
-static bool take_recipients(struct json_object *destination, const char *value, struct text *why)
+static bool take_recipients(struct destination *destination, const char *value, struct text *why)
 {
     char copy[VALUE_BYTES];
-    struct json_object *recipients = json_add_array(destination, "to");
+    paths_deinit(&destination->to);
+    destination->to = (struct paths){.count = 0};
     for (char *rest = copy_trimmed(value, copy); rest != NULL;) {
         char *part = trim(strsep(&rest, ",;\n"));
         const char *address = *part != '\0' ? parse_address(part, why) : "";
         if (address == NULL)
             return false;
         if (*address != '\0')
-            json_append_text(recipients, address);
+            paths_add(&destination->to, address);
     }
-    if (json_length(recipients) <= DESTINATION_RECIPIENTS_MAX && strlen(value) < VALUE_BYTES)
+    if (destination->to.count <= DESTINATION_RECIPIENTS_MAX && strlen(value) < VALUE_BYTES)
         return true;
     text_fail(why, CODE_USAGE, "a destination has at most %d recipients, in %d bytes",
               DESTINATION_RECIPIENTS_MAX, VALUE_BYTES - 1);
     return false;
 }
 
-static bool take_sender(struct json_object *destination, const char *value, struct text *why)
+static bool take_sender(struct destination *destination, const char *value, struct text *why)
 {
     char copy[VALUE_BYTES];
     const char *address = parse_address(copy_trimmed(value, copy), why);
-    json_add_text(destination, "from", address);
+    if (address != NULL)
+        text_copy(destination->from, sizeof(destination->from), address);
     return address != NULL;
 }
 
@@ -133,14 +166,14 @@ static bool add_origin(struct text *origin, const char *url)
     return is_valid;
 }
 
-static bool take_server(struct json_object *destination, const char *value, struct text *why)
+static bool take_server(struct destination *destination, const char *value, struct text *why)
 {
     char copy[VALUE_BYTES];
     const char *server = copy_trimmed(value, copy);
     TEXT(url, VALUE_BYTES);
     TEXT(ignored, 1);
     text_add(&url, "smtp://%s", server);
-    json_add_text(destination, "server", server);
+    text_copy(destination->server, sizeof(destination->server), server);
     if (consists_of(server, ALPHANUMERIC "._-:[]") && strlen(server) <= ADDRESS_BYTES_MAX &&
         add_origin(&ignored, url.bytes))
         return true;
@@ -149,20 +182,20 @@ static bool take_server(struct json_object *destination, const char *value, stru
     return false;
 }
 
-static bool take_login(struct json_object *destination, const struct destination_wish *wish,
+static bool take_login(struct destination *destination, const struct destination_wish *wish,
                        struct text *why)
 {
     char copy[VALUE_BYTES];
     const char *user = wish->user != NULL ? copy_trimmed(wish->user, copy) : NULL;
     if (user != NULL)
-        json_add_text(destination, "user", *user != '\0' ? user : NULL);
+        text_copy(destination->user, sizeof(destination->user), user);
     if (user != NULL && *user == '\0')
-        json_add_text(destination, "password", NULL);
+        destination->password[0] = '\0';
     if (wish->password != NULL)
-        json_add_text(destination, "password", *wish->password != '\0' ? wish->password : NULL);
-    if (strpbrk(json_text(destination, "user"), "\r\n") == NULL &&
-        strpbrk(json_text(destination, "password"), "\r\n") == NULL &&
-        strlen(json_text(destination, "user")) <= ADDRESS_BYTES_MAX)
+        text_copy(destination->password, sizeof(destination->password), wish->password);
+    if (strpbrk(destination->user, "\r\n") == NULL &&
+        strpbrk(destination->password, "\r\n") == NULL &&
+        (user == NULL || strlen(user) <= ADDRESS_BYTES_MAX))
         return true;
     text_fail(why, CODE_USAGE,
               "the user and the password are one line each, the user of at most %d bytes",
@@ -170,16 +203,17 @@ static bool take_login(struct json_object *destination, const struct destination
     return false;
 }
 
-static const char *find_mail_problem(struct json_object *destination, bool needs_password_again)
+static const char *find_mail_problem(const struct destination *destination,
+                                     bool needs_password_again)
 {
-    bool has_user = json_string(destination, "user") != NULL;
-    if (json_count(destination, "to") == 0)
+    bool has_user = destination->user[0] != '\0';
+    if (destination->to.count == 0)
         return "mail needs a recipient";
-    if (json_string(destination, "server") == NULL)
+    if (destination->server[0] == '\0')
         return "mail needs a server";
-    if (has_user != (json_string(destination, "password") != NULL))
+    if (has_user != (destination->password[0] != '\0'))
         return "a login needs both a user and a password";
-    if (has_user && strcmp(json_text(destination, "security"), "none") == 0)
+    if (has_user && strcmp(destination->security, "none") == 0)
         return "a password is not sent without encryption; choose starttls or tls";
     return has_user && needs_password_again
                ? "give the password again, because the server or its verification changes"
@@ -187,38 +221,38 @@ static const char *find_mail_problem(struct json_object *destination, bool needs
 }
 
 // Changing the settings must not be a way to have the stored password sent elsewhere.
-static bool change_mail(struct json_object *destination, const struct destination_wish *wish,
+static bool change_mail(struct destination *destination, const struct destination_wish *wish,
                         struct text *why)
 {
-    bool was_verified = json_flag(destination, "verify");
+    bool was_verified = destination->verify;
     TEXT(server, VALUE_BYTES);
-    text_add(&server, "%s", json_text(destination, "server"));
+    text_add(&server, "%s", destination->server);
     if (!take_verify(destination, wish->verify, why) ||
-        !take_choice(destination, "security", wish->security, DESTINATION_SECURITIES, why) ||
+        !take_choice(destination->security, "security", wish->security, DESTINATION_SECURITIES,
+                     why) ||
         (wish->to != NULL && !take_recipients(destination, wish->to, why)) ||
         (wish->from != NULL && !take_sender(destination, wish->from, why)) ||
         (wish->server != NULL && !take_server(destination, wish->server, why)) ||
         !take_login(destination, wish, why))
         return false;
-    bool is_exposed = strcmp(server.bytes, json_text(destination, "server")) != 0 ||
-                      (was_verified && !json_flag(destination, "verify"));
+    bool is_exposed =
+        strcmp(server.bytes, destination->server) != 0 || (was_verified && !destination->verify);
     const char *problem = find_mail_problem(destination, is_exposed && wish->password == NULL);
     if (problem != NULL)
         text_fail(why, CODE_USAGE, "%s", problem);
-    else if (json_string(destination, "from") == NULL)
-        json_object_object_add(destination, "from",
-                               json_object_get(json_element(destination, "to", 0)));
+    else if (destination->from[0] == '\0')
+        text_copy(destination->from, sizeof(destination->from), destination->to.each[0]);
     return problem == NULL;
 }
 
 // --- webhooks ------------------------------------------------------------------------------------
 
-static bool take_url(struct json_object *destination, const char *value, struct text *why)
+static bool take_url(struct destination *destination, const char *value, struct text *why)
 {
     char copy[VALUE_BYTES];
     const char *url = copy_trimmed(value, copy);
     TEXT(origin, VALUE_BYTES);
-    json_add_text(destination, "url", url);
+    text_copy(destination->url, sizeof(destination->url), url);
     if (add_origin(&origin, url) && (strncmp(origin.bytes, "https://", strlen("https://")) == 0 ||
                                      strncmp(origin.bytes, "http://", strlen("http://")) == 0))
         return true;
@@ -230,13 +264,13 @@ static bool take_url(struct json_object *destination, const char *value, struct 
 
 // --- all destinations ----------------------------------------------------------------------------
 
-bool destination_is_mail(struct json_object *destination)
+bool destination_is_mail(const struct destination *destination)
 {
-    return strcmp(json_text(destination, "type"), "mail") == 0;
+    return strcmp(destination->type, "mail") == 0;
 }
 
-bool destination_change(struct json_object *destination, const struct destination_wish *wish,
-                        struct text *why)
+static bool change(struct destination *destination, const struct destination_wish *wish,
+                   struct text *why)
 {
     bool is_for_mail = wish->to != NULL || wish->from != NULL || wish->server != NULL ||
                        wish->security != NULL || wish->user != NULL || wish->password != NULL;
@@ -244,7 +278,7 @@ bool destination_change(struct json_object *destination, const struct destinatio
         text_fail(why, CODE_USAGE, "a destination has either a URL or the settings of mail");
         return false;
     }
-    if (!take_choice(destination, "level", wish->level, DESTINATION_LEVELS, why))
+    if (!take_choice(destination->level, "level", wish->level, DESTINATION_LEVELS, why))
         return false;
     if (destination_is_mail(destination))
         return change_mail(destination, wish, why);
@@ -252,10 +286,19 @@ bool destination_change(struct json_object *destination, const struct destinatio
            (wish->url == NULL || take_url(destination, wish->url, why));
 }
 
+struct json_object *destination_change(struct json_object *stored,
+                                       const struct destination_wish *wish, struct text *why)
+{
+    DESTINATION(destination);
+    return destination_read(stored, &destination, why) && change(&destination, wish, why)
+               ? layout_write(&destination_layout, &destination)
+               : NULL;
+}
+
 struct json_object *destination_new(const char *name, const struct destination_wish *wish,
                                     struct text *why)
 {
-    CLEANUP_JSON struct json_object *destination = json_object_new_object();
+    DESTINATION(destination);
     char copy[VALUE_BYTES];
     name = copy_trimmed(name, copy);
     if (!consists_of(name, ALPHANUMERIC "._-") || name[0] == '.' || strlen(name) > NAME_BYTES_MAX) {
@@ -265,14 +308,15 @@ struct json_object *destination_new(const char *name, const struct destination_w
                   NAME_BYTES_MAX);
         return NULL;
     }
-    json_add_text(destination, "name", name);
-    json_add_text(destination, "type", wish->url != NULL ? "webhook" : "mail");
-    json_add_text(destination, "level", "warning");
-    json_add_flag(destination, "verify", true);
-    json_add_number(destination, "added_ms", clock_now_ms(CLOCK_REALTIME));
+    destination.stored = json_object_new_object(); // so that the other type's members are left out
+    text_copy(destination.name, sizeof(destination.name), name);
+    text_copy(destination.type, sizeof(destination.type), wish->url != NULL ? "webhook" : "mail");
+    text_copy(destination.level, sizeof(destination.level), "warning");
+    destination.verify = true;
+    destination.added_ms = clock_now_ms(CLOCK_REALTIME);
     if (wish->url == NULL)
-        json_add_text(destination, "security", "starttls");
-    return destination_change(destination, wish, why) ? json_object_get(destination) : NULL;
+        text_copy(destination.security, sizeof(destination.security), "starttls");
+    return change(&destination, wish, why) ? layout_write(&destination_layout, &destination) : NULL;
 }
 
 bool destination_wants(struct json_object *destination, const char *level)

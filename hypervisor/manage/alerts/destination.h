@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// A destination of alerts, as it is stored:
-//
-//   name, type ("mail" or "webhook"), level, verify, added_ms
-//   of mail        to (an array), from, server, security, user, password
-//   of a webhook   url
-//
-// The password and the URL are secrets. No sentence quotes them.
+// A destination of alerts. The functions take it as it is stored, which the ledger also does. The
+// password and the URL are secrets, and no sentence quotes them.
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
+
+#include "base/host/paths.h"
 
 struct json_object;
 struct text;
@@ -18,6 +16,31 @@ enum { DESTINATION_SECRET_BYTES = 2048, DESTINATION_RECIPIENTS_MAX = 32 };
 #define DESTINATION_LEVELS     "info|warning|error"
 #define DESTINATION_SECURITIES "starttls|tls|none"
 
+enum { DESTINATION_WORD_BYTES = 65, DESTINATION_ADDRESS_BYTES = 255 };
+
+struct destination {
+    struct json_object *stored;
+    char name[DESTINATION_WORD_BYTES];
+    char type[DESTINATION_WORD_BYTES]; // "mail" or "webhook"
+    char level[DESTINATION_WORD_BYTES];
+    bool verify;
+    uint64_t added_ms;
+    // Of mail:
+    struct paths to;
+    char from[DESTINATION_ADDRESS_BYTES], server[DESTINATION_ADDRESS_BYTES];
+    char security[DESTINATION_WORD_BYTES];
+    char user[DESTINATION_ADDRESS_BYTES], password[DESTINATION_SECRET_BYTES + 1];
+    // Of a webhook:
+    char url[DESTINATION_SECRET_BYTES + 1];
+};
+
+void destination_release(struct destination *destination);
+#define DESTINATION(name)                                                                          \
+    __attribute__((cleanup(destination_release))) struct destination name = {.stored = NULL}
+// False with a sentence in `why`.
+bool destination_read(struct json_object *stored, struct destination *destination,
+                      struct text *why);
+
 // What a user has typed; NULL leaves a setting as it is.
 struct destination_wish {
     const char *level, *verify;
@@ -26,13 +49,13 @@ struct destination_wish {
     const char *url;
 };
 
-// The caller's. Both return NULL or false with a sentence in `why`.
+// Both return a new stored form, which is the caller's, or NULL with a sentence in `why`.
 struct json_object *destination_new(const char *name, const struct destination_wish *wish,
                                     struct text *why);
-bool destination_change(struct json_object *destination, const struct destination_wish *wish,
-                        struct text *why);
+struct json_object *destination_change(struct json_object *stored,
+                                       const struct destination_wish *wish, struct text *why);
 
-bool destination_is_mail(struct json_object *destination);
+bool destination_is_mail(const struct destination *destination);
 // Whether it gets notices of this level.
 bool destination_wants(struct json_object *destination, const char *level);
 // Appends what tells it from an earlier one of the same name.

@@ -178,18 +178,17 @@ static void print_body(FILE *out, struct json_object *batch)
     }
 }
 
-char *message_make_mail(struct json_object *destination, struct json_object *batch)
+char *message_make_mail(const struct destination *destination, struct json_object *batch)
 {
-    const char *from = json_text(destination, "from"), *at = strchr(from, '@');
+    const char *from = destination->from, *at = strchr(from, '@');
     char *mail = NULL, time[TIME_BYTES];
     size_t length;
     FILE *out = open_memstream(&mail, &length);
     CHECK(out != NULL);
     (void)fprintf(out, "Date: %s\r\nFrom: lunvm <%s>\r\nTo:",
                   format_time(clock_now_ms(CLOCK_REALTIME), "%a, %d %b %Y %T %z", time), from);
-    for (unsigned i = 0; i < json_count(destination, "to"); i++)
-        (void)fprintf(out, "%s <%s>", i > 0 ? ",\r\n" : "",
-                      json_object_get_string(json_element(destination, "to", i)));
+    for (size_t i = 0; i < destination->to.count; i++)
+        (void)fprintf(out, "%s <%s>", i > 0 ? ",\r\n" : "", destination->to.each[i]);
     (void)fprintf(out, "\r\nMessage-ID: <lunvm.%llx.%x%s>\r\n",
                   (unsigned long long)clock_now_ns(CLOCK_REALTIME), getpid(), at ? at : "@lunvm");
     print_subject(out, batch);

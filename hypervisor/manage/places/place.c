@@ -23,6 +23,13 @@ enum { ANSWER_S = 10, MS_PER_S = 1000 };
 
 const char *const place_kind_names[PLACE_KINDS] = {"backup", "datastore", "vmfs", "site"};
 
+static const struct layout place_layout = LAYOUT(
+    struct place, LAYOUT_MEMBER(struct place, kind, LAYOUT_TEXT, .is_required = true),
+    LAYOUT_MEMBER(struct place, path, LAYOUT_TEXT), LAYOUT_MEMBER(struct place, id, LAYOUT_TEXT),
+    LAYOUT_MEMBER(struct place, hosts, LAYOUT_TEXTS),
+    LAYOUT_MEMBER(struct place, user, LAYOUT_TEXT),
+    LAYOUT_MEMBER(struct place, ssh_config, LAYOUT_TEXT));
+
 void place_make_id(char id[PLACE_ID_BYTES])
 {
     uint64_t number;
@@ -30,36 +37,55 @@ void place_make_id(char id[PLACE_ID_BYTES])
     (void)snprintf(id, PLACE_ID_BYTES, "%016" PRIx64, number);
 }
 
-enum place_kind place_kind_of(const struct record *place)
+enum place_kind place_kind_of(const struct place *place)
 {
     enum place_kind kind = PLACE_BACKUP;
-    while (kind < PLACE_KINDS &&
-           strcmp(place_kind_names[kind], json_text(place->value, "kind")) != 0)
+    while (kind < PLACE_KINDS && strcmp(place_kind_names[kind], place->kind) != 0)
         kind++;
     return kind;
 }
 
-bool place_load(struct record *place, const char *name, enum place_kind kind, struct text *why)
+void place_release(struct place *place)
 {
-    if (!record_load(place, &place_records, name, why))
+    layout_release(&place_layout, place);
+}
+
+static bool load(struct record *record, struct place *place, const char *name, struct text *why)
+{
+    if (!record_load(record, &place_records, name, why) ||
+        !record_decode(record, &place_layout, place, why))
+        return false;
+    text_copy(place->name, sizeof(place->name), name);
+    return true;
+}
+
+bool place_read(struct place *place, const char *name, struct text *why)
+{
+    RECORD(record);
+    return load(&record, place, name, why);
+}
+
+bool place_load(struct place *place, const char *name, enum place_kind kind, struct text *why)
+{
+    RECORD(record);
+    if (!load(&record, place, name, why))
         return false;
     enum place_kind found = place_kind_of(place);
     if (found == kind || (kind == PLACE_DATASTORE && found == PLACE_VMFS))
-        return kind == PLACE_DATASTORE || record_check_original(place, why);
-    text_fail(why, CODE_NO_PLACE, "the place %s is of the kind %s, not %s", name,
-              json_text(place->value, "kind"), place_kind_names[kind]);
+        return kind == PLACE_DATASTORE || record_check_original(&record, why);
+    text_fail(why, CODE_NO_PLACE, "the place %s is of the kind %s, not %s", name, place->kind,
+              place_kind_names[kind]);
     return false;
 }
 
-void place_add_address(const struct record *place, struct text *address)
+void place_add_address(const struct place *place, struct text *address)
 {
-    unsigned count = json_count(place->value, "hosts");
-    if (*json_text(place->value, "user") != '\0')
-        text_add(address, "%s@", json_text(place->value, "user"));
-    for (unsigned i = 0; i < count; i++)
-        text_add(address, "%s%s", json_object_get_string(json_element(place->value, "hosts", i)),
-                 i + 1 < count ? "," : ":");
-    text_add(address, "%s", json_text(place->value, "path"));
+    size_t count = place->hosts.count;
+    if (place->user[0] != '\0')
+        text_add(address, "%s@", place->user);
+    for (size_t i = 0; i < count; i++)
+        text_add(address, "%s%s", place->hosts.each[i], i + 1 < count ? "," : ":");
+    text_add(address, "%s", place->path);
 }
 
 static bool resolve(const char *path, char resolved[PATH_MAX], struct text *why)
@@ -132,10 +158,9 @@ static bool check_answers(const char *path, struct text *why)
 
 bool place_open_backups(const char *name, struct json_folder *folder, struct text *why)
 {
-    RECORD(place);
-    return place_load(&place, name, PLACE_BACKUP, why) &&
-           check_answers(json_text(place.value, "path"), why) &&
-           open_marked(json_text(place.value, "path"), json_text(place.value, "id"), folder, why);
+    PLACE(place);
+    return place_load(&place, name, PLACE_BACKUP, why) && check_answers(place.path, why) &&
+           open_marked(place.path, place.id, folder, why);
 }
 
 static bool is_on_root(int directory)
@@ -145,8 +170,7 @@ static bool is_on_root(int directory)
            statx(AT_FDCWD, "/", 0, STATX_MNT_ID, &root) == 0 && own.stx_mnt_id == root.stx_mnt_id;
 }
 
-static bool mark_backups(const struct json_folder *folder, struct json_object *value,
-                         struct text *why)
+static bool mark_backups(const struct json_folder *folder, struct place *place, struct text *why)
 {
     CLEANUP_JSON struct json_object *mark = NULL;
     char id[PLACE_ID_BYTES];
@@ -167,16 +191,20 @@ static bool mark_backups(const struct json_folder *folder, struct json_object *v
         if (!json_folder_save(folder, PLACE_MARK, mark, why))
             return false;
     }
-    json_add_text(value, "id", json_text(mark, "id"));
+    if (strlen(json_text(mark, "id")) != PLACE_ID_BYTES - 1) {
+        text_fail(why, CODE_FILE, "%s/" PLACE_MARK " is damaged", folder->path);
+        return false;
+    }
+    text_copy(place->id, sizeof(place->id), json_text(mark, "id"));
     return true;
 }
 
 // --- datastores ----------------------------------------------------------------------------------
 
-bool place_resolve(const struct record *datastore, const char *below, char path[PATH_MAX],
+bool place_resolve(const struct place *datastore, const char *below, char path[PATH_MAX],
                    struct text *why)
 {
-    const char *top = json_text(datastore->value, "path");
+    const char *top = datastore->path;
     TEXT(whole, 2 * PATH_MAX);
     TEXT(parts, PATH_MAX + 3);
     text_add(&whole, "%s/%s", top, below);
@@ -193,7 +221,7 @@ bool place_resolve(const struct record *datastore, const char *below, char path[
 }
 
 // A device keeps its link, because the kernel's name differs between hosts and boots.
-static bool define_vmfs(struct json_object *value, const char *device, struct text *why)
+static bool define_vmfs(struct place *place, const char *device, struct text *why)
 {
     char resolved[PATH_MAX];
     struct stat status;
@@ -203,7 +231,7 @@ static bool define_vmfs(struct json_object *value, const char *device, struct te
         text_fail(why, CODE_PLACE, "%s is neither a block device nor an image of one", device);
         return false;
     }
-    json_add_text(value, "path", path_is_below(device, "/dev") ? device : resolved);
+    text_copy(place->path, sizeof(place->path), path_is_below(device, "/dev") ? device : resolved);
     return true;
 }
 
@@ -221,20 +249,19 @@ static bool take_name(const char **rest, const char *ends, char name[NAME_MAX + 
     return true;
 }
 
-static bool define_site(struct json_object *value, const char *address, const char *ssh_config,
+static bool define_site(struct place *place, const char *address, const char *ssh_config,
                         struct text *why)
 {
     char name[NAME_MAX + 1], path[PATH_MAX];
     const char *rest = address;
-    struct json_object *hosts = json_add_array(value, "hosts");
     if (take_name(&rest, "@", name))
-        json_add_text(value, "user", name);
+        text_copy(place->user, sizeof(place->user), name);
     while (take_name(&rest, ",:", name)) {
-        json_append_text(hosts, name);
+        paths_add(&place->hosts, name);
         if (rest[-1] == ':')
             break;
     }
-    if (json_length(hosts) == 0 || rest[-1] != ':' || rest[0] != '/' ||
+    if (place->hosts.count == 0 || rest[-1] != ':' || rest[0] != '/' ||
         rest[strspn(rest, "/")] == '\0' || strlen(rest) >= PATH_MAX) {
         text_fail(why, CODE_SETTING,
                   "invalid site '%.200s': expected [USER@]HOST[,HOST...]:/DIRECTORY", address);
@@ -243,28 +270,40 @@ static bool define_site(struct json_object *value, const char *address, const ch
     text_copy(path, sizeof(path), rest);
     for (size_t end = strlen(path); path[end - 1] == '/';)
         path[--end] = '\0';
-    json_add_text(value, "path", path);
+    text_copy(place->path, sizeof(place->path), path);
     if (ssh_config != NULL && !resolve(ssh_config, path, why))
         return false;
-    json_add_text(value, "ssh_config", ssh_config != NULL ? path : NULL);
+    text_copy(place->ssh_config, sizeof(place->ssh_config), ssh_config != NULL ? path : "");
     return true;
 }
 
-bool place_define(struct record *place, enum place_kind kind, const char *where,
-                  const char *ssh_config, struct text *why)
+static bool define(struct place *place, enum place_kind kind, const char *where,
+                   const char *ssh_config, struct text *why)
 {
     JSON_FOLDER(folder);
-    json_add_text(place->value, "kind", place_kind_names[kind]);
+    text_copy(place->kind, sizeof(place->kind), place_kind_names[kind]);
     if (kind == PLACE_SITE)
-        return define_site(place->value, where, ssh_config, why);
+        return define_site(place, where, ssh_config, why);
     if (kind == PLACE_VMFS)
-        return define_vmfs(place->value, where, why);
+        return define_vmfs(place, where, why);
     if (!open_directory(where, &folder, why))
         return false;
     if (strcmp(folder.path, "/") == 0) {
         text_fail(why, CODE_PLACE, "the root directory cannot be a place");
         return false;
     }
-    json_add_text(place->value, "path", folder.path);
-    return kind != PLACE_BACKUP || mark_backups(&folder, place->value, why);
+    text_copy(place->path, sizeof(place->path), folder.path);
+    return kind != PLACE_BACKUP || mark_backups(&folder, place, why);
+}
+
+bool place_add(const char *name, enum place_kind kind, const char *where, const char *ssh_config,
+               struct text *why)
+{
+    RECORD(record);
+    PLACE(place);
+    if (!record_take(&record, &place_records, name, true, why))
+        return false;
+    place.stored = json_object_get(record.value); // so that other kinds' members are left out
+    return define(&place, kind, where, ssh_config, why) &&
+           record_store(&record, &place_layout, &place, why);
 }

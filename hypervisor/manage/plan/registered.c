@@ -4,34 +4,31 @@
 #include <string.h>
 
 #include "base/host/paths.h"
-#include "base/json.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/places/place.h"
 
-static bool is_member(struct json_object *place, const char *name, const char *value)
+static bool is_equal(const char *stored, const char *value)
 {
-    return strcmp(json_text(place, name), value != NULL ? value : "") == 0;
+    return strcmp(stored, value != NULL ? value : "") == 0;
 }
 
-static bool is_site(const struct record *place, const struct plan_address *site)
+static bool is_site(const struct place *place, const struct plan_address *site)
 {
-    bool is_same = place_kind_of(place) == PLACE_SITE &&
-                   is_member(place->value, "path", site->volume) &&
-                   is_member(place->value, "user", site->user) &&
-                   is_member(place->value, "ssh_config", site->ssh_config) &&
-                   json_count(place->value, "hosts") == site->host_count;
+    bool is_same = place_kind_of(place) == PLACE_SITE && is_equal(place->path, site->volume) &&
+                   is_equal(place->user, site->user) &&
+                   is_equal(place->ssh_config, site->ssh_config) &&
+                   place->hosts.count == site->host_count;
     for (size_t i = 0; is_same && i < site->host_count; i++)
-        is_same = strcmp(json_object_get_string(json_element(place->value, "hosts", i)),
-                         site->hosts[i]) == 0;
+        is_same = strcmp(place->hosts.each[i], site->hosts[i]) == 0;
     return is_same;
 }
 
 static bool is_registered(const struct paths *names, const struct plan_address *site)
 {
     for (size_t i = 0; i < names->count; i++) {
-        RECORD(place);
+        PLACE(place);
         TEXT(ignored, 1);
-        if (record_load(&place, &place_records, names->each[i], &ignored) && is_site(&place, site))
+        if (place_read(&place, names->each[i], &ignored) && is_site(&place, site))
             return true;
     }
     return false;

@@ -185,7 +185,7 @@ static bool take_values(const struct cli_call *call, struct job_settings *job, s
 // The place need not be mounted on this host.
 static bool take_place(const char *name, struct job_settings *job, struct text *why)
 {
-    RECORD(place);
+    PLACE(place);
     if (name != NULL && !place_load(&place, name, PLACE_BACKUP, why))
         return false;
     if (name != NULL)

@@ -21,7 +21,6 @@ enum { SEARCH_DEPTH = 4, SOURCES_MAX = 10000 };
 
 int work_place_add(const struct cli_call *call)
 {
-    RECORD(place);
     TEXT(why, WORK_WHY_BYTES);
     enum place_kind kind = PLACE_KINDS;
     unsigned count = 0;
@@ -33,10 +32,8 @@ int work_place_add(const struct cli_call *call)
         return tool_refuse("give one of --backup, --datastore, --vmfs and --site");
     if (cli_has(call, "ssh-config") && kind != PLACE_SITE)
         return tool_refuse("--ssh-config needs --site");
-    bool is_done = record_take(&place, &place_records, call->operands[0], true, &why) &&
-                   place_define(&place, kind, cli_value(call, place_kind_names[kind]),
-                                cli_value(call, "ssh-config"), &why) &&
-                   record_save(&place, &why);
+    bool is_done = place_add(call->operands[0], kind, cli_value(call, place_kind_names[kind]),
+                             cli_value(call, "ssh-config"), &why);
     return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_PLACE, &why);
 }
 
@@ -67,20 +64,21 @@ int work_place_remove(const struct cli_call *call)
     return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_PLACE, &why);
 }
 
-static void describe(const struct record *place, struct json_object *row)
+static void describe(const struct place *place, struct json_object *row)
 {
     TEXT(address, 2 * PATH_MAX);
     place_add_address(place, &address);
     json_add_text(row, "name", place->name);
-    json_add_text(row, "kind", json_text(place->value, "kind"));
+    json_add_text(row, "kind", place->kind);
     json_add_text(row, "address", address.bytes);
-    json_add_text(row, "path", json_text(place->value, "path"));
+    json_add_text(row, "path", place->path);
     if (place_kind_of(place) != PLACE_SITE)
         return;
-    json_object_object_add(row, "hosts",
-                           json_object_get(json_object_object_get(place->value, "hosts")));
-    json_add_text(row, "user", json_text_or(place->value, "user", NULL));
-    json_add_text(row, "ssh_config", json_text_or(place->value, "ssh_config", NULL));
+    struct json_object *hosts = json_add_array(row, "hosts");
+    for (size_t i = 0; i < place->hosts.count; i++)
+        json_append_text(hosts, place->hosts.each[i]);
+    json_add_text(row, "user", place->user[0] != '\0' ? place->user : NULL);
+    json_add_text(row, "ssh_config", place->ssh_config[0] != '\0' ? place->ssh_config : NULL);
 }
 
 static void add_place_row(struct cli_table *table, struct json_object *row)
@@ -99,9 +97,9 @@ int work_place_list(const struct cli_call *call)
     if (!record_list(&place_records, &names, &why))
         return tool_fail_why(CODE_PLACE, &why);
     for (size_t i = 0; i < names.count; i++) {
-        RECORD(place);
+        PLACE(place);
         TEXT(problem, WORK_WHY_BYTES);
-        if (record_load(&place, &place_records, names.each[i], &problem))
+        if (place_read(&place, names.each[i], &problem))
             describe(&place, json_append_object(rows));
         else
             tool_warn("warning: %s", problem.bytes);
@@ -168,12 +166,12 @@ static void add_source_row(struct cli_table *table, struct json_object *row)
 
 int work_place_vms(const struct cli_call *call)
 {
-    RECORD(place);
+    PLACE(place);
     CLEANUP_JSON struct json_object *rows = NULL;
     TEXT(why, WORK_WHY_BYTES);
     if (!place_load(&place, call->operands[0], PLACE_DATASTORE, &why))
         return tool_fail_why(CODE_PLACE, &why);
-    const char *path = json_text(place.value, "path");
+    const char *path = place.path;
     if (place_kind_of(&place) == PLACE_VMFS) { // with --warm, ESXi may have it mounted
         CLEANUP_JSON struct json_object *answer = plan_child_ask(
             CHILD_ARGUMENTS("lunvm", "import", "--vmfs", "--warm", "--json", "--", path), &why);
@@ -189,7 +187,7 @@ int work_place_vms(const struct cli_call *call)
 // --- replication ---------------------------------------------------------------------------------
 
 // The copy gets the same path below the site's directory, as in a recovery plan.
-static bool add_target(const struct record *site, const struct vm *vm, struct text *target,
+static bool add_target(const struct place *site, const struct vm *vm, struct text *target,
                        struct text *why)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
@@ -214,18 +212,13 @@ static bool replicate(const struct cli_call *call, const struct vm *vm, struct t
 {
     static const char *const options[][2] = {
         {"interval", "--interval"}, {"keep", "--keep"}, {"bandwidth", "--bandwidth"}};
-    RECORD(site);
+    PLACE(site);
     TEXT(target, 3 * PATH_MAX);
     if (!place_load(&site, call->operands[1], PLACE_SITE, why) ||
         !add_target(&site, vm, &target, why))
         return false;
-    const char *arguments[16] = {"lunfs",
-                                 "replicate",
-                                 "add",
-                                 vm->directory,
-                                 target.bytes,
-                                 "--ssh-config",
-                                 json_text(site.value, "ssh_config")};
+    const char *arguments[16] = {"lunfs",      "replicate",    "add",          vm->directory,
+                                 target.bytes, "--ssh-config", site.ssh_config};
     const char **next = arguments;
     while (*next != NULL)
         next++;

@@ -19,10 +19,10 @@ static void add_option(struct paths *words, const char *name, const char *value)
 }
 
 // The parents of linked clones may be anywhere in the datastore.
-static bool add_source(struct paths *words, const struct record *place, const char *source,
+static bool add_source(struct paths *words, const struct place *place, const char *source,
                        struct text *why)
 {
-    const char *top = json_text(place->value, "path");
+    const char *top = place->path;
     char path[PATH_MAX];
     if (place_kind_of(place) == PLACE_VMFS) {
         add_option(words, "vmfs", NULL);
@@ -47,7 +47,7 @@ static bool add_source(struct paths *words, const struct record *place, const ch
 int import_from_place(const struct cli_call *call, int (*import)(const struct cli_call *call))
 {
     CLEANUP_PATHS struct paths words = {.count = 0};
-    RECORD(place);
+    PLACE(place);
     struct cli_call spelled;
     TEXT(why, 2 * PATH_MAX);
     if (cli_has(call, "json"))

@@ -109,8 +109,10 @@ static bool set(struct json_object *destinations, const void *context, struct te
 {
     const struct change *change = context;
     size_t index = find(destinations, change->name, why);
-    return index != SIZE_MAX &&
-           destination_change(json_at(destinations, index), &change->wish, why);
+    struct json_object *changed =
+        index != SIZE_MAX ? destination_change(json_at(destinations, index), &change->wish, why)
+                          : NULL;
+    return changed != NULL && json_object_array_put_idx(destinations, index, changed) == 0;
 }
 
 static bool remove_one(struct json_object *destinations, const void *context, struct text *why)

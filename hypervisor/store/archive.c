@@ -46,6 +46,7 @@ struct archive {
     uint64_t version, saved_ms;
     char store[PERSISTENT_ID_BYTES];
     struct layout_list settings;
+    bool omits_damaged; // while it is filled
 };
 
 static const struct layout setting_layout =
@@ -80,6 +81,12 @@ static bool fail_on(const char *path, struct text *why)
     return false;
 }
 
+static bool fail_with(const struct text *problem, struct text *why)
+{
+    text_fail(why, problem->code, "%s", problem->bytes);
+    return false;
+}
+
 static bool fail_on_line(const char *mount, const struct line_kind *kind, struct text *why)
 {
     text_fail(why, code_of_errno(errno), "%s/%s/%s: %s", mount, kind->folder, kind->name,
@@ -110,9 +117,11 @@ static bool add_records(struct archive *archive, const char *mount, const struct
         return false;
     for (size_t i = 0; i < names.count; i++) {
         RECORD(record);
-        if (!(mount != NULL ? record_find_on(&record, mount, kind, names.each[i], why)
-                            : record_find(&record, kind, names.each[i], why)))
-            return false;
+        TEXT(problem, STORE_WHY_BYTES);
+        if (!(mount != NULL ? record_find_on(&record, mount, kind, names.each[i], &problem)
+                            : record_find(&record, kind, names.each[i], &problem)) &&
+            !(record.is_damaged && archive->omits_damaged))
+            return fail_with(&problem, why);
         if (record.value != NULL)
             add(archive, kind->folder, record.name, kind->stays_on_volume ? record.volume : "",
                 json_object_get(record.value));
@@ -352,11 +361,14 @@ static bool restore_record(const struct setting *setting, const struct record_ki
                            const struct archive_restoring *how, struct text *why)
 {
     RECORD(record);
-    if (!(kind->stays_on_volume
-              ? record_open_on(&record, setting->volume, kind, setting->name, true, why) &&
-                    record_reload(&record, why)
-              : record_take_any(&record, kind, setting->name, why)))
-        return false;
+    TEXT(problem, STORE_WHY_BYTES);
+    bool is_loaded =
+        kind->stays_on_volume
+            ? record_open_on(&record, setting->volume, kind, setting->name, true, &problem) &&
+                  record_reload(&record, &problem)
+            : record_take_any(&record, kind, setting->name, &problem);
+    if (!is_loaded && !record.is_damaged)
+        return fail_with(&problem, why);
     if (json_object_equal(record.value, setting->value))
         return true;
     if (kind->has_revision && record.value != NULL && !how->replaces_users)
@@ -412,6 +424,7 @@ bool archive_restore(const char *path, const struct archive_restoring *how, stru
         !check_origin(path, &archive, &store, how, why))
         return false;
     store_tend(&ignored);
+    before.omits_damaged = true; // they may be what is to be restored
     if (!store_open(&store, why) || !add_all(&before, &store, why) ||
         !write_on_volume(&before, store.sign.store, store.home->mount, BEFORE_RESTORE, why))
         return false;

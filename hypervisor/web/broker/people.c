@@ -280,8 +280,6 @@ static int forget(struct edit *edit)
 static int change_entry(struct edit *edit)
 {
     switch (edit->change->action) {
-    case PEOPLE_CREATE:
-        return create(edit);
     case PEOPLE_DELETE:
         return forget(edit);
     case PEOPLE_SET_PASSWORD:
@@ -308,6 +306,8 @@ static int change_entry(struct edit *edit)
         return grant(edit);
     case PEOPLE_REVOKE:
         return revoke_permission(edit);
+    case PEOPLE_CREATE:
+        break;
     }
     return 500;
 }
@@ -332,8 +332,8 @@ static int apply(struct people_store *store, struct people_change *change, struc
     edit.entry = people_get(edit.people, edit.name);
     if (is_blank(edit.entry))
         edit.entry = change->action != PEOPLE_CREATE ? enter_account(&edit) : NULL;
-    int status =
-        edit.entry != NULL || change->action == PEOPLE_CREATE
+    int status = change->action == PEOPLE_CREATE ? create(&edit) :
+        edit.entry != NULL
             ? change_entry(&edit)
             : conclude(&edit, 404, "there is no user '%s', and no such account on this host",
                        edit.name);

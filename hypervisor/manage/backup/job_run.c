@@ -372,7 +372,7 @@ static bool refuse_running(const struct backup_job *job, struct text *why)
 bool backup_job_run(const char *name, const struct backup_run_options *options, struct text *why)
 {
     BACKUP_JOB(job);
-    if (!backup_job_load(&job, name, why))
+    if (!backup_job_load(&job, name, why) || !record_check_original(&job.record, why))
         return false;
     if (options->is_scheduled && !is_for_this_host(&job))
         return true;
@@ -424,6 +424,8 @@ bool backup_jobs_list_due(struct paths *names, struct text *why)
             is_whole = false;
             continue;
         }
+        if (job.record.is_on_copy) // rule 105
+            continue;
         bool is_running = backup_job_is_running(&job);
         if (backup_job_is_overdue(&job, is_running, now))
             report_overdue(&job, is_running, now);

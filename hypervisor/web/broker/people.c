@@ -332,8 +332,9 @@ static int apply(struct people_store *store, struct people_change *change, struc
     edit.entry = people_get(edit.people, edit.name);
     if (is_blank(edit.entry))
         edit.entry = change->action != PEOPLE_CREATE ? enter_account(&edit) : NULL;
-    int status = change->action == PEOPLE_CREATE ? create(&edit) :
-        edit.entry != NULL
+    int status =
+        change->action == PEOPLE_CREATE ? create(&edit)
+        : edit.entry != NULL
             ? change_entry(&edit)
             : conclude(&edit, 404, "there is no user '%s', and no such account on this host",
                        edit.name);

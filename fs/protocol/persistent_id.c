@@ -192,6 +192,24 @@ int persistent_id_read_path(const char *path, struct persistent_id *id)
     return file >= 0 ? persistent_id_read(file, id) : -errno;
 }
 
+int persistent_id_read_first(int file, struct file_identity *identity)
+{
+    enum { NANOSECOND_DIGITS = 9, DECIMAL = 10 };
+    struct persistent_id id;
+    char *birth;
+    int result = persistent_id_read(file, &id);
+    if (result != 0)
+        return result == -EOPNOTSUPP ? file_identity_read(file, identity) : result;
+    identity->inode = strtoull(id.first, &birth, DECIMAL);
+    if (strlen(birth) < NANOSECOND_DIGITS + 2)
+        return -EPROTO;
+    char *nanoseconds = birth + strlen(birth) - NANOSECOND_DIGITS;
+    identity->born.tv_nsec = strtol(nanoseconds, NULL, DECIMAL);
+    *nanoseconds = '\0';
+    identity->born.tv_sec = strtoll(birth + 1, NULL, DECIMAL);
+    return 0;
+}
+
 int persistent_id_give(int file, const struct persistent_id *id)
 {
     uint8_t key[16];

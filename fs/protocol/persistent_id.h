@@ -39,6 +39,8 @@ struct persistent_id {
 int persistent_id_read(int file, struct persistent_id *id);
 // The same for a path, whose symbolic links are followed.
 int persistent_id_read_path(const char *path, struct persistent_id *id);
+// As file_identity_read, but of the file on its first volume.
+int persistent_id_read_first(int file, struct file_identity *identity);
 // The ID that the file has on the volume `uuid`, of which its volume is a copy. Needs root.
 int persistent_id_read_original(int file, const uint8_t uuid[16], struct persistent_id *id);
 // From now on it has this ID; durable with the file's next fsync. Needs root. 0 or -errno.

@@ -156,6 +156,21 @@ static bool admit(struct receiver *receiver)
     return replicated_save(target);
 }
 
+// So a VM keeps its ID through a fail-over.
+static bool adopt_id(struct receiver *receiver)
+{
+    struct replicated *target = receiver->target;
+    struct persistent_id id = target->id;
+    if (*id.text == '\0' || !persistent_id_parse(json_text(receiver->hello, "id"), id.text) ||
+        strcmp(id.text, target->id.text) == 0)
+        return true;
+    errno = -persistent_id_give(target->directory.fd, &id);
+    if (errno != 0)
+        return tool_tree_fail(target->why, &target->directory, NULL, "cannot record its ID");
+    target->id = id;
+    return replicated_save(target);
+}
+
 static bool answer(struct receiver *receiver)
 {
     const struct replicated *target = receiver->target;
@@ -361,7 +376,8 @@ static bool converse(struct receiver *receiver)
     if (!open_target(receiver, sends, false) || !replicated_lock(target, REPLICATED_LOCK_WAIT_S) ||
         !roles_recover(target))
         return false;
-    return sends ? admit(receiver) && answer(receiver) && receive_states(receiver)
+    return sends ? admit(receiver) && adopt_id(receiver) && answer(receiver) &&
+                       receive_states(receiver)
                  : promote(receiver) && answer(receiver);
 }
 

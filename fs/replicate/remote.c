@@ -115,6 +115,7 @@ bool remote_open(struct remote *remote, const struct replicated *source, const c
     json_add_text(hello, "request", request);
     json_add_text(hello, "directory", address->directory);
     json_add_text(hello, "family", json_text(source->record, "family"));
+    json_add_text(hello, "id", source->id.text);
     for (unsigned i = 0; i < address->host_count; i++)
         hosts[i] = address->hosts[i];
     const struct ssh_call call = {

@@ -16,7 +16,9 @@
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/control_client.h"
+#include "fs/replicate/states.h"
 #include "fs/trees/tool_clone_tree.h"
+#include "fs/trees/tool_locate.h"
 #include "fs/trees/tool_path.h"
 
 #define RECORD     "record.json"
@@ -147,11 +149,97 @@ static bool load(struct replicated *replicated, bool creates)
     return replicated->record != NULL;
 }
 
+// --- which record is the directory's -------------------------------------------------------------
+
+static void make_key(const char *relative, char key[40])
+{
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    struct text text;
+    SHA256((const uint8_t *)relative, strlen(relative), digest);
+    text_init(&text, key, 40);
+    text_add_uuid(&text, digest);
+}
+
+// A record of an earlier release has no ID. If it has sent a state, a directory that was created
+// after that one, and lacks it, is another.
+static bool is_of_directory(struct json_object *record, int directory,
+                            const struct persistent_id *id)
+{
+    struct persistent_id recorded;
+    struct file_identity found;
+    const char *state = json_text(record, "state");
+    TEXT(snapshot, NAME_MAX + sizeof(TOOL_SNAPSHOTS) + 1);
+    if (*id->text == '\0')
+        return true;
+    if (tool_locate_read(record, &recorded))
+        return strcmp(recorded.first, id->first) == 0; // which a copy of the volume has too
+    text_add(&snapshot, TOOL_SNAPSHOTS "/%s", state);
+    return !state_name_is_valid(state) || faccessat(directory, snapshot.bytes, F_OK, 0) == 0 ||
+           persistent_id_read_first(directory, &found) != 0 ||
+           found.born.tv_sec < state_name_time(state);
+}
+
+static bool use_key(struct replicated *replicated, const char *key)
+{
+    tool_tree_close(&replicated->control);
+    text_copy(replicated->key, sizeof(replicated->key), key);
+    return load(replicated, false);
+}
+
+// The record under the hash of the path has been loaded.
+static bool choose_record(struct replicated *replicated)
+{
+    char key[40];
+    bool is_free = json_object_object_length(replicated->record) == 0;
+    if (*replicated->id.text == '\0' ||
+        (!is_free &&
+         is_of_directory(replicated->record, replicated->directory.fd, &replicated->id)))
+        return true;
+    CLEANUP_JSON struct json_object *records =
+        replicated_list(replicated->volume.name, replicated->why);
+    for (size_t i = 0; i < json_length(records); i++) {
+        if (strcmp(json_text(json_at(records, i), "first"), replicated->id.first) == 0)
+            return use_key(replicated, json_text(json_at(records, i), "key"));
+    }
+    make_key(replicated->id.first, key);
+    return records != NULL && (is_free || use_key(replicated, key));
+}
+
+// Earlier releases look only under the hash of the path. What is there is of another directory,
+// whose record is found by its ID. The lock moves with its folder.
+static void move_to_key(struct replicated *replicated)
+{
+    char key[40];
+    int records = replicated->records.fd;
+    make_key(relative_path(replicated), key);
+    if (strcmp(key, replicated->key) != 0 &&
+        (renameat2(records, replicated->key, records, key, RENAME_NOREPLACE) == 0 ||
+         renameat2(records, replicated->key, records, key, RENAME_EXCHANGE) == 0))
+        text_copy(replicated->key, sizeof(replicated->key), key);
+}
+
+bool replicated_is_settled(const struct replicated *replicated)
+{
+    return replicated_is(replicated, ROLE_NONE) || replicated_is_copied(replicated->record) ||
+           (strcmp(json_text(replicated->record, "id"), replicated->id.text) == 0 &&
+            strcmp(json_text(replicated->record, "path"), relative_path(replicated)) == 0);
+}
+
+bool replicated_is_astray(struct json_object *listed)
+{
+    struct persistent_id id = {.text = ""};
+    CLEANUP_CLOSE int directory = open(json_text(listed, "directory"), O_PATH | O_CLOEXEC);
+    if (directory < 0)
+        return errno == ENOENT;
+    persistent_id_read(directory, &id);
+    return !is_of_directory(listed, directory, &id);
+}
+
+// --- opening -------------------------------------------------------------------------------------
+
 // `existing` is the directory or its parent.
 static bool open_record(struct replicated *replicated, const char *existing)
 {
-    uint8_t digest[SHA256_DIGEST_LENGTH];
-    struct text key;
     if (geteuid() != 0)
         return replicated_refuse(replicated, "only root can manage replication");
     if (!tool_target_of_file(existing, &replicated->volume, replicated->why))
@@ -166,9 +254,7 @@ static bool open_record(struct replicated *replicated, const char *existing)
     if (strstr(parts.bytes, "/" TOOL_SNAPSHOTS "/") != NULL ||
         strstr(parts.bytes, "/" REPLICATED_RECORDS "/") != NULL)
         return replicated_refuse(replicated, "the path contains a reserved name");
-    SHA256((const uint8_t *)relative, strlen(relative), digest);
-    text_init(&key, replicated->key, sizeof(replicated->key));
-    text_add_uuid(&key, digest);
+    make_key(relative, replicated->key);
     return ask_home(&replicated->volume, &replicated->home, replicated->why) &&
            tool_tree_open(replicated->volume.name, true, &replicated->top, replicated->why) &&
            load(replicated, false);
@@ -181,7 +267,17 @@ bool replicated_open(struct replicated *replicated, const char *path)
     if (realpath(tool_path_of_fd(replicated->directory.fd).bytes, replicated->path) == NULL)
         return tool_tree_fail(replicated->why, &replicated->directory, NULL, "cannot resolve it");
     replicated->directory.name = replicated->path;
-    return open_record(replicated, replicated->path);
+    errno = -persistent_id_read(replicated->directory.fd, &replicated->id);
+    if (errno != 0 && errno != EOPNOTSUPP)
+        return tool_tree_fail(replicated->why, &replicated->directory, NULL, "cannot read its ID");
+    return open_record(replicated, replicated->path) && choose_record(replicated);
+}
+
+bool replicated_open_listed(struct replicated *replicated, const char *mount,
+                            struct json_object *listed)
+{
+    text_copy(replicated->path, sizeof(replicated->path), json_text(listed, "directory"));
+    return open_record(replicated, mount) && use_key(replicated, json_text(listed, "key"));
 }
 
 bool replicated_is_missing(const char *path)
@@ -268,16 +364,26 @@ bool replicated_save(struct replicated *replicated)
 {
     const struct tool_directory *control = &replicated->control;
     json_add_number(replicated->record, "version", RECORD_VERSION);
+    const char *former = json_text(replicated->record, "path");
+    if (*former != '\0' && strcmp(former, relative_path(replicated)) != 0) {
+        json_add_text(replicated->record, "former_path", former);
+        replicated_set(replicated, "attempt_time", NULL); // it may have missed its directory
+    }
     json_add_text(replicated->record, "path", relative_path(replicated));
     if (!replicated_is_copied(replicated->record))
         json_add_text(replicated->record, "volume", replicated->home.uuid);
+    if (!replicated_is_copied(replicated->record) && *replicated->id.text != '\0')
+        tool_locate_write(replicated->record, &replicated->id);
     if (!replicated_holds_lock(replicated))
         return false;
     struct draft_content content = {.mode = 0600, .temporary = RECORD_NEW};
     content.bytes = json_object_to_json_string_length(replicated->record, JSON_C_TO_STRING_PRETTY,
                                                       &content.length);
-    return draft_replace(control->fd, RECORD, &content) == 0 ||
-           tool_tree_fail(replicated->why, control, RECORD, "cannot write it");
+    if (draft_replace(control->fd, RECORD, &content) != 0)
+        return tool_tree_fail(replicated->why, control, RECORD, "cannot write it");
+    if (replicated->directory.fd >= 0)
+        move_to_key(replicated);
+    return true;
 }
 
 void replicated_reserve(const struct replicated *replicated, uint64_t bytes)
@@ -353,6 +459,7 @@ static bool list_one(void *context, const struct tool_directory *records, const 
         return true;
     text_add(&path, "%s%s", records->parent->name, json_text(record, "path"));
     json_add_text(record, "directory", path.bytes);
+    json_add_text(record, "key", name);
     json_object_array_add(listing->list, json_object_get(record));
     return true;
 }

@@ -8,6 +8,8 @@
 //   MOUNT/.replication/HASH/reserve      space that a promotion gets on a full volume
 //   MOUNT/.replication/HASH/yield        asks a receiver to give up that lock
 //
+// HASH is that of the path. The record names its directory's ID (fs/trees/tool_locate.h), so it is
+// found after a rename too, and never serves another directory that has taken the path.
 // The record says where root sends data, so it is not in DIRECTORY, which a user may own.
 // Functions that return false have put the reason into `why`.
 #pragma once
@@ -18,6 +20,7 @@
 
 #include "base/json.h"
 #include "fs/client/tool_target.h"
+#include "fs/protocol/persistent_id.h"
 #include "fs/trees/tool_tree.h"
 
 #define REPLICATED_RECORDS  ".replication"
@@ -43,6 +46,7 @@ struct replicated_home {
 struct replicated {
     char path[PATH_MAX]; // absolute, without symbolic links
     char key[40];
+    struct persistent_id id; // of the directory; "" if that is missing, or the daemon too old
     struct tool_target volume;
     struct replicated_home home;
     struct tool_directory directory, snapshots, top, records, control; // fd -1: there is none
@@ -62,6 +66,13 @@ bool replicated_open(struct replicated *replicated, const char *path);
 bool replicated_is_missing(const char *path);
 // Only the record, of a directory that does not exist.
 bool replicated_open_missing(struct replicated *replicated, const char *path);
+// Only the record, which is one of replicated_list.
+bool replicated_open_listed(struct replicated *replicated, const char *mount,
+                            struct json_object *listed);
+// False if the record has yet to be saved with its directory's path and ID.
+bool replicated_is_settled(const struct replicated *replicated);
+// Whether a listed record's path no longer leads to its directory.
+bool replicated_is_astray(struct json_object *listed);
 // Takes the lock, and reads the record again. If it waits, it asks a receiver to yield.
 bool replicated_lock(struct replicated *replicated, unsigned timeout_s);
 // The same without waiting. `*is_for_others`: it has failed only
@@ -88,5 +99,6 @@ void replicated_set(struct replicated *replicated, const char *name, const char 
 bool replicated_refuse(const struct replicated *replicated, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-// The records of a volume as an array, each with its "directory". NULL if they cannot be read.
+// The records of a volume as an array, each with its "directory" and "key". NULL if they cannot be
+// read.
 struct json_object *replicated_list(const char *mount, struct text *why);

@@ -9,17 +9,19 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/replicate/follow.h"
 #include "fs/replicate/roles.h"
 #include "fs/replicate/sender.h"
 #include "fs/replicate/states.h"
+#include "fs/trees/tool_locate.h"
 
 enum { JOBS_AT_ONCE = 4, RETRY_S = 60, CACHE_INTERVAL_S = 10 };
 
 struct json_object *schedule_describe(struct json_object *record)
 {
-    static const char *const shown[] = {"directory", "role",    "target", "interval_seconds",
-                                        "keep",      "state",   "error",  "bandwidth",
-                                        "forced",    "handover"};
+    static const char *const shown[] = {"directory", "role",  "target",  "interval_seconds",
+                                        "keep",      "state", "error",   "bandwidth",
+                                        "forced",    "id",    "handover"};
     struct json_object *status = tool_result_text("role", ROLE_NONE), *member;
     const char *state = json_text(record, "state");
     for (size_t i = 0; i < sizeof(shown) / sizeof(shown[0]); i++) {
@@ -30,8 +32,7 @@ struct json_object *schedule_describe(struct json_object *record)
         json_number(record, "source_interval_seconds") != 0)
         json_add_number(status, "interval_seconds", json_number(record, "source_interval_seconds"));
     // A transfer cannot record this error, because it does not get as far as the record.
-    if (strcmp(json_text(record, "role"), ROLE_PRIMARY) == 0 &&
-        replicated_is_missing(json_text(record, "directory")))
+    if (strcmp(json_text(record, "role"), ROLE_PRIMARY) == 0 && replicated_is_astray(record))
         json_add_text(status, "error", "the directory is missing: it was renamed or deleted");
     if (replicated_is_copied(record))
         json_add_text(status, "role", ROLE_COPY);
@@ -112,7 +113,8 @@ static int compare_attempts(const void *left, const void *right)
     return (first > second) - (first < second);
 }
 
-static bool add_due(struct paths *directories, const char *mount)
+// A job's name is the key of its record, followed by the mount point.
+static bool add_due(struct paths *jobs, const char *mount)
 {
     TEXT(why, TOOL_TREE_WHY_BYTES);
     CLEANUP_JSON struct json_object *records = replicated_list(mount, &why);
@@ -123,30 +125,60 @@ static bool add_due(struct paths *directories, const char *mount)
     volume_cache_renew(&replication_cache, mount, json_length(records) > 0);
     json_object_array_sort(records, compare_attempts);
     for (size_t i = 0; i < json_length(records); i++) {
-        if (schedule_is_due(json_at(records, i)))
-            paths_add(directories, json_text(json_at(records, i), "directory"));
+        struct json_object *record = json_at(records, i);
+        TEXT(job, PATH_MAX + 64);
+        text_add(&job, "%s%s", json_text(record, "key"), mount);
+        if (schedule_is_due(record))
+            paths_add(jobs, job.bytes);
     }
     return true;
 }
 
-static bool list_due(struct paths *directories)
+static bool list_due(struct paths *jobs)
 {
     CLEANUP_PATHS struct paths mounts = {.count = 0};
     bool is_whole = true;
     mount_type_list_volumes(&mounts);
     for (size_t i = 0; i < mounts.count; i++)
-        is_whole = add_due(directories, mounts.each[i]) && is_whole;
+        is_whole = add_due(jobs, mounts.each[i]) && is_whole;
     return is_whole;
 }
 
-// Another node may have the job, or may have just done it.
-static bool run_if_due(const char *directory)
+// `directory` stays empty if the job has been removed or moved meanwhile.
+static bool find_directory(const char *job, char directory[PATH_MAX], struct text *why)
 {
+    const char *mount = strchr(job, '/');
+    CLEANUP_JSON struct json_object *records = replicated_list(mount, why);
+    for (size_t i = 0; i < json_length(records); i++) {
+        struct json_object *record = json_at(records, i);
+        const char *former = json_text(record, "directory"), *key = json_text(record, "key");
+        struct persistent_id id;
+        if (strlen(key) != (size_t)(mount - job) || strncmp(key, job, strlen(key)) != 0)
+            continue;
+        text_copy(directory, PATH_MAX, former);
+        if (!replicated_is_astray(record))
+            return true;
+        if (tool_locate_read(record, &id))
+            return tool_locate(&id, former, directory, why) &&
+                   follow_gather(directory, REPLICATED_LOCK_WAIT_S, why);
+        text_add(why, "%s: it was renamed or deleted", former);
+        return false;
+    }
+    return records != NULL;
+}
+
+// Another node may have the job, or may have just done it.
+static bool run_if_due(const char *job)
+{
+    char directory[PATH_MAX] = "";
     struct transfer transfer = {0};
     bool is_for_others = false;
     TEXT(why, TOOL_TREE_WHY_BYTES);
     REPLICATED(source, &why);
-    bool is_done = replicated_open(&source, directory) &&
+    bool is_found = find_directory(job, directory, &why);
+    if (is_found && *directory == '\0')
+        return true;
+    bool is_done = is_found && replicated_open(&source, directory) &&
                    replicated_try_lock(&source, &is_for_others) && roles_recover(&source) &&
                    (!schedule_is_due(source.record) || sender_run(&source, &transfer));
     if (!is_done && !is_for_others)

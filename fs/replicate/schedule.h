@@ -12,7 +12,7 @@ struct metrics;
 struct json_object *schedule_describe(struct json_object *record);
 // Those of the volume that holds `mount`, or with NULL of all volumes. NULL with a reason in `why`.
 struct json_object *schedule_list(const char *mount, struct text *why);
-// The transfers that are due, by their directories.
+// The transfers that are due.
 extern const struct due_jobs replication_jobs;
 // {"directories": [description]}
 extern const struct volume_cache replication_cache;

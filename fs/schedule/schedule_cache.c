@@ -5,7 +5,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
-#include "fs/schedule/schedule_store.h"
+#include "fs/schedule/schedule_follow.h"
 
 enum { CACHE_INTERVAL_S = 30 };
 
@@ -36,7 +36,8 @@ static struct json_object *produce(const void *mount)
     for (size_t i = 0; result != NULL && i < ids.count; i++) {
         struct schedule schedule;
         schedule_init(&schedule, &store, ids.each[i]);
-        if (schedule_load(&schedule, &ignored) && schedule.record != NULL)
+        if (schedule_load(&schedule, &ignored) && schedule.record != NULL &&
+            schedule_find_tie(&schedule) != SCHEDULE_COPIED)
             json_object_array_add(json_object_object_get(result, "schedules"), describe(&schedule));
         schedule_deinit(&schedule);
     }

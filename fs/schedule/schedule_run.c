@@ -20,10 +20,11 @@
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/command_event.h"
-#include "fs/protocol/file_identity.h"
+#include "fs/protocol/persistent_id.h"
 #include "fs/schedule/schedule_cache.h"
-#include "fs/schedule/schedule_store.h"
+#include "fs/schedule/schedule_follow.h"
 #include "fs/trees/tool_emptied.h"
+#include "fs/trees/tool_locate.h"
 #include "fs/trees/tool_tree_lock.h"
 
 enum { RETRY_S = 300, EVENT_EVERY_S = 3600, MESSAGE_BYTES = 2048, IDENTITY_BYTES = 64 };
@@ -115,7 +116,7 @@ static bool identify(const struct run *run, const char *name, struct text *ident
     CLEANUP_CLOSE int folder = path_beneath_open(run->folder, below.bytes, O_PATH | O_DIRECTORY, 0);
     if (folder == -ENOENT || folder == -ENOTDIR || folder == -ELOOP)
         return true;
-    int result = folder < 0 ? folder : file_identity_read(folder, &found);
+    int result = folder < 0 ? folder : persistent_id_read_first(folder, &found);
     if (result != 0) {
         text_add(run->message, "cannot examine snapshot %s: %s", name, strerror(-result));
         return false;
@@ -223,6 +224,11 @@ static bool check_not_emptied(const struct run *run)
 
 static bool take_snapshot(struct run *run)
 {
+    if (schedule_find_tie(run->schedule) != SCHEDULE_AT_HOME) {
+        text_add(run->message, "the VM was deleted, or moved to a volume that is not mounted here");
+        return false;
+    }
+    schedule_tie(run->schedule);
     CLEANUP_CLOSE int volume = open(run->schedule->store->mount, O_PATH | O_DIRECTORY | O_CLOEXEC);
     CLEANUP_CLOSE int folder =
         path_beneath_open(volume, json_text(run->record, "directory"), O_PATH | O_DIRECTORY, 0);
@@ -299,19 +305,57 @@ static bool run_locked(struct schedule *schedule, uint64_t now)
     return is_done;
 }
 
+static bool run_if_due(struct schedule *schedule, bool follows, struct text *why);
+
+static bool run_moved(const char *path, const char *name, struct text *why)
+{
+    CLEANUP_PATHS struct paths volume = {.count = 0};
+    struct schedule_store store;
+    struct schedule schedule = {.lock = -1};
+    mount_type_find_volume(path, &volume);
+    if (volume.count == 0)
+        return true;
+    const char *mount = volume.each[0];
+    bool is_done = schedule_store_open(&store, mount, false, why) &&
+                   schedule_find(&schedule, &store, path + strlen(mount) + 1, name, false, why) &&
+                   run_if_due(&schedule, false, why);
+    schedule_deinit(&schedule);
+    schedule_store_close(&store);
+    return is_done;
+}
+
+// A VM that is not found is reported by the run.
+static bool follow_and_run(struct schedule *schedule, uint64_t now, struct text *why)
+{
+    char path[PATH_MAX];
+    struct persistent_id id;
+    TEXT(former, 2 * PATH_MAX);
+    TEXT(name, NAME_MAX + 1);
+    TEXT(ignored, 1);
+    schedule_add_path(schedule, &former);
+    text_add(&name, "%s", json_text(schedule->record, "name"));
+    if (schedule_find_tie(schedule) != SCHEDULE_ASTRAY ||
+        !tool_locate_read(schedule->record, &id) || !tool_locate(&id, former.bytes, path, &ignored))
+        return run_locked(schedule, now);
+    return schedule_move(schedule, path, why) && run_moved(path, name.bytes, why);
+}
+
 // The record is read again under the lock: another node may just have taken the snapshot.
-static bool run_if_due(struct schedule *schedule, struct text *why)
+static bool run_if_due(struct schedule *schedule, bool follows, struct text *why)
 {
     if (!schedule_load(schedule, why))
         return false;
-    if (!is_due(schedule->record, (uint64_t)time(NULL)))
+    if (!is_due(schedule->record, (uint64_t)time(NULL)) ||
+        schedule_find_tie(schedule) == SCHEDULE_COPIED)
         return true;
     bool is_busy;
     if (!schedule_try_lock(schedule, &is_busy, why))
         return is_busy;
     uint64_t now = (uint64_t)time(NULL);
-    return schedule_load(schedule, why) &&
-           (!is_due(schedule->record, now) || run_locked(schedule, now));
+    if (!schedule_load(schedule, why))
+        return false;
+    return !is_due(schedule->record, now) ||
+           (follows ? follow_and_run(schedule, now, why) : run_locked(schedule, now));
 }
 
 static bool run_volume(const char *mount)
@@ -327,7 +371,7 @@ static bool run_volume(const char *mount)
         struct schedule schedule;
         TEXT(why, TOOL_TREE_WHY_BYTES);
         schedule_init(&schedule, &store, ids.each[i]);
-        bool is_done = run_if_due(&schedule, &why);
+        bool is_done = run_if_due(&schedule, true, &why);
         if (!is_done && why.length > 0)
             tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
         is_good = is_good && is_done;

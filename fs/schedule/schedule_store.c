@@ -92,6 +92,8 @@ void schedule_deinit(struct schedule *schedule)
 {
     json_object_put(schedule->record);
     cleanup_close_descriptor(&schedule->lock);
+    schedule->record = NULL;
+    schedule->lock = -1;
 }
 
 static bool is_valid(struct json_object *record)
@@ -160,35 +162,6 @@ bool schedule_remove(const struct schedule *schedule, struct text *why)
     unlinkat(folder->fd, name_of(schedule, "next").bytes, 0);
     unlinkat(folder->fd, name_of(schedule, "lock").bytes, 0);
     return tool_tree_sync(folder, why);
-}
-
-static bool copy_record(const struct schedule *schedule, const char *directory, struct text *why)
-{
-    struct schedule copy;
-    char id[SCHEDULE_ID_BYTES];
-    schedule_id_of(directory, json_text(schedule->record, "name"), id);
-    schedule_init(&copy, schedule->store, id);
-    bool is_done = schedule_lock(&copy, why) && schedule_load(&copy, why);
-    // An interrupted move has made this one, and it may have taken snapshots since.
-    bool is_copied = strcmp(json_text(copy.record, "moved_from"), schedule->id) == 0 &&
-                     json_number(copy.record, "added") == json_number(schedule->record, "added");
-    if (is_done && !is_copied) {
-        json_object_put(copy.record);
-        copy.record = json_object_get(schedule->record);
-        json_add_text(copy.record, "directory", directory);
-        json_add_text(copy.record, "moved_from", schedule->id);
-        json_add_number(copy.record, "last_attempt", 0); // it may have missed its directory
-        is_done = schedule_save(&copy, why);
-    }
-    schedule_deinit(&copy);
-    return is_done;
-}
-
-bool schedule_move(struct schedule *schedule, const char *directory, struct text *why)
-{
-    return schedule_lock(schedule, why) && schedule_load(schedule, why) &&
-           (schedule->record == NULL || copy_record(schedule, directory, why)) &&
-           schedule_remove(schedule, why);
 }
 
 void schedule_add_path(const struct schedule *schedule, struct text *path)

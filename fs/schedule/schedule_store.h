@@ -5,6 +5,7 @@
 //
 //   version                 1
 //   directory, name         the directory is relative to the mount point
+//   id, first, volume       of a VM: see fs/trees/tool_locate.h
 //   interval_seconds, keep
 //   added, last_attempt, last_success      seconds since 1970; 0: never
 //   node, message, failed   of the last attempt
@@ -55,9 +56,5 @@ bool schedule_try_lock(struct schedule *schedule, bool *is_busy, struct text *wh
 // These two need the lock, and are durable.
 bool schedule_save(const struct schedule *schedule, struct text *why);
 bool schedule_remove(const struct schedule *schedule, struct text *why);
-// Gives a loaded schedule to `directory`, in the place of one of its name there. Takes both locks.
-// If it is interrupted, both schedules exist until it is repeated.
-bool schedule_move(struct schedule *schedule, const char *directory, struct text *why);
-
 // Adds the absolute path of its directory.
 void schedule_add_path(const struct schedule *schedule, struct text *path);

@@ -15,6 +15,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/replicate/follow.h"
 #include "fs/replicate/receiver.h"
 #include "fs/replicate/remote.h"
 #include "fs/replicate/roles.h"
@@ -36,9 +37,18 @@ static void prepare_process(void)
 
 static bool open_known(struct replicated *replicated, const char *path, unsigned timeout_s)
 {
+    TEXT(ignored, 1); // then the job is not found
     prepare_process();
-    return replicated_open(replicated, path) &&
-           (!replicated_is(replicated, ROLE_NONE) ||
+    if (!replicated_open(replicated, path))
+        return false;
+    if (replicated_is(replicated, ROLE_NONE) && follow_gather(path, timeout_s, &ignored)) {
+        struct text *why = replicated->why;
+        replicated_deinit(replicated);
+        replicated_init(replicated, why);
+        if (!replicated_open(replicated, path))
+            return false;
+    }
+    return (!replicated_is(replicated, ROLE_NONE) ||
             replicated_refuse(replicated, "it is not replicated; see `lunfs replicate add`")) &&
            replicated_lock(replicated, timeout_s) && roles_recover(replicated);
 }
@@ -129,28 +139,46 @@ static int run_add(const struct cli_call *call)
                        replicated_is(&source, ROLE_PRIMARY) ? "" : " once it is primary");
 }
 
-static int run_remove(const struct cli_call *call)
-{
-    const char *path = call->operands[0];
-    TEXT(why, TOOL_TREE_WHY_BYTES);
-    REPLICATED(replicated, &why);
-    bool is_missing = replicated_is_missing(path);
-    bool is_locked = is_missing ? replicated_open_missing(&replicated, path) &&
-                                      (!replicated_is(&replicated, ROLE_NONE) ||
-                                       replicated_refuse(&replicated, "it is not replicated")) &&
-                                      replicated_lock(&replicated, REPLICATED_LOCK_WAIT_S)
-                                : open_known(&replicated, path, REPLICATED_LOCK_WAIT_S);
-    if (!is_locked || !replicated_forget(&replicated) ||
-        (!is_missing && !tool_tree_remove(&replicated.snapshots, REPLICATED_INCOMING, true, &why)))
-        return fail(&why);
-    return tool_report(call, json_object_new_object(),
-                       "%s is no longer replicated; its snapshots are kept", replicated.path);
-}
-
 static bool open_any(struct replicated *replicated, const char *path)
 {
     return (replicated_is_missing(path) ? replicated_open_missing : replicated_open)(replicated,
                                                                                      path);
+}
+
+// The job of a directory that has left this path, if there is one.
+static bool open_astray(struct replicated *replicated, const char *path, bool *is_astray)
+{
+    REPLICATED(present, replicated->why);
+    *is_astray = false;
+    if (!open_any(&present, path))
+        return false;
+    if (present.directory.fd >= 0 && !replicated_is(&present, ROLE_NONE))
+        return true;
+    CLEANUP_JSON struct json_object *records = replicated_list(present.volume.name, present.why);
+    for (size_t i = 0; i < json_length(records) && !*is_astray; i++) {
+        struct json_object *record = json_at(records, i);
+        *is_astray = strcmp(json_text(record, "directory"), present.path) == 0;
+        if (*is_astray && !replicated_open_listed(replicated, present.volume.name, record))
+            return false;
+    }
+    return records != NULL && (*is_astray || present.directory.fd >= 0 ||
+                               replicated_refuse(&present, "it is not replicated"));
+}
+
+static int run_remove(const struct cli_call *call)
+{
+    const char *path = call->operands[0];
+    bool is_astray;
+    TEXT(why, TOOL_TREE_WHY_BYTES);
+    REPLICATED(replicated, &why);
+    bool is_locked = open_astray(&replicated, path, &is_astray) &&
+                     (is_astray ? replicated_lock(&replicated, REPLICATED_LOCK_WAIT_S)
+                                : open_known(&replicated, path, REPLICATED_LOCK_WAIT_S));
+    if (!is_locked || !replicated_forget(&replicated) ||
+        (!is_astray && !tool_tree_remove(&replicated.snapshots, REPLICATED_INCOMING, true, &why)))
+        return fail(&why);
+    return tool_report(call, json_object_new_object(),
+                       "%s is no longer replicated; its snapshots are kept", replicated.path);
 }
 
 // An interrupted move has left the job at both paths.
@@ -180,9 +208,17 @@ static bool move_record(struct replicated *from, struct replicated *to)
     if (replicated_is(to, ROLE_NONE)) {
         json_object_put(to->record);
         to->record = json_object_get(from->record);
-        replicated_set(to, "attempt_time", NULL); // it may have missed its directory
     }
     return replicated_save(to) && replicated_forget(from);
+}
+
+// The job has been found by the directory's ID, now or by an earlier command.
+static bool has_followed(const struct replicated *from, const struct replicated *to)
+{
+    return from->directory.fd < 0 && replicated_is(to, ROLE_PRIMARY) &&
+           strcmp(from->volume.name, to->volume.name) == 0 &&
+           (strcmp(from->key, to->key) == 0 || strcmp(json_text(to->record, "former_path"),
+                                                      from->path + strlen(from->volume.name)) == 0);
 }
 
 static int run_move(const struct cli_call *call)
@@ -191,12 +227,26 @@ static int run_move(const struct cli_call *call)
     TEXT(why, TOOL_TREE_WHY_BYTES);
     REPLICATED(from, &why);
     REPLICATED(to, &why);
-    if (!open_any(&from, call->operands[0]) || !open_any(&to, call->operands[1]) ||
-        !check_move(&from, &to) || !replicated_lock(&from, REPLICATED_LOCK_WAIT_S) ||
-        !(is_dry_run || move_record(&from, &to)))
+    if (!open_any(&from, call->operands[0]) || !open_any(&to, call->operands[1]))
         return fail(&why);
-    return tool_report(call, describe(is_dry_run ? &from : &to), "%s %s replicated to %s", to.path,
-                       is_dry_run ? "would be" : "is", json_text(from.record, "target"));
+    struct replicated *job = is_dry_run ? &from : &to;
+    if (has_followed(&from, &to)) {
+        job = &to;
+        if (!is_dry_run && !(replicated_lock(&to, REPLICATED_LOCK_WAIT_S) && replicated_save(&to)))
+            return fail(&why);
+    } else if (!check_move(&from, &to) || !replicated_lock(&from, REPLICATED_LOCK_WAIT_S) ||
+               !(is_dry_run || move_record(&from, &to))) {
+        return fail(&why);
+    }
+    return tool_report(call, describe(job), "%s %s replicated to %s", to.path,
+                       is_dry_run ? "would be" : "is", json_text(job->record, "target"));
+}
+
+static int run_follow(const struct cli_call *call)
+{
+    TEXT(why, TOOL_TREE_WHY_BYTES);
+    return follow_gather(call->operands[0], REPLICATED_LOCK_WAIT_S, &why) ? TOOL_EXIT_OK
+                                                                          : fail(&why);
 }
 
 // --- transfers and roles -------------------------------------------------------------------------
@@ -416,6 +466,16 @@ static const struct cli_command move_command = {
     .run = run_move,
 };
 
+static const struct cli_command follow_command = {
+    .name = "follow",
+    .operands = "DIRECTORY",
+    .summary = "Let the job of a directory follow it to this path now",
+    .notes = "Otherwise it does so at its next run.",
+    .examples = "lunfs replicate follow /fast/vms/web\n",
+    .options = {tool_no_result_options},
+    .run = run_follow,
+};
+
 static const struct cli_option ignore_vms_options[] = {
     {.name = "ignore-vms",
      .help = "Continue even if a VM that is not replicated would lose a file"},
@@ -507,7 +567,7 @@ const struct cli_command tool_replicate_command = {
     .name = "replicate",
     .summary = "Keep a copy of a directory at another site",
     .notes = "Snapshots are sent over ssh to a volume of another cluster. Only changes travel.",
-    .subcommands = CLI_COMMANDS(&add_command, &remove_command, &move_command, &run_command,
-                                &due_command, &status_command, &list_command, &handover_command,
-                                &promote_command, &receive_command),
+    .subcommands = CLI_COMMANDS(&add_command, &remove_command, &move_command, &follow_command,
+                                &run_command, &due_command, &status_command, &list_command,
+                                &handover_command, &promote_command, &receive_command),
 };

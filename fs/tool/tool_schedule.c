@@ -15,6 +15,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/schedule/schedule_follow.h"
 #include "fs/schedule/schedule_run.h"
 #include "fs/schedule/schedule_store.h"
 #include "fs/trees/tool_tree_lock.h"
@@ -57,11 +58,12 @@ static bool add(struct change *change)
         return false;
     if (schedule->record == NULL) {
         schedule->record = tool_result_number("version", 1);
-        json_add_text(schedule->record, "directory", change->directory);
         json_add_text(schedule->record, "name", change->name);
         json_add_array(schedule->record, "snapshots");
     }
     struct json_object *record = schedule->record;
+    json_add_text(record, "directory", change->directory);
+    schedule_tie(schedule);
     if (change->interval_ms != 0)
         json_add_number(record, "interval_seconds", change->interval_ms / MS_PER_S);
     if (change->keep != 0)
@@ -118,14 +120,13 @@ static bool apply(struct change *change, bool adds)
 {
     struct location location;
     struct schedule_store store;
-    char id[SCHEDULE_ID_BYTES];
     if (!locate(change->call->operands[0], !adds, &location, change->why))
         return false;
     change->directory = location.directory;
-    schedule_id_of(change->directory, change->name, id);
-    schedule_init(&change->schedule, &store, id);
+    schedule_init(&change->schedule, &store, "");
     bool is_done = schedule_store_open(&store, location.mount, adds, change->why) &&
-                   schedule_load(&change->schedule, change->why) &&
+                   schedule_find(&change->schedule, &store, change->directory, change->name, !adds,
+                                 change->why) &&
                    (adds ? add(change) : remove_one(change));
     schedule_deinit(&change->schedule);
     schedule_store_close(&store);
@@ -187,10 +188,16 @@ static bool move_all(const struct location *from, const struct location *to, str
     for (size_t i = 0; i < ids.count && is_done; i++) {
         struct schedule schedule;
         schedule_init(&schedule, &store, ids.each[i]);
-        if (schedule_load(&schedule, &ignored) &&
-            strcmp(json_text(schedule.record, "directory"), from->directory) == 0) {
+        char former[SCHEDULE_ID_BYTES];
+        const char *directory =
+            schedule_load(&schedule, &ignored) ? json_text(schedule.record, "directory") : "";
+        schedule_id_of(from->directory, json_text(schedule.record, "name"), former);
+        if (strcmp(directory, from->directory) == 0) {
             is_found = true;
-            is_done = schedule_move(&schedule, to->directory, why);
+            is_done = schedule_move(&schedule, to->path, why);
+        } else if (strcmp(directory, to->directory) == 0 &&
+                   *json_text(schedule.record, "id") != '\0') {
+            is_found |= strcmp(json_text(schedule.record, "moved_from"), former) == 0; // by itself
         }
         schedule_deinit(&schedule);
     }
@@ -218,10 +225,24 @@ static int run_move(const struct cli_call *call)
                                       : tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
 }
 
+static int run_follow(const struct cli_call *call)
+{
+    struct location location;
+    TEXT(why, TOOL_TREE_WHY_BYTES);
+    if (geteuid() != 0)
+        return refuse_user();
+    return locate(call->operands[0], false, &location, &why) && schedule_gather(location.path, &why)
+               ? TOOL_EXIT_OK
+               : tool_fail(TOOL_EXIT_FAILURE, "%s", why.bytes);
+}
+
 // --- list ----------------------------------------------------------------------------------------
 
-static const char *state_of(struct json_object *record)
+static const char *state_of(const struct schedule *schedule)
 {
+    struct json_object *record = schedule->record;
+    if (schedule_find_tie(schedule) == SCHEDULE_COPIED)
+        return "copy";
     if (json_flag(record, "failed"))
         return "failed";
     if ((uint64_t)time(NULL) > schedule_due_time(record) + OVERDUE_AFTER_S)
@@ -238,7 +259,8 @@ static struct json_object *describe(const struct schedule *schedule)
     json_add_text(row, "name", json_text(record, "name"));
     json_add_number(row, "interval_seconds", json_number(record, "interval_seconds"));
     json_add_number(row, "keep", json_number(record, "keep"));
-    json_add_text(row, "state", state_of(record));
+    json_add_text(row, "state", state_of(schedule));
+    json_add_text(row, "vm_id", json_text_or(record, "id", NULL));
     json_add_number(row, "last_success", json_number(record, "last_success"));
     json_add_number(row, "due", schedule_due_time(record));
     json_add_text(row, "node", json_text(record, "node"));
@@ -398,6 +420,16 @@ static const struct cli_command move_command = {
     .run = run_move,
 };
 
+static const struct cli_command follow_command = {
+    .name = "follow",
+    .operands = "DIRECTORY",
+    .summary = "Let the schedules of a VM follow it to this directory now",
+    .notes = "Otherwise they do so at their next run.",
+    .examples = "lunfs schedule follow /fast/vms/web\n",
+    .options = {tool_no_result_options},
+    .run = run_follow,
+};
+
 static const struct cli_command list_command = {
     .name = "list",
     .operands = "[DIRECTORY]",
@@ -421,6 +453,6 @@ const struct cli_command tool_schedule_command = {
     .summary = "Take snapshots at intervals, and delete old ones",
     .notes = "lunfs-schedule.timer runs the schedules. The file systems of a lunvm VM are frozen "
              "for its snapshots if its guest agent answers.",
-    .subcommands =
-        CLI_COMMANDS(&add_command, &remove_command, &move_command, &list_command, &run_due_command),
+    .subcommands = CLI_COMMANDS(&add_command, &remove_command, &move_command, &follow_command,
+                                &list_command, &run_due_command),
 };

@@ -19,7 +19,7 @@
 #include "base/space/full_volume.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
-#include "fs/protocol/file_identity.h"
+#include "fs/protocol/persistent_id.h"
 #include "fs/tool/tool_serve.h"
 #include "fs/trees/tool_attributes.h"
 #include "fs/trees/tool_clone_tree.h"
@@ -314,7 +314,7 @@ static bool look_at(const struct snapshot *snapshot, const char *name, time_t *m
         name[0] != '.' ? tool_tree_peek(snapshot->snapshots.fd, name, &status) : -1;
     if (place < 0 || !S_ISDIR(status.st_mode) ||
         (snapshot->only != NULL && fstatat(place, snapshot->only, &inside, AT_SYMLINK_NOFOLLOW)) ||
-        file_identity_read(place, &found) != 0)
+        persistent_id_read_first(place, &found) != 0)
         return false;
     // A daemon of an older release may not tell it. The directory was last changed when it was
     // made.

@@ -14,7 +14,7 @@
 #include "base/host/progress.h"
 #include "base/text.h"
 #include "fs/protocol/changes.h"
-#include "fs/protocol/file_identity.h"
+#include "fs/protocol/persistent_id.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/backup.h"
 #include "hypervisor/storage/backup_check.h"
@@ -45,7 +45,7 @@ static bool identify(struct writing *w, const char *name, struct text *identity,
     if (!snapshot_find(w->vm, name, w->to->why))
         return false;
     CLEANUP_CLOSE int folder = snapshot_open(w->vm, name, "", O_PATH | O_DIRECTORY);
-    int result = folder < 0 ? folder : file_identity_read(folder, &found);
+    int result = folder < 0 ? folder : persistent_id_read_first(folder, &found);
     errno = -result;
     if (result != 0)
         return fail(w);

@@ -10,7 +10,7 @@
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "fs/protocol/file_identity.h"
+#include "fs/protocol/persistent_id.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/machine_files.h"
@@ -45,7 +45,7 @@ static struct json_object *find_names(const struct vm *vm)
                 : -1;
         if (snapshot < 0 && snapshot != -EIO)
             continue;
-        error = snapshot < 0 ? EIO : -file_identity_read(snapshot, &identity);
+        error = snapshot < 0 ? EIO : -persistent_id_read_first(snapshot, &identity);
         if (error == 0 && !file_identity_has_birth(&identity))
             error = EOPNOTSUPP;
         file_identity_to_text(&identity, &id);

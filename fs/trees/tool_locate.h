@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+// How a job finds its directory again after a rename or a move (rule 99). The job's record has the
+// members "id" and "first" of the directory's persistent ID, and "volume".
+#pragma once
+
+#include <limits.h>
+#include <stdbool.h>
+
+#include "fs/protocol/persistent_id.h"
+
+struct json_object;
+struct text;
+
+// False if the record is of an earlier release, and has no ID yet.
+bool tool_locate_read(struct json_object *record, struct persistent_id *id);
+void tool_locate_write(struct json_object *record, const struct persistent_id *id);
+// Whether the two are one directory. A replica has the ID of its source, but is not that.
+bool tool_locate_is_same(const struct persistent_id *one, const struct persistent_id *other);
+// Searches the folder of `former`, and then all mounted volumes. Hidden directories are left out.
+// False with a sentence in `why`.
+bool tool_locate(const struct persistent_id *id, const char *former, char path[PATH_MAX],
+                 struct text *why);

@@ -27,7 +27,7 @@
 #define YIELD      "yield"
 #define RESERVE    "reserve"
 
-enum { RECORD_VERSION = 1 };
+enum { RECORD_VERSION = 1, CHOICE_TRIES = 5 };
 
 void replicated_init(struct replicated *replicated, struct text *why)
 {
@@ -186,23 +186,43 @@ static bool use_key(struct replicated *replicated, const char *key)
     return load(replicated, false);
 }
 
-// The record under the hash of the path has been loaded.
+static bool has_own_record(const struct replicated *replicated)
+{
+    return is_of_directory(replicated->record, replicated->directory.fd, &replicated->id);
+}
+
+// The record under the hash of the path has been loaded. Another command may exchange two folders
+// at any time, so a key is only a hint until its record has been read.
 static bool choose_record(struct replicated *replicated)
 {
     char key[40];
     bool is_free = json_object_object_length(replicated->record) == 0;
-    if (*replicated->id.text == '\0' ||
-        (!is_free &&
-         is_of_directory(replicated->record, replicated->directory.fd, &replicated->id)))
+    if (*replicated->id.text == '\0' || (!is_free && has_own_record(replicated)))
         return true;
-    CLEANUP_JSON struct json_object *records =
-        replicated_list(replicated->volume.name, replicated->why);
-    for (size_t i = 0; i < json_length(records); i++) {
-        if (strcmp(json_text(json_at(records, i), "first"), replicated->id.first) == 0)
-            return use_key(replicated, json_text(json_at(records, i), "key"));
+    for (int tries = 0; tries < CHOICE_TRIES; tries++) {
+        CLEANUP_JSON struct json_object *records =
+            replicated_list(replicated->volume.name, replicated->why);
+        make_key(is_free ? relative_path(replicated) : replicated->id.first, key);
+        for (size_t i = 0; i < json_length(records); i++) {
+            if (strcmp(json_text(json_at(records, i), "first"), replicated->id.first) == 0)
+                text_copy(key, sizeof(key), json_text(json_at(records, i), "key"));
+        }
+        if (records == NULL || !use_key(replicated, key))
+            return false;
+        if (has_own_record(replicated))
+            return true;
+        is_free = false;
     }
-    make_key(replicated->id.first, key);
-    return records != NULL && (is_free || use_key(replicated, key));
+    return replicated_refuse(replicated, "the records of replication keep changing; try again");
+}
+
+// With the lock, the record can no longer become another directory's.
+static bool load_locked(struct replicated *replicated)
+{
+    return load(replicated, true) &&
+           (has_own_record(replicated) ||
+            replicated_refuse(replicated,
+                              "another directory's job has just moved here; try again"));
 }
 
 // Earlier releases look only under the hash of the path. What is there is of another directory,
@@ -210,9 +230,11 @@ static bool choose_record(struct replicated *replicated)
 static void move_to_key(struct replicated *replicated)
 {
     char key[40];
+    struct stat named;
     int records = replicated->records.fd;
     make_key(relative_path(replicated), key);
-    if (strcmp(key, replicated->key) != 0 &&
+    if (strcmp(key, replicated->key) != 0 && fstatat(records, replicated->key, &named, 0) == 0 &&
+        named.st_ino == replicated->control.status.st_ino &&
         (renameat2(records, replicated->key, records, key, RENAME_NOREPLACE) == 0 ||
          renameat2(records, replicated->key, records, key, RENAME_EXCHANGE) == 0))
         text_copy(replicated->key, sizeof(replicated->key), key);
@@ -277,7 +299,10 @@ bool replicated_open_listed(struct replicated *replicated, const char *mount,
                             struct json_object *listed)
 {
     text_copy(replicated->path, sizeof(replicated->path), json_text(listed, "directory"));
-    return open_record(replicated, mount) && use_key(replicated, json_text(listed, "key"));
+    if (!open_record(replicated, mount) || !use_key(replicated, json_text(listed, "key")))
+        return false;
+    return strcmp(json_text(replicated->record, "family"), json_text(listed, "family")) == 0 ||
+           replicated_refuse(replicated, "another command has just changed its job; try again");
 }
 
 bool replicated_is_missing(const char *path)
@@ -334,7 +359,7 @@ bool replicated_lock(struct replicated *replicated, unsigned timeout_s)
                                      cause.bytes);
     }
     unlinkat(control->fd, YIELD, 0);
-    return load(replicated, true);
+    return load_locked(replicated);
 }
 
 bool replicated_try_lock(struct replicated *replicated, bool *is_for_others)
@@ -347,7 +372,7 @@ bool replicated_try_lock(struct replicated *replicated, bool *is_for_others)
     if (replicated->lock < 0)
         return false;
     unlinkat(replicated->control.fd, YIELD, 0);
-    return load(replicated, true);
+    return load_locked(replicated);
 }
 
 bool replicated_holds_lock(const struct replicated *replicated)

@@ -113,7 +113,7 @@ static int compare_attempts(const void *left, const void *right)
     return (first > second) - (first < second);
 }
 
-// A job's name is the key of its record, followed by the mount point.
+// A job's name is its directory's first identity, or else its record's key, and the mount point.
 static bool add_due(struct paths *jobs, const char *mount)
 {
     TEXT(why, TOOL_TREE_WHY_BYTES);
@@ -127,7 +127,7 @@ static bool add_due(struct paths *jobs, const char *mount)
     for (size_t i = 0; i < json_length(records); i++) {
         struct json_object *record = json_at(records, i);
         TEXT(job, PATH_MAX + 64);
-        text_add(&job, "%s%s", json_text(record, "key"), mount);
+        text_add(&job, "%s%s", json_text_or(record, "first", json_text(record, "key")), mount);
         if (schedule_is_due(record))
             paths_add(jobs, job.bytes);
     }
@@ -151,7 +151,8 @@ static bool find_directory(const char *job, char directory[PATH_MAX], struct tex
     CLEANUP_JSON struct json_object *records = replicated_list(mount, why);
     for (size_t i = 0; i < json_length(records); i++) {
         struct json_object *record = json_at(records, i);
-        const char *former = json_text(record, "directory"), *key = json_text(record, "key");
+        const char *former = json_text(record, "directory");
+        const char *key = json_text_or(record, "first", json_text(record, "key"));
         struct persistent_id id;
         if (strlen(key) != (size_t)(mount - job) || strncmp(key, job, strlen(key)) != 0)
             continue;

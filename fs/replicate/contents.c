@@ -13,12 +13,14 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/protocol/annex/annex.h"
 #include "fs/protocol/changes.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/file_identity.h"
 #include "fs/protocol/persistent_id.h"
 #include "fs/replicate/states.h"
 #include "fs/trees/tool_clone_tree.h"
+#include "fs/trees/tool_members.h"
 
 bool contents_is_carried(const char *attribute)
 {
@@ -240,6 +242,20 @@ static bool check_same_entry(const struct replicated *replicated,
            contents_check_same_attributes(replicated, before, after, name);
 }
 
+static bool check_same_member(const struct replicated *replicated,
+                              const struct tool_directory *state, const char *name,
+                              const char *path)
+{
+    struct stat old, new;
+    CLEANUP_CLOSE int before = annex_open(state->fd, name, O_RDONLY);
+    CLEANUP_CLOSE int after = path_named_open(path, O_RDONLY, 0);
+    if (fstat(before, &old) != 0 || fstat(after, &new) != 0 || old.st_dev != new.st_dev ||
+        old.st_size != new.st_size)
+        return refuse_changed(replicated, path);
+    return check_same_bytes(replicated, before, after, (uint64_t)old.st_size, path);
+}
+
+// A state may hold files from elsewhere, and other text in some (fs/trees/tool_members.h).
 bool contents_check_same(const struct replicated *replicated, const struct tool_directory *state,
                          const struct tool_directory *tree)
 {
@@ -247,10 +263,20 @@ bool contents_check_same(const struct replicated *replicated, const struct tool_
     CLEANUP_JSON struct json_object *new = old != NULL ? names_of(tree, replicated->why) : NULL;
     if (new == NULL)
         return false;
-    if (!json_object_equal(old, new))
-        return refuse_changed(replicated, "the list of files");
-    for (size_t i = 0; i < json_object_array_length(old); i++) {
-        if (!check_same_entry(replicated, state, tree, names_at(old, i)))
+    CLEANUP_JSON struct json_object *members = tool_members_read(state);
+    for (size_t i = 0; i < json_length(new); i++) {
+        if (faccessat(state->fd, names_at(new, i), F_OK, AT_SYMLINK_NOFOLLOW) != 0)
+            return refuse_changed(replicated, "the list of files");
+    }
+    for (size_t i = 0; i < json_length(old); i++) {
+        const char *name = names_at(old, i);
+        const char *path = json_string(json_object_object_get(members, "with"), name);
+        bool is_same =
+            path != NULL ? check_same_member(replicated, state, name, path)
+            : json_object_object_get_ex(json_object_object_get(members, "replaced"), name, NULL)
+                ? tool_members_is_original(members, tree, name) || refuse_changed(replicated, name)
+                : check_same_entry(replicated, state, tree, name);
+        if (!is_same)
             return false;
     }
     return true;

@@ -8,12 +8,14 @@
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
+#include "base/host/program_find.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/replicate/programs.h"
 #include "fs/trees/tool_attributes.h"
 #include "fs/trees/tool_clone_tree.h"
+#include "fs/trees/tool_snapshot_vm.h"
 
 #define PREFIX      "replica-"
 #define PATTERN     PREFIX "########-########T######Z-********" // #: decimal; *: hexadecimal
@@ -140,6 +142,12 @@ static bool run_snapshot(const char *action, const char *path, const char *name,
 
 bool states_run(const struct replicated *replicated, const char *action, const char *name)
 {
+    TEXT(program, PATH_MAX);
+    const char *const of_vm[] = {program.bytes, "snapshot",       "create", "--as-state",
+                                 "--",          replicated->path, name,     NULL};
+    if (strcmp(action, "create") == 0 && !tool_snapshot_vm_is_plain(&replicated->directory) &&
+        program_find("lunvm", &program))
+        return replicate_program_run(of_vm, replicated->why);
     return run_snapshot(action, replicated->path, name, replicated->why);
 }
 

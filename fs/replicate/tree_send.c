@@ -11,6 +11,7 @@
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "fs/protocol/annex/annex.h"
 #include "fs/protocol/changes.h"
 #include "fs/replicate/contents.h"
 #include "fs/replicate/origins.h"
@@ -140,7 +141,9 @@ static bool find_changes(struct tree_sender *sender, const struct source *source
 {
     if (!contents_changes(sender->replicated, namesake, source->fd, changes))
         return false;
-    const char *origin = sender->names_origins && sender->entry > sender->resume.entry
+    const char *origin = sender->names_origins &&
+                                 !annex_is_link(source->parent->fd, source->name) &&
+                                 sender->entry > sender->resume.entry
                              ? origins_find(sender->origins, changes)
                              : NULL;
     CLEANUP_CLOSE int old =
@@ -153,17 +156,27 @@ static bool find_changes(struct tree_sender *sender, const struct source *source
     return contents_changes(sender->replicated, old, source->fd, changes);
 }
 
+// Files of two volumes cannot be compared.
+static int open_base(int directory, const char *name, const struct stat *after)
+{
+    struct stat before;
+    int base = directory >= 0 ? annex_open(directory, name, O_RDONLY) : -1;
+    if (base < 0 || (fstat(base, &before) == 0 && before.st_dev == after->st_dev))
+        return base;
+    close(base);
+    return -1;
+}
+
 static bool send_file(struct tree_sender *sender, const struct tool_directory *parent,
                       const char *name, const struct stat *status, int base_directory)
 {
-    CLEANUP_CLOSE int file = path_beneath_open(parent->fd, name, O_RDONLY, 0);
+    CLEANUP_CLOSE int file = annex_open(parent->fd, name, O_RDONLY);
     CLEANUP_FREE uint8_t *buffer = aligned_alloc(BUFFER_ALIGNMENT, WIRE_PAYLOAD_BYTES_MAX);
     const struct source source = {parent, name, file, (uint64_t)status->st_size, buffer};
     if (file < 0 || buffer == NULL)
         return fail(sender, &source, "cannot open it");
     // Without a base the whole file is sent, which is right whatever the reason is.
-    CLEANUP_CLOSE int base =
-        base_directory >= 0 ? path_beneath_open(base_directory, name, O_RDONLY, 0) : -1;
+    CLEANUP_CLOSE int base = open_base(base_directory, name, status);
     posix_fadvise(file, 0, 0, POSIX_FADV_RANDOM); // read-ahead would read what has not changed
     __attribute__((cleanup(changes_deinit))) struct changes changes = {0};
     CLEANUP_JSON struct json_object *entry = describe(sender, name, status);
@@ -206,6 +219,11 @@ static bool send_entry(struct tree_sender *sender, const struct tool_directory *
     TOOL_DIRECTORY(directory);
     if (fstatat(parent->fd, name, &status, AT_SYMLINK_NOFOLLOW) != 0)
         return tool_tree_fail(why, parent, name, "cannot examine it");
+    if (S_ISLNK(status.st_mode) && annex_is_link(parent->fd, name)) {
+        CLEANUP_CLOSE int file = annex_open(parent->fd, name, O_PATH);
+        if (file < 0 || fstat(file, &status) != 0)
+            return tool_tree_fail(why, parent, name, "cannot open it on its volume");
+    }
     if (S_ISREG(status.st_mode))
         return send_file(sender, parent, name, &status, base);
     if (!S_ISDIR(status.st_mode))

@@ -19,10 +19,12 @@
 #include "base/space/full_volume.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/protocol/annex/annex.h"
 #include "fs/protocol/persistent_id.h"
 #include "fs/tool/tool_serve.h"
 #include "fs/trees/tool_attributes.h"
 #include "fs/trees/tool_clone_tree.h"
+#include "fs/trees/tool_members.h"
 #include "fs/trees/tool_path.h"
 #include "fs/trees/tool_revert.h"
 #include "fs/trees/tool_snapshot_vm.h"
@@ -103,12 +105,17 @@ static bool holds_nothing_but(const struct tool_directory *directory, const char
     return tool_tree_visit(directory, is_named, &name, &ignored);
 }
 
-// The lock file goes with the last snapshot.
+// Annexes go after their snapshots, and the lock file with the last snapshot.
 static void unlock(struct snapshot *snapshot)
 {
     TEXT(ignored, 1);
     if (snapshot->lock < 0)
         return;
+    int result =
+        holds_lock(snapshot, &ignored) ? annex_remove(snapshot->directory.fd, ANNEX_ORPHANED) : 0;
+    if (result != 0)
+        tool_warn("cannot remove the files of deleted snapshots from another volume: %s",
+                  strerror(-result));
     if (holds_nothing_but(&snapshot->snapshots, TOOL_SNAPSHOT_LOCK) &&
         holds_lock(snapshot, &ignored))
         unlinkat(snapshot->snapshots.fd, TOOL_SNAPSHOT_LOCK, 0);
@@ -176,7 +183,7 @@ static bool create_locked(struct snapshot *snapshot, const char *name)
         tool_clone_check_free(&snapshot->snapshots, name, why) &&
         tool_clone_survey(&clone, &snapshot->locks) &&
         tool_clone_stage(&snapshot->snapshots, partial.bytes, &staged, why) && mark(&staged, why) &&
-        tool_clone_fill(&clone, &staged) &&
+        tool_members_fill(snapshot->call, &clone, &staged) &&
         (snapshot->only != NULL || tool_snapshot_vm_check(&snapshot->directory, &staged, why)) &&
         tool_tree_visit(&staged, protect_entry, why, why) && holds_lock(snapshot, why) &&
         tool_clone_publish(&clone, &staged, name);
@@ -458,7 +465,7 @@ static const struct cli_command create_command = {
     .summary = "Create a snapshot and print its name",
     .notes = "The default NAME is the current time.",
     .examples = "lunfs snapshot create /vm/guest1 before-update\n",
-    .options = {tool_locks_options, cli_json_options},
+    .options = {tool_members_options, tool_locks_options, cli_json_options},
     .run = run_snapshot,
     .id = CREATE,
 };

@@ -35,7 +35,7 @@ bool tool_clone_is_hidden_name(const char *name, const char *suffix)
 
 bool tool_clone_is_left_out(const char *name)
 {
-    return strcmp(name, TOOL_SNAPSHOTS) == 0 ||
+    return strcmp(name, TOOL_SNAPSHOTS) == 0 || strcmp(name, TOOL_CLONE_MEMBERS) == 0 ||
            tool_clone_is_hidden_name(name, TOOL_CLONE_PARTIAL) ||
            tool_clone_is_hidden_name(name, TOOL_CLONE_LOCK);
 }
@@ -89,7 +89,8 @@ static bool survey_entry(void *context, const struct tool_directory *parent, con
     const struct tool_clone *clone = survey->clone;
     TOOL_DIRECTORY(directory);
     if (tool_clone_is_left_out(name)) {
-        if (type != DT_DIR && !tool_clone_is_hidden_name(name, TOOL_CLONE_LOCK))
+        if (type != DT_DIR && !tool_clone_is_hidden_name(name, TOOL_CLONE_LOCK) &&
+            strcmp(name, TOOL_CLONE_MEMBERS) != 0)
             tool_tree_warn(parent, name, "skipped, because its name is reserved");
         return true;
     }
@@ -223,9 +224,8 @@ static bool join_group(const struct level *level, const struct tool_clone_entry 
                                 : tool_clone_error_text());
 }
 
-static bool add_file(const struct level *level, struct tool_clone_entry *entry)
+static bool add_open_file(const struct level *level, struct tool_clone_entry *entry, int from)
 {
-    CLEANUP_CLOSE int from = path_beneath_open(entry->directory->fd, entry->name, O_RDONLY, 0);
     if (from < 0)
         errno = -from;
     if (from < 0 || fstat(from, &entry->status) != 0)
@@ -237,6 +237,12 @@ static bool add_file(const struct level *level, struct tool_clone_entry *entry)
     entry->from = from;
     entry->to = to;
     return join_group(level, entry) && finish(level, entry);
+}
+
+static bool add_file(const struct level *level, struct tool_clone_entry *entry)
+{
+    CLEANUP_CLOSE int from = path_beneath_open(entry->directory->fd, entry->name, O_RDONLY, 0);
+    return add_open_file(level, entry, from);
 }
 
 static int copy_link(int link, int directory, const char *name)
@@ -340,8 +346,13 @@ bool tool_clone_fill(struct tool_clone *clone, const struct tool_directory *stag
     struct level top = {clone, &group, staged, clone->replaced};
     bool is_good =
         adopt_project(&top) &&
-        (clone->only != NULL ? add_only(&top)
-                             : tool_tree_visit(clone->source, add_entry, &top, clone->why));
+        (clone->has_only_extras ||
+         (clone->only != NULL ? add_only(&top)
+                              : tool_tree_visit(clone->source, add_entry, &top, clone->why)));
+    for (size_t i = 0; i < clone->extra_count && is_good; i++) {
+        struct tool_clone_entry entry = {.directory = clone->source, .name = clone->extras[i].name};
+        is_good = add_open_file(&top, &entry, clone->extras[i].file);
+    }
     if (is_good && group.first_to >= 0 &&
         ioctl(group.first_to, LUNFS_IOC_CLONE_GROUP, &group.token) != 0)
         is_good = tool_tree_refuse(clone->why, clone->source, clone->only, "cannot clone it: %s",

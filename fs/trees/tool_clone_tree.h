@@ -20,6 +20,7 @@
 
 #define TOOL_CLONE_PARTIAL ".partial"
 #define TOOL_CLONE_LOCK    ".cloning"
+#define TOOL_CLONE_MEMBERS ".lunfs-members" // tool_members.h
 
 // An entry of the source, and its new copy. A directory has been filled.
 struct tool_clone_entry {
@@ -30,6 +31,12 @@ struct tool_clone_entry {
     const struct tool_directory *replaced; // the counterpart of `directory`, or NULL
 };
 
+// An open file from elsewhere on the volume, and its name in the clone.
+struct tool_clone_extra {
+    int file;
+    const char *name;
+};
+
 struct tool_clone {
     const struct tool_directory *source;
     const char *only; // the one entry of `source` that is cloned; NULL: all
@@ -38,6 +45,9 @@ struct tool_clone {
     // gives them their attributes in place of tool_clone_copy_attributes.
     const struct tool_directory *replaced;
     bool (*finish)(struct tool_clone *clone, const struct tool_clone_entry *entry);
+    const struct tool_clone_extra *extras;
+    size_t extra_count;
+    bool has_only_extras;
 };
 
 // The lock of the source itself is the caller's to take.

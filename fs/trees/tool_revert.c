@@ -16,6 +16,7 @@
 #include "fs/trees/tool_clone_tree.h"
 #include "fs/trees/tool_path.h"
 #include "fs/trees/tool_revert_chains.h"
+#include "fs/trees/tool_snapshot_vm.h"
 #include "vhd/host/file_locks.h"
 
 #define STAGED    ".revert" TOOL_CLONE_PARTIAL
@@ -227,8 +228,11 @@ bool tool_revert_run(const struct tool_revert *revert)
     TOOL_DIRECTORY(staged);
     TEXT(ignored, 1);
     bool is_done = tool_clone_stage(snapshots, STAGED, &staged, revert->why) &&
-                   tool_revert_stage(revert, &staged) && check_all(revert, &staged) &&
-                   move_all(revert, &staged) && tool_revert_directories(revert) &&
+                   tool_revert_stage(revert, &staged) &&
+                   (revert->only != NULL ||
+                    tool_snapshot_vm_keep_present(revert->directory, &staged, revert->why)) &&
+                   check_all(revert, &staged) && move_all(revert, &staged) &&
+                   tool_revert_directories(revert) &&
                    tool_lock_check(revert->lock, snapshots, TOOL_SNAPSHOT_LOCK, revert->why);
     if (staged.fd >= 0 && tool_lock_check(revert->lock, snapshots, TOOL_SNAPSHOT_LOCK, &ignored))
         tool_tree_remove(snapshots, staged.name, false, &ignored); // else the next command does

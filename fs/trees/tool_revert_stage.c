@@ -176,7 +176,11 @@ static bool finish(struct tool_clone *clone, const struct tool_clone_entry *entr
 bool tool_revert_stage(const struct tool_revert *revert, const struct tool_directory *staged)
 {
     struct staging staging = {
-        .clone = {revert->snapshot, revert->only, revert->why, revert->directory, finish},
+        .clone = {.source = revert->snapshot,
+                  .only = revert->only,
+                  .why = revert->why,
+                  .replaced = revert->directory,
+                  .finish = finish},
         .revert = revert,
     };
     bool is_good = tool_clone_fill(&staging.clone, staged);

@@ -16,10 +16,12 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/protocol/annex/annex.h"
 #include "fs/trees/tool_path.h"
 #include "vhd/host/name.h"
 
 #define DESCRIPTION "vm.json"
+#define DISK_LIST   "disks.json"
 
 enum { DESCRIPTION_BYTES_MAX = 1 << 20 };
 
@@ -29,6 +31,11 @@ static bool holds_disk(const struct tool_directory *directory, const struct tool
 {
     TEXT(path, 2 * PATH_MAX);
     struct tool_path_of_fd start = tool_path_of_fd(directory->fd);
+    if (strchr(disk, '/') == NULL &&
+        faccessat(directory->fd, disk, F_OK, AT_SYMLINK_NOFOLLOW) != 0) {
+        CLEANUP_CLOSE int member = annex_open(staged->fd, disk, O_PATH);
+        return member >= 0;
+    }
     if (disk[0] != '/')
         text_add(&path, "%s/", start.bytes);
     text_add(&path, "%s", disk);
@@ -61,7 +68,7 @@ static bool check_disks(const struct tool_directory *directory, const struct too
         if (!holds_disk(directory, staged, json_object_get_string(disk)))
             return tool_tree_refuse(why, directory, NULL,
                                     "the snapshot would lack the disk %s, which is not a file in "
-                                    "the VM's directory; `lunvm move-storage` moves a disk there",
+                                    "the VM's directory; use `lunvm snapshot create`",
                                     json_object_get_string(disk));
     }
     return true;
@@ -85,13 +92,58 @@ bool tool_snapshot_vm_check(const struct tool_directory *directory,
     return is_complete;
 }
 
-bool tool_snapshot_vm_has_nic(const struct tool_directory *directory)
+static struct json_object *read_record(const struct tool_directory *directory, const char *name)
 {
     struct stat status;
-    CLEANUP_CLOSE int file = path_beneath_open(directory->fd, DESCRIPTION, O_RDONLY, 0);
-    if (file < 0 || fstat(file, &status) != 0 || status.st_size > DESCRIPTION_BYTES_MAX)
-        return false;
-    struct json_object *description = json_object_from_fd(file);
+    CLEANUP_CLOSE int file = path_beneath_open(directory->fd, name, O_RDONLY, 0);
+    return file >= 0 && fstat(file, &status) == 0 && status.st_size <= DESCRIPTION_BYTES_MAX
+               ? json_object_from_fd(file)
+               : NULL;
+}
+
+static bool is_not_own_disk(void *disks, const struct tool_directory *directory, const char *name,
+                            unsigned char type)
+{
+    (void)directory;
+    bool is_attached = false;
+    for (size_t i = 0; i < json_length(disks); i++)
+        is_attached |= strcmp(json_object_get_string(json_at(disks, i)) ?: "", name) == 0;
+    return type != DT_REG || is_attached || vhd_format_of_name(name) == VHD_FORMAT_AUTO;
+}
+
+bool tool_snapshot_vm_is_plain(const struct tool_directory *directory)
+{
+    CLEANUP_JSON struct json_object *description = read_record(directory, DESCRIPTION);
+    CLEANUP_JSON struct json_object *list = read_record(directory, DISK_LIST);
+    TEXT(ignored, 1);
+    if (description == NULL)
+        return true;
+    for (unsigned i = 0; i < json_count(list, "disks"); i++) {
+        if (*json_text(json_element(list, "disks", i), "file") == '/')
+            return false;
+    }
+    return check_disks(directory, directory, description, &ignored) &&
+           tool_tree_visit(directory, is_not_own_disk, json_object_object_get(description, "disks"),
+                           &ignored);
+}
+
+bool tool_snapshot_vm_keep_present(const struct tool_directory *directory,
+                                   const struct tool_directory *staged, struct text *why)
+{
+    static const char *const kept[] = {"running", "labels.json", "snapshots.json", "tolerance.json",
+                                       DISK_LIST};
+    if (faccessat(directory->fd, DESCRIPTION, F_OK, AT_SYMLINK_NOFOLLOW) != 0)
+        return true;
+    for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++) {
+        if (unlinkat(staged->fd, kept[i], 0) != 0 && errno != ENOENT)
+            return tool_tree_fail(why, staged, kept[i], "cannot leave it out");
+    }
+    return true;
+}
+
+bool tool_snapshot_vm_has_nic(const struct tool_directory *directory)
+{
+    struct json_object *description = read_record(directory, DESCRIPTION);
     struct json_object *nics = json_object_object_get(description, "cards");
     bool has_nic = json_object_is_type(nics, json_type_array) && json_object_array_length(nics) > 0;
     json_object_put(description);
@@ -212,11 +264,21 @@ bool tool_snapshot_vm_check_unused(const struct tool_directory *snapshot, struct
     return tool_snapshot_vm_check_users(snapshot, NULL, NULL, why);
 }
 
+static bool check_no_annex(void *why, const struct tool_directory *snapshot, const char *name,
+                           unsigned char type)
+{
+    return type != DT_LNK || !annex_is_link(snapshot->fd, name) ||
+           tool_tree_refuse(why, snapshot, name,
+                            "this disk is on another volume; use `lunvm snapshot revert`");
+}
+
 bool tool_snapshot_vm_check_revert(const struct tool_directory *directory,
                                    const struct tool_directory *snapshot, const char *only,
                                    struct text *why)
 {
     const struct reverting revert = {directory, snapshot, only};
+    if (only == NULL && !tool_tree_visit(snapshot, check_no_annex, why, why))
+        return false;
     return (!is_of_vm(&revert) && !has_image(snapshot)) ||
            tool_snapshot_vm_check_users(directory, is_harmed, &revert, why);
 }

@@ -8,6 +8,13 @@
 // vm.json names; else `why` names the first that is missing.
 bool tool_snapshot_vm_check(const struct tool_directory *directory,
                             const struct tool_directory *staged, struct text *why);
+// False if it is a VM that may own other files than those of its directory. Then only lunvm can
+// take its snapshot.
+bool tool_snapshot_vm_is_plain(const struct tool_directory *directory);
+// Takes from `staged` what a revert of a VM leaves as it is: its lock; its folder and tags, by
+// which permissions and jobs go; and its records of snapshots, disks and fault tolerance.
+bool tool_snapshot_vm_keep_present(const struct tool_directory *directory,
+                                   const struct tool_directory *staged, struct text *why);
 // Whether the directory has a vm.json with a NIC, whose MAC address a plain copy would share.
 bool tool_snapshot_vm_has_nic(const struct tool_directory *directory);
 

@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fs/protocol/annex/annex.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/crc32c.h"
+#include "base/host/mount_type.h"
+#include "base/host/path_beneath.h"
+#include "base/host/paths.h"
+#include "base/text.h"
+#include "fs/protocol/persistent_id.h"
+
+#define SNAPSHOTS   ".snapshots"
+#define LINK_PREFIX ".annex-"
+
+static bool read_link(int folder, const char *name, char target[PATH_MAX])
+{
+    ssize_t length = readlinkat(folder, name, target, PATH_MAX - 1);
+    target[length > 0 ? length : 0] = '\0';
+    return length > 0;
+}
+
+static int open_volume(const char *mount)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    mount_type_list_volumes(&volumes);
+    if (!paths_have(&volumes, mount))
+        return -(errno = ENODEV);
+    int top = open(mount, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    return top >= 0 ? top : -errno;
+}
+
+// --- reading -------------------------------------------------------------------------------------
+
+bool annex_is_link(int snapshot, const char *name)
+{
+    char target[PATH_MAX];
+    return read_link(snapshot, name, target) && strstr(target, "/" ANNEX_FOLDER "/") != NULL;
+}
+
+int annex_open(int snapshot, const char *name, int flags)
+{
+    char target[PATH_MAX];
+    struct persistent_id id;
+    TEXT(ending, PATH_MAX);
+    int file = path_beneath_open(snapshot, name, flags, 0);
+    if (file != -ELOOP)
+        return file;
+    char *below = read_link(snapshot, name, target) ? strstr(target, "/" ANNEX_FOLDER "/") : NULL;
+    if (below == NULL || persistent_id_read(snapshot, &id) != 0)
+        return -(errno = ELOOP);
+    *below++ = '\0';
+    text_add(&ending, "/%s/%s", id.text, name);
+    size_t ending_at = strlen(ANNEX_FOLDER "/") + PERSISTENT_ID_BYTES - 1;
+    if (strlen(below) != ending_at + ending.length || strcmp(below + ending_at, ending.bytes) != 0)
+        return -(errno = ELOOP);
+    CLEANUP_CLOSE int top = open_volume(target);
+    return top >= 0 ? path_beneath_open(top, below, flags, 0) : top;
+}
+
+// --- making --------------------------------------------------------------------------------------
+
+static int enter_own(int parent, const char *name)
+{
+    struct stat status;
+    if (parent < 0)
+        return parent;
+    if (mkdirat(parent, name, 0700) != 0 && errno != EEXIST)
+        return -errno;
+    int folder = path_beneath_open(parent, name, O_RDONLY | O_DIRECTORY, 0);
+    if (folder < 0 || (fstat(folder, &status) == 0 && path_is_root_only(&status)))
+        return folder;
+    close(folder);
+    return -(errno = EPERM);
+}
+
+static int note_volume(int directory, const char *mount)
+{
+    TEXT(name, sizeof(LINK_PREFIX) + 8);
+    text_add(&name, LINK_PREFIX "%08x", crc32c(0, mount, strlen(mount)));
+    CLEANUP_CLOSE int snapshots =
+        path_beneath_open(directory, SNAPSHOTS, O_RDONLY | O_DIRECTORY, 0);
+    if (snapshots < 0)
+        return snapshots;
+    if (symlinkat(mount, snapshots, name.bytes) != 0)
+        return errno == EEXIST ? 0 : -errno;
+    return fsync(snapshots) == 0 ? 0 : -errno;
+}
+
+int annex_create(int directory, int snapshot, const char *mount, char path[PATH_MAX])
+{
+    struct persistent_id of_directory, of_snapshot;
+    struct text text;
+    int result = persistent_id_read(directory, &of_directory);
+    if (result == 0)
+        result = persistent_id_read(snapshot, &of_snapshot);
+    if (result == 0)
+        result = note_volume(directory, mount);
+    if (result != 0)
+        return result;
+    text_init(&text, path, PATH_MAX);
+    text_add(&text, "%s/" ANNEX_FOLDER "/%s/%s", mount, of_directory.text, of_snapshot.text);
+    if (text.truncated)
+        return -ENAMETOOLONG;
+    CLEANUP_CLOSE int top = open_volume(mount);
+    CLEANUP_CLOSE int all = enter_own(top, ANNEX_FOLDER);
+    CLEANUP_CLOSE int own = enter_own(all, of_directory.text);
+    return enter_own(own, of_snapshot.text);
+}
+
+// --- removing ------------------------------------------------------------------------------------
+
+static int list(int folder, struct paths *names)
+{
+    struct dirent **entries = NULL;
+    int count = scandirat(folder, ".", &entries, NULL, NULL);
+    for (int i = 0; i < count; i++) {
+        if (strcmp(entries[i]->d_name, ".") != 0 && strcmp(entries[i]->d_name, "..") != 0)
+            paths_add(names, entries[i]->d_name);
+        free(entries[i]);
+    }
+    free((void *)entries);
+    return count >= 0 ? 0 : -errno;
+}
+
+bool annex_is_used(int directory)
+{
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    CLEANUP_CLOSE int snapshots =
+        path_beneath_open(directory, SNAPSHOTS, O_RDONLY | O_DIRECTORY, 0);
+    bool is_used = snapshots >= 0 && list(snapshots, &names) != 0;
+    for (size_t i = 0; i < names.count; i++)
+        is_used |= strncmp(names.each[i], LINK_PREFIX, strlen(LINK_PREFIX)) == 0;
+    return is_used;
+}
+
+static int list_snapshot_ids(int snapshots, const struct paths *names, struct paths *ids)
+{
+    for (size_t i = 0; i < names->count; i++) {
+        struct persistent_id id;
+        if (names->each[i][0] == '.')
+            continue;
+        CLEANUP_CLOSE int snapshot =
+            path_beneath_open(snapshots, names->each[i], O_PATH | O_DIRECTORY, 0);
+        int result = snapshot >= 0 ? persistent_id_read(snapshot, &id) : snapshot;
+        if (result == 0)
+            paths_add(ids, id.text);
+        else if (result != -ENOTDIR && result != -ELOOP && result != -ENOENT)
+            return result;
+    }
+    return 0;
+}
+
+// -ENOTEMPTY: some stay.
+static int remove_on(const char *mount, const char *id, const struct paths *in_use, unsigned choice)
+{
+    CLEANUP_PATHS struct paths annexes = {.count = 0};
+    CLEANUP_CLOSE int top = open_volume(mount);
+    CLEANUP_CLOSE int all =
+        top >= 0 ? path_beneath_open(top, ANNEX_FOLDER, O_RDONLY | O_DIRECTORY, 0) : top;
+    CLEANUP_CLOSE int own = all >= 0 ? path_beneath_open(all, id, O_RDONLY | O_DIRECTORY, 0) : all;
+    if (own < 0)
+        return own == -ENOENT ? 0 : own == -ENODEV ? -ENOTEMPTY : own;
+    int result = list(own, &annexes);
+    for (size_t i = 0; i < annexes.count && result == 0; i++) {
+        const char *name = annexes.each[i];
+        if ((choice & (paths_have(in_use, name) ? ANNEX_IN_USE : ANNEX_ORPHANED)) != 0)
+            result = path_beneath_remove_tree(own, name, name);
+    }
+    if (result == 0 && (unlinkat(all, id, AT_REMOVEDIR) != 0 || fsync(all) != 0))
+        result = -errno;
+    return result;
+}
+
+int annex_remove(int directory, unsigned choice)
+{
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    CLEANUP_PATHS struct paths in_use = {.count = 0};
+    struct persistent_id id = {.text = ""};
+    CLEANUP_CLOSE int snapshots =
+        path_beneath_open(directory, SNAPSHOTS, O_RDONLY | O_DIRECTORY, 0);
+    int result = snapshots >= 0 ? list(snapshots, &names) : 0;
+    for (size_t i = 0; i < names.count && result == 0; i++) {
+        char mount[PATH_MAX];
+        if (strncmp(names.each[i], LINK_PREFIX, strlen(LINK_PREFIX)) != 0 ||
+            !read_link(snapshots, names.each[i], mount))
+            continue;
+        if (*id.text == '\0' && (result = persistent_id_read(directory, &id)) == 0)
+            result = list_snapshot_ids(snapshots, &names, &in_use);
+        if (result == 0)
+            result = remove_on(mount, id.text, &in_use, choice);
+        if (result == 0)
+            unlinkat(snapshots, names.each[i], 0);
+        if (result == -ENOTEMPTY)
+            result = 0;
+    }
+    return result;
+}

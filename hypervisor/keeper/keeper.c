@@ -27,6 +27,7 @@
 #include "hypervisor/vm/events/vm_event.h"
 #include "hypervisor/vm/files/vm_generation.h"
 #include "hypervisor/vm/log/vm_log.h"
+#include "hypervisor/vm/status/run_folder.h"
 
 static struct event *watch(struct keeper *keeper, int file, event_callback_fn call)
 {
@@ -176,8 +177,10 @@ static void on_disk_gone(struct keeper *keeper)
 static void on_disks_back(struct keeper *keeper)
 {
     vm_lock_again(keeper->vm, &keeper->runner);
-    if (keeper->is_held)
+    if (keeper->is_held) {
+        keeper_hold_hear_running(keeper);
         keeper_order(keeper, ORDER_RESUME, 0);
+    }
     keeper->is_held = false;
 }
 
@@ -274,8 +277,10 @@ static void find_generation(struct keeper *keeper)
 static void live(struct keeper *keeper)
 {
     struct machine_options *machine = &keeper->vm->machine;
-    const struct life_files files = {
-        keeper->line.its_end, {keeper->vm->lock, keeper->vm->here}, true, keeper->move.arrival};
+    const struct life_files files = {keeper->line.its_end,
+                                     {keeper_hold_lend_lock(keeper), keeper->vm->here},
+                                     true,
+                                     keeper->move.arrival};
     keeper->state = KEEPER_STARTS;
     keeper->is_held = keeper->is_cut = keeper->begins = false;
     keeper->waited = W_EXITCODE(EXIT_FAILURE, 0);
@@ -301,6 +306,7 @@ static void live(struct keeper *keeper)
     on_report(keeper->life.channel, EV_READ, keeper); // what it said last
     keeper->status = keeper->life.engine->status(&keeper->life, keeper->waited);
     event_free(reports);
+    keeper_hold_end(keeper);
     keeper_primary_end(keeper);
     keeper_standby_end(keeper);
     keeper_clock_end(keeper);
@@ -422,5 +428,6 @@ _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started)
     }
     unlink(agent);
     unlinkat(vm->here, VM_RUN_LINK, 0);
+    run_folder_remove_links(vm);
     exit(keeper.status);
 }

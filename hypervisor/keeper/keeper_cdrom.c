@@ -17,14 +17,20 @@
 
 // --- exports -------------------------------------------------------------------------------------
 
-static void end_export(const struct keeper *keeper, unsigned number, unsigned index)
+// `volume` is a path on the one whose daemon has the export.
+static void end_export_on(const struct keeper *keeper, const char *volume, unsigned number,
+                          unsigned index)
 {
     const char *socket = keeper->cdrom.sockets[number][index];
-    const char *const arguments[] = {"lunfs",    "export", "delete", keeper->vm->directory,
-                                     "--socket", socket,   NULL};
+    const char *const arguments[] = {"lunfs", "export", "delete", volume, "--socket", socket, NULL};
     TEXT(ignored, 1); // it also ends by itself when the VM's run directory is unlocked
     if (access(socket, F_OK) == 0)
         program_run_quietly(arguments, &ignored);
+}
+
+static void end_export(const struct keeper *keeper, unsigned number, unsigned index)
+{
+    end_export_on(keeper, keeper->vm->directory, number, index);
 }
 
 static bool check_volume(const struct vm *vm, const char *file, struct text *why)
@@ -78,6 +84,19 @@ void keeper_cdrom_end(struct keeper *keeper)
 {
     for (unsigned i = 0; i < MACHINE_CDROMS_MAX * MACHINE_CDROM_SOCKETS; i++)
         end_export(keeper, i / MACHINE_CDROM_SOCKETS, i % MACHINE_CDROM_SOCKETS);
+}
+
+void keeper_cdrom_follow(struct keeper *keeper, const char *former_volume)
+{
+    for (unsigned number = 0; number < MACHINE_CDROMS_MAX; number++) {
+        struct machine_cdrom *drive = &keeper->vm->machine.cdroms[number];
+        TEXT(why, 2 * PATH_MAX);
+        if (drive->file == NULL)
+            continue;
+        end_export_on(keeper, former_volume, number, drive->socket);
+        if (!export_medium(keeper, number, drive->file, drive->socket, &why))
+            vm_log_failure(&why);
+    }
 }
 
 // --- changes -------------------------------------------------------------------------------------

@@ -25,6 +25,8 @@ bool keeper_cdrom_hear(struct keeper *keeper, const struct message *report);
 // A VM process has ended. A medium that its guest has ejected is removed from the description.
 void keeper_cdrom_end_boot(struct keeper *keeper);
 void keeper_cdrom_end(struct keeper *keeper);
+// The VM has moved, with its CD images. `former_volume` is a path on the volume that it has left.
+void keeper_cdrom_follow(struct keeper *keeper, const char *former_volume);
 
 // The QMP commands eject, blockdev-change-medium and query-block.
 int keeper_cdrom_eject(struct keeper *keeper, struct json_object *arguments, const char **why);

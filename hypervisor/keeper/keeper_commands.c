@@ -129,6 +129,7 @@ static int stop(struct keeper *keeper, struct json_object **result, const char *
 static int go_on(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
+    keeper_hold_hear_running(keeper);
     bool was_held = keeper->is_held; // then that pause may still be to come
     keeper->is_held = keeper->is_stopped = false;
     if (keeper->state == KEEPER_RUNS)
@@ -221,8 +222,7 @@ static int resize(struct keeper *keeper, struct json_object *arguments, const ch
                : -EIO;
 }
 
-// A request on the direct path would fail with its export, where any other waits for the next one.
-static bool leave_direct_path(const struct keeper *keeper, struct text *why)
+bool keeper_leave_direct_path(const struct keeper *keeper, struct text *why)
 {
     for (unsigned waited_ms = 0; engine_is_direct(&keeper->life); waited_ms += DIRECT_LOOK_MS) {
         if (waited_ms >= DIRECT_PATIENCE_MS) {
@@ -259,7 +259,7 @@ static int switch_disk(struct keeper *keeper, struct json_object *arguments, con
     if (!disk_exports_can_serve(dirname(folder), &text))
         return -code_or(&text, CODE_NO_VOLUME);
     keeper_order(keeper, ORDER_EXPECT_LOSS, true);
-    bool is_done = leave_direct_path(keeper, &text) &&
+    bool is_done = keeper_leave_direct_path(keeper, &text) &&
                    disk_switch(keeper->vm, &keeper->exports, (unsigned)index, target, NULL, &text);
     keeper_order(keeper, ORDER_EXPECT_LOSS, false);
     return is_done ? 0 : -code_or(&text, CODE_STORAGE);
@@ -321,6 +321,10 @@ static const struct {
     {"balloon", NULL, balloon},
     {"block_resize", NULL, resize},
     {"block-switch", NULL, switch_disk},
+    {"hold", NULL, keeper_hold_begin},
+    {"release", NULL, keeper_hold_release},
+    {"relocate", NULL, keeper_relocate},
+    {"rename", NULL, keeper_rename},
     {"query-block", keeper_cdrom_query, NULL},
     {"eject", NULL, keeper_cdrom_eject},
     {"blockdev-change-medium", NULL, keeper_cdrom_change},
@@ -366,12 +370,18 @@ static bool is_among(const char *command, const char *const *names)
 static int find_refusal(const struct keeper *keeper, const char *command, const char **why)
 {
     static const char *const always[] = {"quit", "set-stop-cause", NULL};
+    static const char *const in_hold[] = {"release",      "relocate",    "stop",     "cont",
+                                          "system_reset", "nvram-flush", "send-key", "balloon",
+                                          "set-action",   NULL};
     static const char *const in_move[] = {"migrate_cancel", "ft-stop", NULL};
     static const char *const with_standby[] = {
         "stop",    "cont",       "system_reset", "system_powerdown", "send-key",       "balloon",
         "ft-stop", "set-action", "nvram-flush",  "ft-failover",      "migrate_cancel", NULL};
     if (strncmp(command, "query-", strlen("query-")) == 0 || is_among(command, always))
         return 0;
+    *why = "another command holds the guest's writes for a moment; try again";
+    if (keeper->hold.limit != NULL && !is_among(command, in_hold))
+        return -CODE_BUSY;
     *why = "this is the VM's standby; the guest runs on another host";
     if (keeper_is_standby(keeper))
         return -CODE_HAS_STANDBY;

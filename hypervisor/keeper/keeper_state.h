@@ -9,6 +9,7 @@
 #include "hypervisor/engine/engine.h"
 #include "hypervisor/keeper/console_line.h"
 #include "hypervisor/keeper/control_socket.h"
+#include "hypervisor/keeper/keeper_hold.h"
 #include "hypervisor/vm/disk_exports.h"
 
 #include "hypervisor/keeper/keeper_cdrom.h"
@@ -51,6 +52,7 @@ struct keeper {
     struct keeper_change change;
     unsigned vcpus_before;     // while more are being added; else 0
     struct event *clock_pause; // between two writes of the RTC's offset; NULL: none is kept
+    struct keeper_hold hold;
     struct keeper_move move;
     struct keeper_primary primary;
     struct keeper_standby standby;
@@ -73,6 +75,9 @@ int keeper_command(void *context, const struct qmp_request *request, struct json
                    const char **why);
 // False: the machine's process does not listen.
 bool keeper_order(const struct keeper *keeper, enum order order, uint64_t number);
+// After ORDER_EXPECT_LOSS: waits until no request is on the direct path, where it would fail with
+// its export. False with a sentence in `why`.
+bool keeper_leave_direct_path(const struct keeper *keeper, struct text *why);
 // Ends the machine's process, as if its power failed.
 void keeper_cut(struct keeper *keeper);
 // False if it has ended, also before SIGCHLD has said so.

@@ -16,6 +16,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/storage/copying/file_copy.h"
 #include "hypervisor/vm/machine_files.h"
 
 static bool has_entry(int folder, const char *name)
@@ -63,17 +64,7 @@ static bool for_each(int from, int to, bool (*act)(int from, const char *name, i
 
 static bool copy_attributes(int from, int to)
 {
-    struct stat found;
-    CLEANUP_FREE char *names = memory_new(XATTR_LIST_MAX + XATTR_SIZE_MAX);
-    char *value = names + XATTR_LIST_MAX;
-    bool is_copied = fstat(from, &found) == 0 && fchown(to, found.st_uid, found.st_gid) == 0;
-    ssize_t length = flistxattr(from, names, XATTR_LIST_MAX);
-    for (ssize_t at = 0; at < length; at += (ssize_t)strlen(names + at) + 1) {
-        ssize_t size = fgetxattr(from, names + at, value, XATTR_SIZE_MAX);
-        is_copied =
-            is_copied && size >= 0 && fsetxattr(to, names + at, value, (size_t)size, 0) == 0;
-    }
-    return is_copied && fchmod(to, found.st_mode & ALLPERMS) == 0;
+    return (errno = -file_copy_attributes(from, to)) == 0;
 }
 
 // lunfs and NFS share blocks through copy_file_range. Holes stay holes.

@@ -93,6 +93,14 @@ static bool put_changes(struct writing *w, int file, const struct changes *chang
     return is_put;
 }
 
+// Whether the base has the file, and on the same volume: otherwise the two cannot be compared.
+static bool is_beside(const struct writing *w, const char *name, const struct stat *after)
+{
+    struct stat before;
+    CLEANUP_CLOSE int file = snapshot_open(w->vm, w->since, name, O_PATH);
+    return file >= 0 && fstat(file, &before) == 0 && before.st_dev == after->st_dev;
+}
+
 // The description comes whole: it is what makes a directory a machine again.
 static bool put_file(struct writing *w, const char *name)
 {
@@ -106,8 +114,8 @@ static bool put_file(struct writing *w, const char *name)
                                    w->path);
     if (file < 0 || fstat(file, &found) != 0)
         return fail(w);
-    bool has_before = w->since != NULL && strcmp(name, VM_DESCRIPTION) != 0 &&
-                      snapshot_has(w->vm, w->since, name);
+    bool has_before =
+        w->since != NULL && strcmp(name, VM_DESCRIPTION) != 0 && is_beside(w, name, &found);
     if (has_before)
         snapshot_path(w->vm, w->since, name, before);
     le64_t *size = (void *)w->to->bytes;

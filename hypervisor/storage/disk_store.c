@@ -11,6 +11,7 @@
 #include "base/host/clock.h"
 #include "base/host/progress.h"
 #include "fs/protocol/clone_request.h"
+#include "hypervisor/storage/copying/file_copy.h"
 #include "vhd/edit/copy.h"
 #include "vhd/edit/source.h"
 #include "vhd/host/file_posix.h"
@@ -104,14 +105,8 @@ static int fill(struct vhd_file *file, const char *name, const struct vhd_create
 
 int disk_store_clone(int from, int to)
 {
-    struct stat source, target;
-    uint64_t token;
-    if (fstat(from, &source) != 0 || fstat(to, &target) != 0 || source.st_dev != target.st_dev ||
-        ioctl(from, LUNFS_IOC_CLONE_SOURCE, &token) != 0)
-        return -EXDEV;
-    if (ioctl(to, LUNFS_IOC_CLONE, &token) != 0)
-        return -errno;
-    return fsync(to) == 0 ? 0 : -errno;
+    int result = file_copy_clone(from, to);
+    return result == 0 && fsync(to) != 0 ? -errno : result;
 }
 
 // Takes the empty file over.

@@ -9,6 +9,7 @@
 
 extern const struct cli_command tool_engines_command, tool_export_command, tool_ft_command,
     tool_metrics_command, tool_plan_command, tool_settings_command;
+extern const struct cli_command tool_disk_command, tool_relocate_command;
 extern const struct cli_command tool_alert_command, tool_history_command, tool_log_command,
     tool_monitor_command, tool_status_command, tool_tasks_command;
 extern const struct cli_command tool_backup_job_command, tool_catalog_command, tool_place_command,
@@ -59,6 +60,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_edit_command,
     &tool_attach_command,
     &tool_detach_command,
+    &tool_disk_command,
     &tool_link_command,
     &tool_nic_command,
     &tool_resize_command,
@@ -73,6 +75,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_cancel_command,
     &tool_cpu_command,
     &tool_move_storage_command,
+    &tool_relocate_command,
 
     CLI_HEADING("High availability and load balancing"),
     &tool_ha_command,

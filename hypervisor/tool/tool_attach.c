@@ -15,6 +15,7 @@
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/hardware/pci_places.h"
@@ -86,7 +87,7 @@ static bool remove_disks(struct vm *vm, const struct tool_options *options, stru
 {
     bool is_selected[MACHINE_DISKS_MAX] = {false};
     for (unsigned i = 0; i < options->disk_count; i++) {
-        int index = vm_select_disk(vm, options->disks[i], why);
+        int index = vm_disks_select_attached(vm, options->disks[i], why);
         if (index < 0)
             return false;
         is_selected[index] = true;
@@ -195,7 +196,7 @@ static bool detach_running(const struct vm *vm, const struct tool_options *optio
     const struct machine_options *wanted = &options->machine;
     for (unsigned i = 0; i < options->disk_count; i++) {
         const char *wish = options->disks[i];
-        int index = vm_select_disk(vm, wish, why);
+        int index = vm_disks_select_attached(vm, wish, why);
         if (index < 0 || !unplug(vm, vm->disks[index], wish, options->is_forced, why))
             return false;
     }
@@ -213,6 +214,25 @@ static bool detach_running(const struct vm *vm, const struct tool_options *optio
 
 // --- both ----------------------------------------------------------------------------------------
 
+// Disks come and go on a full volume too. They then have the IDs that follow from their names.
+static bool record_disks(const char *directory, const struct tool_options *options,
+                         struct vm_disks_change change)
+{
+    TEXT(ignored, 1);
+    return options->disk_count > 0 && vm_disks_record(directory, &change, &ignored);
+}
+
+static void warn_of_foreign(struct vm *vm)
+{
+    TEXT(ignored, 1);
+    const char *foreign = vm_reload(vm, &ignored) ? vm_disks_find_foreign(vm) : NULL;
+    if (foreign != NULL)
+        tool_say_warning(
+            "warning: %s is not a file on a volume. Until `lunvm move-storage` has moved "
+            "it to one, %s gets no snapshots or backups, and is not replicated.",
+            foreign, vm->name);
+}
+
 static int attach(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, 2 * PATH_MAX + 300);
@@ -224,8 +244,14 @@ static int attach(struct vm *vm, const struct tool_options *options)
                          "%s: an AHCI disk cannot be attached while the VM runs; stop the VM, or "
                          "add --disk-bus virtio",
                          vm->name);
+    char directory[PATH_MAX];
+    text_copy(directory, sizeof(directory), vm->directory);
+    bool is_listed = record_disks(directory, options, (struct vm_disks_change){.has_new = false});
     bool is_done =
         is_running(vm) ? attach_running(vm, options, &why) : attach_resting(vm, options, &why);
+    record_disks(directory, options, (struct vm_disks_change){.has_new = is_listed});
+    if (is_done && options->disk_count > 0)
+        warn_of_foreign(vm);
     return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_CHANGE, &why);
 }
 
@@ -236,7 +262,7 @@ static bool moves_others(const struct vm *vm, const struct tool_options *options
     bool moves = false;
     TEXT(ignored, 1);
     for (unsigned i = 0; i < options->disk_count; i++) {
-        int index = vm_select_disk(vm, options->disks[i], &ignored);
+        int index = vm_disks_select_attached(vm, options->disks[i], &ignored);
         moves |= index >= 0 && (unsigned)index + options->disk_count < vm->disk_count;
     }
     for (unsigned i = 0; i < wanted->card_count; i++) {
@@ -251,6 +277,7 @@ static int detach(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, 2 * PATH_MAX + 300);
     bool moves = moves_others(vm, options);
+    record_disks(vm->directory, options, (struct vm_disks_change){.detaches = true});
     bool is_done =
         is_running(vm) ? detach_running(vm, options, &why) : detach_resting(vm, options, &why);
     if (is_done && moves)

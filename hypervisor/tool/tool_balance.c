@@ -19,6 +19,7 @@
 #include "hypervisor/manage/memory/shares.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/log/vm_log.h"
+#include "hypervisor/vm/status/run_folder.h"
 
 enum { LOOK_EVERY_S = 2 };
 
@@ -79,7 +80,7 @@ static void set_balloon(const char *path, uint64_t has, uint64_t given)
 static uint64_t look(void)
 {
     glob_t found;
-    glob(VM_RUN "/*/control", 0, NULL, &found);
+    run_folders_glob("/control", &found);
     CLEANUP_FREE struct memory_claim *claims = memory_new((found.gl_pathc + 1) * sizeof(*claims));
     CLEANUP_FREE uint64_t *has = memory_new((found.gl_pathc + 1) * sizeof(*has));
     for (size_t i = 0; i < found.gl_pathc; i++)

@@ -13,11 +13,15 @@
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "hypervisor/link/moving/linked_clone.h"
+#include "hypervisor/operations/hold.h"
 #include "hypervisor/storage/import/warm_record.h"
+#include "hypervisor/storage/moving/outside_disks.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_firmware.h"
+#include "hypervisor/vm/catalog/snapshot.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/files/label_options.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/program.h"
@@ -33,17 +37,6 @@ static bool share(const char *from, const char *to, struct text *why)
     if (!is_done)
         text_fail(why, said.code, "%s: cannot be cloned: %s", from, said.bytes);
     return is_done;
-}
-
-// Of a disk that stands elsewhere the clone has one in its own directory.
-static bool take_in_disk(struct vm *clone, unsigned index, const char *from,
-                         char name[NAME_MAX + 1], struct text *why)
-{
-    TEXT(to, PATH_MAX + NAME_MAX + 2);
-    snprintf(name, NAME_MAX + 1, "%u-%.200s", index, strrchr(from, '/') + 1);
-    text_add(&to, "%s/%s", clone->directory, name);
-    clone->disks[index] = name;
-    return share(from, to.bytes, why);
 }
 
 // What a path of the clone's description means in the original's directory, if root may use that.
@@ -85,18 +78,18 @@ static bool check_boot_files(const struct vm *original, const struct vm *clone, 
 
 static bool take_in_disks(const struct vm *original, struct vm *clone, struct text *why)
 {
-    static char names[MACHINE_DISKS_MAX][NAME_MAX + 1];
     char path[VM_PATH_BYTES], real[PATH_MAX];
     for (unsigned i = 0; i < clone->disk_count; i++) {
         if (!find_original(original, clone, clone->disks[i], path, why))
             return false;
         vm_forget(clone, clone->disks[i]);
-        if (vm_holds(original, path) && path_named_resolve(path, R_OK, real) == 0 &&
-            vm_inside(original, real) != NULL) {
-            clone->disks[i] = vm_keep(clone, vm_inside(original, real));
-        } else if (!take_in_disk(clone, i, path, names[i], why)) {
+        if (!vm_holds(original, path) || path_named_resolve(path, R_OK, real) != 0 ||
+            vm_inside(original, real) == NULL) {
+            text_fail(why, CODE_DISK_OUTSIDE,
+                      "%s: cannot be cloned: it is missing, or not a file on a volume", path);
             return false;
         }
+        clone->disks[i] = vm_keep(clone, vm_inside(original, real));
         if (!make_private(clone, clone->disks[i], why))
             return false;
     }
@@ -109,7 +102,16 @@ struct wish {
     bool is_linked;
     const char *target;                       // of a clone that is not linked,
     const struct tool_cloud_init *cloud_init; // as this
+    const char *snapshot;                     // NULL: the directory is all that the VM owns
 };
+
+static bool take_from_snapshot(const struct wish *wish, const struct vm *clone, struct text *why)
+{
+    bool is_done = outside_disks_copy(wish->vm, wish->snapshot, clone, why);
+    for (unsigned i = 0; i < clone->disk_count && is_done; i++)
+        is_done = make_private(clone, vm_inside(clone, clone->disks[i]) ?: "", why);
+    return is_done;
+}
 
 // Its guest would go on with the original's addresses.
 static void fit_for_link(struct vm *clone)
@@ -124,7 +126,11 @@ static bool fill(void *context, const char *partial, struct text *why)
     static struct vm clone;
     const struct wish *wish = context;
     const struct vm *vm = wish->vm;
-    if (!share(vm->directory, partial, why) || !vm_load(&clone, partial, why))
+    char source[VM_PATH_BYTES];
+    if (wish->snapshot != NULL)
+        snapshot_path(vm, wish->snapshot, "", source);
+    if (!share(wish->snapshot != NULL ? source : vm->directory, partial, why) ||
+        !vm_load(&clone, partial, why))
         return false;
     vm_remove_file(&clone, VM_LOCK);
     vm_remove_file(&clone, VM_STATE);   // it knows the other's disks
@@ -140,7 +146,10 @@ static bool fill(void *context, const char *partial, struct text *why)
         fit_for_link(&clone);
     // The copy is checked, because the original may have changed since it was loaded.
     clone.origin.is_user_writable |= vm->origin.is_user_writable;
-    bool is_done = check_boot_files(vm, &clone, why) && take_in_disks(vm, &clone, why);
+    bool is_done = check_boot_files(vm, &clone, why) &&
+                   (wish->snapshot != NULL ? take_from_snapshot(wish, &clone, why)
+                                           : take_in_disks(vm, &clone, why));
+    vm_remove_file(&clone, VM_DISK_LIST);
     for (unsigned i = 0; i < clone.machine.card_count && is_done; i++) {
         struct card_options *card = &clone.machine.cards[i];
         is_done = tool_choose_mac(card->mac) && vm_access_check_bridge(vm, card, why) &&
@@ -153,6 +162,31 @@ static bool fill(void *context, const char *partial, struct text *why)
         is_done && vm_save(&clone, partial, why) && label_options_begin(wish->call, partial, why);
     vm_unload(&clone);
     return is_done;
+}
+
+// A snapshot has all that the VM owns, as of one moment, and nothing else.
+static int make(struct wish *wish, const char *target)
+{
+    char random[PERSISTENT_ID_BYTES];
+    SNAPSHOT_ORDER(order);
+    TEXT(name, 32);
+    TEXT(why, 2 * PATH_MAX);
+    persistent_id_make(random);
+    text_add(&name, "clone-%.8s", random);
+    if (!snapshot_order_make(&order, wish->vm, name.bytes, &why))
+        return tool_fail_why(CODE_STORAGE, &why);
+    if (order.is_plain || vm_disks_find_foreign(wish->vm) != NULL)
+        return tool_make_machine(target, fill, wish);
+    if (!snapshot_prepare(wish->vm, name.bytes, &why))
+        return tool_fail_why(CODE_STORAGE, &why);
+    snapshot_prepare_maps(wish->vm);
+    if (!hold_run_snapshot(wish->vm, &order, &why))
+        return tool_fail_why(CODE_STORAGE, &why);
+    wish->snapshot = name.bytes;
+    int status = tool_make_machine(target, fill, wish);
+    wish->snapshot = NULL;
+    snapshot_discard(wish->vm, name.bytes);
+    return status;
 }
 
 static int link_to(struct linked_original *original, const char *target, struct text *why)
@@ -179,8 +213,7 @@ static int clone_linked(struct vm *vm, const struct cli_call *call, const char *
             "%s: a linked clone needs a saved VM; run `lunvm save` while the VM is running",
             vm->name);
     int status = vm_take_in_turn(vm, &why) && linked_original_open(&original, vm, &why)
-                     ? tool_make_machine(target, fill,
-                                         &(struct wish){.call = call, .vm = vm, .is_linked = true})
+                     ? make(&(struct wish){.call = call, .vm = vm, .is_linked = true}, target)
                      : tool_fail_why(CODE_STORAGE, &why);
     if (status == TOOL_EXIT_OK)
         status = link_to(&original, target, &why);
@@ -188,7 +221,6 @@ static int clone_linked(struct vm *vm, const struct cli_call *call, const char *
     return status;
 }
 
-// Disks that stand elsewhere are cloned one after another, so nothing may write to them.
 static int clone_with(struct vm *vm, const struct tool_options *options,
                       const struct tool_cloud_init *cloud_init)
 {
@@ -200,11 +232,8 @@ static int clone_with(struct vm *vm, const struct tool_options *options,
     if (tool_is_given(options, "linked"))
         return clone_linked(vm, options->call, options->second);
     tool_firmware_flush(vm);
-    return vm_find_outside_disk(vm) != NULL && !vm_take_in_turn(vm, &why)
-               ? tool_fail_why(CODE_STORAGE, &why)
-               : tool_make_machine(
-                     options->second, fill,
-                     &(struct wish){options->call, vm, false, options->second, cloud_init});
+    return make(&(struct wish){options->call, vm, false, options->second, cloud_init, NULL},
+                options->second);
 }
 
 static int clone_it(struct vm *vm, const struct tool_options *options)

@@ -19,6 +19,8 @@
 #include "hypervisor/storage/disk_switch.h"
 #include "hypervisor/storage/mirror.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/catalog/disk_owner.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
@@ -127,6 +129,33 @@ static bool prepare_foreign(struct moving *moving, struct mirror *mirror)
     return true;
 }
 
+static void name_target(const struct moving *moving, const char *source, const char *prefix,
+                        struct text *target)
+{
+    const char *name = strrchr(source, '/') + 1, *dot = strrchr(name, '.');
+    const char *format = moving->options->format;
+    text_init(target, target->bytes, target->capacity);
+    if (format == NULL)
+        text_add(target, "%s/%s%s", moving->folder, prefix, name);
+    else
+        text_add(target, "%s/%s%.*s.%s", moving->folder, prefix,
+                 dot != NULL ? (int)(dot - name) : NAME_MAX, name, format);
+}
+
+static bool is_used(const char *path, struct text *why)
+{
+    struct disk_owner owner;
+    return disk_owner_read(path, &owner) ||
+           !vm_uses_check_none(&(struct vm_uses_query){.path = path}, why);
+}
+
+// The disk keeps its ID. The move works on a full volume too.
+static void record(const struct vm *vm, const struct vm_disks_change *change)
+{
+    TEXT(ignored, 1);
+    vm_disks_record(vm->directory, change, &ignored);
+}
+
 // A file outside of its directory may be another machine's, too.
 static int move_disk(struct moving *moving, unsigned index)
 {
@@ -136,15 +165,17 @@ static int move_disk(struct moving *moving, unsigned index)
     struct mirror mirror = {
         .source = source.bytes, .target = target.bytes, .progress = &moving->progress, .why = &why};
     text_add(&source, "%s", moving->vm->disks[index]);
-    const char *name = strrchr(source.bytes, '/') + 1, *dot = strrchr(name, '.'),
-               *format = moving->options->format;
-    if (format == NULL)
-        text_add(&target, "%s/%s", moving->folder, name);
-    else
-        text_add(&target, "%s/%.*s.%s", moving->folder, dot != NULL ? (int)(dot - name) : NAME_MAX,
-                 name, format);
+    name_target(moving, source.bytes, "", &target);
     if (strcmp(source.bytes, target.bytes) == 0)
         return TOOL_EXIT_OK;
+    if (is_used(target.bytes, &why)) { // most VMs have a disk0.raw
+        TEXT(prefix, NAME_MAX + 1);
+        text_add(&prefix, "%.100s-", moving->vm->name);
+        name_target(moving, source.bytes, prefix.bytes, &target);
+        text_init(&why, why.bytes, why.capacity);
+    }
+    if (is_used(target.bytes, &why))
+        return tool_fail(CODE_EXISTS, "%s already exists; choose another directory", target.bytes);
     if (access(target.bytes, F_OK) == 0)
         return tool_fail(CODE_EXISTS, "%s already exists; remove it, or choose another directory",
                          target.bytes);
@@ -161,7 +192,11 @@ static int move_disk(struct moving *moving, unsigned index)
             CODE_NO_VOLUME,
             "%s is not on a lunfs volume; run this command on %s, where the VM is running",
             source.bytes, moving->runner.node);
-    if (!converge(moving, &mirror) || !switch_over(moving, index, &mirror))
+    bool is_copied = converge(moving, &mirror);
+    if (is_copied)
+        record(moving->vm,
+               &(struct vm_disks_change){.source = source.bytes, .target = target.bytes});
+    if (!is_copied || !switch_over(moving, index, &mirror))
         return tool_fail(
             code_or(&why, CODE_STORAGE),
             "%s; repeat the command to continue, or add --abandon to discard the partial copy",
@@ -171,6 +206,7 @@ static int move_disk(struct moving *moving, unsigned index)
     bool is_removed = vm_holds(moving->vm, source.bytes) &&
                       vm_uses_check_none(&(struct vm_uses_query){.path = source.bytes}, &why) &&
                       path_named_unlink(source.bytes) == 0;
+    record(moving->vm, &(struct vm_disks_change){.released = source.bytes});
     tool_say("%s moved to %s%s%s%s", source.bytes, target.bytes,
              is_removed ? "" : "; the old file was kept", why.length > 0 ? ": " : "", why.bytes);
     return TOOL_EXIT_OK;
@@ -199,15 +235,16 @@ static int move_disks(struct vm *vm, const struct tool_options *options)
     int status = TOOL_EXIT_OK;
     unsigned count = options->disk_count > 0 ? options->disk_count : vm->disk_count;
     for (unsigned i = 0; i < count && status == TOOL_EXIT_OK; i++) {
-        int index = options->disk_count > 0 ? vm_select_disk(vm, options->disks[i], &why) : (int)i;
+        int index = options->disk_count > 0 ? vm_disks_select_attached(vm, options->disks[i], &why)
+                                            : (int)i;
         status =
             index >= 0 ? move_disk(&moving, (unsigned)index) : tool_fail_why(CODE_STORAGE, &why);
     }
     if (moving.has_left)
-        tool_say_warning("warning: %s now has a disk outside its directory. Until that is moved "
-                         "back to %s, the VM gets no new snapshots or backups, is not replicated, "
-                         "and can be cloned only while it is stopped. Deleting it leaves the disk.",
-                         vm->name, vm->directory);
+        tool_say_warning(
+            "%s now has a disk outside its directory. Snapshots, backups and replication "
+            "include it; deleting the VM leaves it.",
+            vm->name);
     return status;
 }
 

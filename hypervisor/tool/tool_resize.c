@@ -15,6 +15,7 @@
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
@@ -83,7 +84,7 @@ static bool grow(struct vm *vm, const char *wish, const char *size, struct text 
     vm_find_runner(vm, &runner);
     if (!runner.is_running && !vm_take(vm, why))
         return false;
-    int index = vm_select_disk(vm, wish, why);
+    int index = vm_disks_select_attached(vm, wish, why);
     if (index < 0)
         return false;
     if (!runner.is_running && vm_is_saved(vm)) {

@@ -14,6 +14,8 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/moving/saved_state.h"
+#include "hypervisor/operations/hold.h"
+#include "hypervisor/storage/moving/outside_disks.h"
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/tool/tool_protected.h"
@@ -75,8 +77,9 @@ static int report_failed_thaw(const struct vm *vm, int agent, const struct text 
 }
 
 // What somebody else has frozen stays so. A freeze that has not been answered may be done yet.
-static int create_frozen(const struct vm *vm, const char *name)
+static int create_frozen(const struct vm *vm, const struct snapshot_order *order)
 {
+    const char *name = order->name;
     TEXT(why, WHY_BYTES);
     TEXT(of_agent, WHY_BYTES);
     TEXT(of_thaw, WHY_BYTES);
@@ -85,7 +88,7 @@ static int create_frozen(const struct vm *vm, const char *name)
     enum freeze before = find_freeze(agent, &of_agent);
     int count =
         before == FREEZE_OFF ? switch_freeze(agent, "guest-fsfreeze-freeze", &of_agent) : -1;
-    bool is_made = snapshot_create(vm, name, &why);
+    bool is_made = hold_run_snapshot(vm, order, &why);
     bool is_thawed = before != FREEZE_OFF || thaw(agent, count, &of_thaw);
     bool was_frozen = before == FREEZE_ON || (count >= 0 && is_thawed);
     if (is_made)
@@ -108,15 +111,21 @@ static int take(struct vm *vm, const struct tool_options *options, struct stop_r
     TEXT(why, WHY_BYTES);
     if (tool_is_given(options, "memory"))
         return tool_move_to(vm, TOOL_TO_SNAPSHOT, options->second, options, stop);
+    SNAPSHOT_ORDER(order);
+    if (!snapshot_order_make(&order, vm, options->second, &why))
+        return tool_fail_why(CODE_SNAPSHOT, &why);
     tool_firmware_flush(vm);
     vm_find_runner(vm, &runner);
+    if (runner.is_running && !tool_is_given(options, "as-state"))
+        return create_frozen(vm, &order);
     if (runner.is_running)
-        return create_frozen(vm, options->second);
-    if (!snapshot_create(vm, options->second, &why))
+        snapshot_prepare_maps(vm);
+    if (!hold_run_snapshot(vm, &order, &why))
         return tool_fail_why(CODE_SNAPSHOT, &why);
-    tool_outcome_add("crash_consistent", json_object_new_boolean(vm_is_saved(vm)));
+    bool is_crash_consistent = runner.is_running || vm_is_saved(vm);
+    tool_outcome_add("crash_consistent", json_object_new_boolean(is_crash_consistent));
     tool_say("%s: created snapshot %s%s", vm->name, options->second,
-             vm_is_saved(vm) ? " (crash-consistent)" : "");
+             is_crash_consistent ? " (crash-consistent)" : "");
     return TOOL_EXIT_OK;
 }
 
@@ -157,7 +166,7 @@ static int create(struct vm *vm, const struct tool_options *options)
     if (!snapshot_prepare(vm, options->second, &why))
         return tool_fail_why(CODE_SNAPSHOT, &why);
     int status = take(vm, options, &stop);
-    if (status == TOOL_EXIT_OK)
+    if (status == TOOL_EXIT_OK && !tool_is_given(options, "as-state"))
         note(vm, &(struct snapshot_note){options->second, description, .is_current = true});
     return status;
 }
@@ -283,8 +292,7 @@ static int revert(struct vm *vm, const struct tool_options *options)
     if (options->bytes_per_s != 0 && check_bandwidth(vm, options->second) != TOOL_EXIT_OK)
         return TOOL_EXIT_FAILURE;
     saved_state_release_detached(vm);
-    note(vm, &(struct snapshot_note){.name = NULL}); // the revert removes the snapshot's own record
-    if (!snapshot_revert(vm, options->second, &why))
+    if (!outside_disks_revert(vm, options->second, &why))
         return tool_fail_why(CODE_SNAPSHOT, &why);
     note(vm, &(struct snapshot_note){.name = options->second, .is_current = true});
     if (!eject_missing_medium(vm, 0, &why) || !eject_missing_medium(vm, 1, &why))
@@ -335,6 +343,8 @@ static int run_snapshot_delete(const struct cli_call *call)
 
 static const struct cli_option snapshot_create_options[] = {
     {.name = "memory", .help = "Include the memory, so that a revert continues the guest"},
+    {.name = "as-state",
+     .help = "As replication takes it: no freeze, no event, and no place in the tree"},
     {.name = "description", .value = "TEXT", .help = "What it is for, in up to 1,000 bytes"},
     {0},
 };

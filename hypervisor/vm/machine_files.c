@@ -21,6 +21,7 @@
 #include "base/host/path_beneath.h"
 #include "base/space/full_volume.h"
 #include "base/text.h"
+#include "fs/protocol/annex/annex.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/name_lock.h"
 #include "hypervisor/vm/signal_cleanup.h"
@@ -85,6 +86,10 @@ static bool throw_away(const char *directory, struct text *why)
 {
     char name[NAME_MAX + 1];
     CLEANUP_CLOSE int parent = path_named_parent(directory, name);
+    CLEANUP_CLOSE int folder =
+        parent >= 0 ? path_beneath_open(parent, name, O_PATH | O_DIRECTORY, 0) : -1;
+    if (folder >= 0 && (errno = -annex_remove(folder, ANNEX_ORPHANED | ANNEX_IN_USE)) != 0)
+        return fail(why, directory);
     return (parent >= 0 && path_beneath_remove_tree(parent, name, MACHINE_SNAPSHOTS) == 0) ||
            fail(why, directory);
 }
@@ -270,7 +275,8 @@ bool machine_file_take_in(const char *directory, const char *from, const char *n
 
 enum { DISK_BYTES_MIN = 1 << 20 };
 
-static int create_numbered(const char *directory, char name[PATH_MAX])
+static int create_numbered(const char *directory, machine_name_test *is_taken, const void *context,
+                           char name[PATH_MAX])
 {
     int file = -1;
     errno = EEXIST;
@@ -278,7 +284,8 @@ static int create_numbered(const char *directory, char name[PATH_MAX])
         TEXT(path, PATH_MAX + 32);
         snprintf(name, PATH_MAX, "disk%u.raw", i);
         text_add(&path, "%s/%s", directory, name);
-        file = path_named_open(path.bytes, O_WRONLY | O_CREAT | O_EXCL, 0600);
+        if (is_taken == NULL || !is_taken(context, name))
+            file = path_named_open(path.bytes, O_WRONLY | O_CREAT | O_EXCL, 0600);
     }
     return file;
 }
@@ -341,6 +348,12 @@ bool machine_disk_interpret(const char *directory, const char *wish, uint64_t *b
 bool machine_disk_make(const char *directory, const char *wish, char name[PATH_MAX],
                        struct text *why)
 {
+    return machine_disk_make_apart(directory, wish, NULL, NULL, name, why);
+}
+
+bool machine_disk_make_apart(const char *directory, const char *wish, machine_name_test *is_taken,
+                             const void *context, char name[PATH_MAX], struct text *why)
+{
     uint64_t bytes;
     if (!machine_disk_interpret(directory, wish, &bytes, name, why))
         return false;
@@ -351,7 +364,7 @@ bool machine_disk_make(const char *directory, const char *wish, char name[PATH_M
                   "invalid disk size '%s': must be at least 1 MiB (example: 40G)", wish);
         return false;
     }
-    CLEANUP_CLOSE int file = create_numbered(directory, name);
+    CLEANUP_CLOSE int file = create_numbered(directory, is_taken, context, name);
     if (file >= 0 && ftruncate(file, (off_t)bytes) == 0)
         return true;
     text_fail(why, code_of_errno(errno), "cannot create the disk %s/%s of size %s: %s", directory,

@@ -47,4 +47,8 @@ bool machine_disk_interpret(const char *directory, const char *wish, uint64_t *b
 // of it; a new one's has no slash.
 bool machine_disk_make(const char *directory, const char *wish, char name[PATH_MAX],
                        struct text *why);
+// The same, and a new one gets no name that `is_taken`.
+typedef bool machine_name_test(const void *context, const char *name);
+bool machine_disk_make_apart(const char *directory, const char *wish, machine_name_test *is_taken,
+                             const void *context, char name[PATH_MAX], struct text *why);
 void machine_disk_unmake(const char *directory, const char *name); // if it is new

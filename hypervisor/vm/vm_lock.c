@@ -307,10 +307,22 @@ bool vm_lock_beside(struct vm *vm, const char *group, struct text *why)
     return vm->lock >= 0 || refuse(vm, errno, why);
 }
 
+// A supervisor that was killed after a rename has left it (hypervisor/vm/status/run_folder.h).
+static void remove_stale_link(const char *path)
+{
+    struct stat status;
+    if (lstat(path, &status) != 0 || !S_ISLNK(status.st_mode))
+        return;
+    CLEANUP_CLOSE int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (folder < 0 || flock(folder, LOCK_SH | LOCK_NB) == 0)
+        unlink(path);
+}
+
 bool vm_settle_here(struct vm *vm, struct text *why)
 {
     char path[VM_RUN_PATH_BYTES];
     vm_run_path(vm, "", path);
+    remove_stale_link(path);
     if ((mkdir(VM_RUN, 0700) != 0 && errno != EEXIST) ||
         (mkdir(path, 0700) != 0 && errno != EEXIST) ||
         (vm->here = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {

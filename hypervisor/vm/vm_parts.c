@@ -22,12 +22,15 @@ int vm_find_disk(const struct vm *vm, const char *wish)
 {
     char path[PATH_MAX];
     const char *whole = machine_disk_resolve(wish, path) ? path : wish;
+    int named = -1, count = 0;
     for (unsigned i = 0; i < vm->disk_count; i++) {
         const char *name = strrchr(vm->disks[i], '/');
-        if (strcmp(vm->disks[i], whole) == 0 || strcmp(name != NULL ? name + 1 : "", wish) == 0)
+        if (strcmp(vm->disks[i], whole) == 0)
             return (int)i;
+        if (strcmp(name != NULL ? name + 1 : "", wish) == 0 && count++ == 0)
+            named = (int)i;
     }
-    return -1;
+    return count > 1 ? VM_DISK_AMBIGUOUS : named;
 }
 
 // 0 for "vda"; -1 if it is no such name.
@@ -50,8 +53,12 @@ int vm_select_disk(const struct vm *vm, const char *wish, struct text *why)
     int index = vm_find_disk(vm, wish);
     if (index >= 0)
         return index;
+    bool is_ambiguous = index == VM_DISK_AMBIGUOUS;
     index = guest_disk_index(wish);
-    if (index >= 0 && !has_certain_guest_names(vm))
+    if (is_ambiguous)
+        text_fail(why, CODE_AMBIGUOUS, "%s: several disks have this name; give the path or the ID",
+                  wish);
+    else if (index >= 0 && !has_certain_guest_names(vm))
         text_fail(why, CODE_AMBIGUOUS,
                   "%s: a running or saved guest may have given this name to any disk; give the "
                   "disk's file name",
@@ -68,14 +75,30 @@ int vm_select_disk(const struct vm *vm, const char *wish, struct text *why)
     return -1;
 }
 
+static bool is_name_of_disk(const void *vm, const char *name)
+{
+    const struct vm *own = vm;
+    for (unsigned i = 0; i < own->disk_count; i++) {
+        if (strcmp(basename(own->disks[i]), name) == 0)
+            return true;
+    }
+    return false;
+}
+
+// A disk that has left the directory keeps its name from a new one.
+static bool make_disk(const struct vm *vm, const char *wish, char name[PATH_MAX], struct text *why)
+{
+    return machine_disk_make_apart(vm->directory, wish, is_name_of_disk, vm, name, why);
+}
+
 bool vm_add_disk(struct vm *vm, const char *wish, bool *is_new, struct text *why)
 {
     char name[PATH_MAX];
     if (vm->disk_count == MACHINE_DISKS_MAX)
         text_fail(why, CODE_LIMIT, "%s: a VM can have at most 16 disks", wish);
-    else if (vm_find_disk(vm, wish) >= 0)
+    else if (vm_find_disk(vm, wish) != -1)
         text_fail(why, CODE_EXISTS, "%s: the VM already has this disk", wish);
-    else if (machine_disk_make(vm->directory, wish, name, why)) {
+    else if (make_disk(vm, wish, name, why)) {
         *is_new = strchr(name, '/') == NULL;
         if (*is_new)
             disk_serials_forget(vm, name);

@@ -8,6 +8,7 @@
 #include "hypervisor/vm/vm.h"
 
 // Which of its disks is meant, by its path or the last part of that; -1: none.
+enum { VM_DISK_AMBIGUOUS = -2 }; // several have that last part
 int vm_find_disk(const struct vm *vm, const char *wish);
 // The same for a command line, where "vda", "vdb" and so on also name the disks in their order. In
 // a running or saved VM a guest's names differ from that order after a hot-plug, so there only a

@@ -13,6 +13,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/host/local_vms.h"
+#include "hypervisor/vm/status/run_folder.h"
 
 #define MARK "tolerance"
 
@@ -45,7 +46,7 @@ bool local_tolerance_is_marked(const char *folder)
 void local_tolerance_list(struct paths *folders)
 {
     glob_t marks = {.gl_pathc = 0};
-    glob(VM_RUN "/*/" MARK, 0, NULL, &marks);
+    run_folders_glob("/" MARK, &marks);
     for (size_t i = 0; i < marks.gl_pathc; i++) {
         const char *folder = dirname(marks.gl_pathv[i]);
         if (!local_vm_wait_gone(folder, 0))

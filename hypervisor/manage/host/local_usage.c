@@ -17,6 +17,7 @@
 #include "base/text.h"
 #include "hypervisor/manage/host/local_tolerance.h"
 #include "hypervisor/manage/host/local_vms.h"
+#include "hypervisor/vm/status/run_folder.h"
 #include "hypervisor/vm/vm.h"
 
 #define LAST_ID "last"
@@ -120,7 +121,7 @@ struct json_object *local_usage_collect(unsigned timeout_ms)
     char answers[ANSWERS_BYTES_MAX];
     glob_t sockets = {.gl_pathc = 0};
     descriptors_reserve(1);
-    glob(VM_RUN "/*/control", 0, NULL, &sockets);
+    run_folders_glob("/control", &sockets);
     CLEANUP_FREE int *peers = memory_resize(NULL, sockets.gl_pathc + 1, sizeof(*peers));
     for (size_t i = 0; i < sockets.gl_pathc; i++)
         peers[i] =

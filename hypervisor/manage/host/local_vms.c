@@ -20,6 +20,7 @@
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/files/vm_tolerance.h"
+#include "hypervisor/vm/status/run_folder.h"
 #include "hypervisor/vm/vm.h"
 
 enum { LOOK_EVERY_US = 50000, POWER_OFF_MS = 10000, ANNOUNCE_MS = 2000 };
@@ -92,7 +93,7 @@ bool local_vm_is_standby(const char *folder)
 static void list(struct paths *folders, bool is_standby)
 {
     glob_t found = {.gl_pathc = 0};
-    glob(VM_RUN "/*", 0, NULL, &found);
+    run_folders_glob("", &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         if (local_vm_is_standby(found.gl_pathv[i]) == is_standby && is_running(found.gl_pathv[i]))
             paths_add(folders, found.gl_pathv[i]);

@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/files/vm_tolerance.h"
+#include "hypervisor/vm/status/run_folder.h"
 
 #define POOL          VM_RUN "/pool"
 #define STANDBY_BYTES "standby-bytes"
@@ -72,7 +73,7 @@ static bool fits(uint64_t more_bytes, uint64_t pool_bytes, struct text *why)
 {
     uint64_t bytes = more_bytes;
     glob_t found;
-    glob(VM_RUN "/*/", 0, NULL, &found);
+    run_folders_glob("/", &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         CLEANUP_CLOSE int folder = open(found.gl_pathv[i], O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (folder >= 0 && flock(folder, LOCK_SH | LOCK_NB) != 0)

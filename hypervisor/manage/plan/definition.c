@@ -13,6 +13,7 @@
 #include "hypervisor/manage/plan/networks.h"
 #include "hypervisor/manage/plan/rehearsal.h"
 #include "hypervisor/manage/plan/remote.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/vm.h"
 
 // A VM that joins the plan while it is failed over has the recovery site's networks.
@@ -24,11 +25,11 @@ static bool check_vm(const struct site *site, const struct plan_member *member, 
     site_path(site, member, path);
     if (!vm_load(&vm, path, why))
         return false;
-    const char *outside = vm_find_outside_disk(&vm);
+    const char *outside = vm_disks_find_foreign(&vm);
     if (outside != NULL)
         text_fail(why, CODE_DISK_OUTSIDE,
-                  "%s: its disk %s is outside its directory and would not be replicated; bring it "
-                  "there with `lunvm move-storage`",
+                  "%s: its disk %s is not a file on a volume and would not be replicated; bring it "
+                  "to one with `lunvm move-storage`",
                   member->name, outside);
     bool is_fit = outside == NULL && (!is_new || networks_adopt(site, &vm, why)) &&
                   networks_check_mapped(site->plan, &vm, member->name, why);

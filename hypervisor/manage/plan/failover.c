@@ -17,6 +17,7 @@
 #include "hypervisor/manage/plan/power.h"
 #include "hypervisor/manage/plan/rehearsal.h"
 #include "hypervisor/manage/plan/remote.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/hardware/bridge.h"
 #include "hypervisor/vm/vm.h"
 
@@ -159,10 +160,10 @@ static bool check_bridges(const struct site *site, const struct vm *vm, struct t
 static bool check_vm(const struct site *site, const struct vm *vm, struct text *why)
 {
     const struct boot_options *boot = &vm->machine.boot;
-    const char *outside = vm_find_outside_disk(vm);
+    const char *outside = vm_disks_find_foreign(vm);
     if (outside != NULL)
         text_fail(why, CODE_DISK_OUTSIDE,
-                  "its disk %s is outside its directory, and is not replicated", outside);
+                  "its disk %s is not a file on a volume, and is not replicated", outside);
     else if (vm_is_saved(vm))
         text_fail(why, CODE_VM_SAVED,
                   "it is saved, and its memory would be lost; restore it first");

@@ -13,6 +13,7 @@
 #include "hypervisor/storage/import/readers/source_vm.h"
 #include "hypervisor/tool/backup/backup_work.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 
 enum { SEARCH_DEPTH = 4, SOURCES_MAX = 10000 };
@@ -193,7 +194,7 @@ static bool add_target(const struct place *site, const struct vm *vm, struct tex
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     mount_type_list_volumes(&volumes);
     const char *volume = paths_find_holder(&volumes, vm->directory);
-    const char *outside = vm_find_outside_disk(vm);
+    const char *outside = vm_disks_find_foreign(vm);
     if (volume == NULL) {
         text_fail(why, CODE_NO_VOLUME, "%s is not on a lunfs volume", vm->directory);
     } else if (outside != NULL) {

@@ -46,8 +46,9 @@ static bool check_vm(const struct volume_work *work, const char *directory, stru
         text_fail(why, CODE_HOST_NOT_EMPTY, "%s uses %s; stop or save it, or move its storage",
                   vm.name, work->mount);
     else if (has_file_on(&vm, work->mount) && work->is_removal)
-        text_fail(why, CODE_HOST_NOT_EMPTY, "%s has files on %s; move its storage, or delete it",
-                  vm.name, work->mount);
+        text_fail(why, CODE_HOST_NOT_EMPTY,
+                  "%s has files on %s; run `lunvm volume empty`, or delete it", vm.name,
+                  work->mount);
     vm_unload(&vm);
     return why->length == 0;
 }
@@ -266,8 +267,11 @@ static const struct cli_command remove_command = {
     .run = run_remove,
 };
 
+extern const struct cli_command tool_volume_empty_command;
+
 const struct cli_command tool_volume_command = {
     .name = "volume",
     .summary = "Take a volume off all hosts, or bring it back",
-    .subcommands = CLI_COMMANDS(&offline_command, &online_command, &remove_command),
+    .subcommands = CLI_COMMANDS(&offline_command, &online_command, &tool_volume_empty_command,
+                                &remove_command),
 };

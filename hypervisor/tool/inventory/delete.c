@@ -10,12 +10,10 @@
 #include "base/escape.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/manage/dependents/dependents.h"
+#include "hypervisor/operations/delete.h"
 #include "hypervisor/storage/disk_capacity.h"
-#include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
-#include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_remains.h"
 
@@ -96,20 +94,9 @@ static int delete_vm(struct vm *vm, const struct tool_options *options)
         return tool_fail_why(CODE_CHANGE, &why);
     if (asks && !is_confirmed(vm))
         return tool_fail(CODE_CANCELLED, "%s was not deleted", vm->name);
-    if (!vm_take_to_delete(vm, &why) || !vm_uses_check_unshared(vm, &why) ||
-        !disk_exports_prove_idle(vm, &why))
+    if (!delete_run(vm, tool_is_given(options, "no-ha"), &why))
         return tool_fail_why(CODE_CHANGE, &why);
-    const char *written = disk_find_written(vm);
-    if (written != NULL)
-        return tool_fail(CODE_FILE_IN_USE,
-                         "%s: another program, such as QEMU, has this disk open for writing",
-                         written);
-    struct persistent_id id = {.text = ""};
-    (void)persistent_id_read_path(vm->directory, &id); // an older daemon may not tell it
-    if (!(vm->lock >= 0 ? machine_directory_remove
-                        : machine_directory_remove_unlocked)(vm->directory, &why))
-        return tool_fail_why(CODE_CHANGE, &why);
-    if (!dependents_drop(vm, &id, tool_is_given(options, "no-ha"), &why))
+    if (why.length > 0)
         tool_warn("warning: %s was deleted, but not %s", vm->name, why.bytes);
     return TOOL_EXIT_OK;
 }

@@ -8,10 +8,17 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/cleanup.h"
+#include "base/host/child.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
+#include "base/memory.h"
+#include "base/space/full_volume.h"
 #include "base/text.h"
+#include "fs/protocol/annex/annex.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/disk_serials.h"
@@ -31,11 +38,16 @@ void snapshot_path(const struct vm *vm, const char *name, const char *file,
     snprintf(path, VM_PATH_BYTES, "%s/" MACHINE_SNAPSHOTS "/%s/%s", vm->directory, name, file);
 }
 
+// NOLINTNEXTLINE(misc-no-recursion): once, for the directory
 int snapshot_open(const struct vm *vm, const char *name, const char *file, int flags)
 {
     char path[VM_PATH_BYTES];
     snapshot_path(vm, name, file, path);
-    return vm_open(vm, vm_inside(vm, path), flags, 0);
+    int opened = vm_open(vm, vm_inside(vm, path), flags, 0);
+    if (opened != -ELOOP || *file == '\0')
+        return opened;
+    CLEANUP_CLOSE int folder = snapshot_open(vm, name, "", O_PATH | O_DIRECTORY);
+    return folder >= 0 ? annex_open(folder, file, flags) : folder;
 }
 
 bool snapshot_has(const struct vm *vm, const char *name, const char *file)
@@ -105,16 +117,15 @@ static bool fail(const struct vm *vm, struct text *why)
 static bool ask_lunfs(const struct vm *vm, const char *action, const char *name, struct text *why)
 {
     // We have asked the VMs of all volumes already.
-    const char *option = strcmp(action, "create") != 0 ? "--ignore-vms" : NULL;
-    const char *const arguments[] = {"lunfs", "snapshot", action, vm->directory,
-                                     name,    option,     NULL};
+    const char *const arguments[] = {"lunfs", "snapshot",     action, vm->directory,
+                                     name,    "--ignore-vms", NULL};
     return program_run_quietly(arguments, why);
 }
 
 // A revert that was cut off has left another snapshot's state.
 bool snapshot_prepare(const struct vm *vm, const char *name, struct text *why)
 {
-    const char *outside = vm_find_outside_disk(vm);
+    const char *outside = vm_disks_find_foreign(vm);
     if (!snapshot_is_name(name))
         text_fail(why, CODE_SETTING,
                   "invalid snapshot name '%s': use 1 to 200 bytes without '/', not starting with "
@@ -127,8 +138,8 @@ bool snapshot_prepare(const struct vm *vm, const char *name, struct text *why)
                   path_beneath_error_text(-errno));
     else if (outside != NULL)
         text_fail(why, CODE_DISK_OUTSIDE,
-                  "cannot include %s in the snapshot; move it into the VM's directory with `lunvm "
-                  "move-storage`",
+                  "cannot include %s in the snapshot: it is not a file on a volume; move it to one "
+                  "with `lunvm move-storage`",
                   outside);
     else
         return vm_access_check_all(vm, why) && disk_serials_record(vm, why) &&
@@ -139,13 +150,134 @@ bool snapshot_prepare(const struct vm *vm, const char *name, struct text *why)
 void snapshot_prepare_maps(const struct vm *vm)
 {
     TEXT(ignored, 256);
-    program_run_quietly((const char *const[]){"lunfs", "snapshot", "prepare", vm->directory, NULL},
-                        &ignored);
+    program_run_quietly(CHILD_ARGUMENTS("lunfs", "snapshot", "prepare", vm->directory), &ignored);
+    for (unsigned i = 0; i < vm->disk_count; i++) {
+        if (vm_inside(vm, vm->disks[i]) == NULL)
+            program_run_quietly(CHILD_ARGUMENTS("lunfs", "snapshot", "prepare", vm->disks[i]),
+                                &ignored);
+    }
+}
+
+static void add_option(struct snapshot_order *order, const char *option, const char *name,
+                       const char *value)
+{
+    CLEANUP_FREE char *word = NULL;
+    CHECK(asprintf(&word, "--%s=%s%s%s", option, name, value != NULL ? "=" : "", value ?: "") >= 0);
+    paths_add(&order->arguments, word);
+}
+
+static void add_record(struct snapshot_order *order, const char *name, struct json_object *record)
+{
+    add_option(order, "replace", name,
+               json_object_to_json_string_ext(record, JSON_C_TO_STRING_PRETTY |
+                                                          JSON_C_TO_STRING_NOSLASHESCAPE));
+}
+
+// The snapshot is a VM's directory that needs nothing else, so all that reads one needs no more.
+static void add_members(struct snapshot_order *order, const struct vm *vm,
+                        const struct vm_disks *disks)
+{
+    struct vm_gathered gathered;
+    for (const struct vm_disk *disk = disks->each; disk < disks->each + disks->count; disk++) {
+        if (disk->place == VM_DISK_OUTSIDE)
+            add_option(order, "with", disk->member, disk->path);
+        order->spans_volumes |= disk->is_on_other_volume && disk->index >= 0;
+    }
+    for (size_t i = 0; i < disks->lent.count; i++)
+        add_option(order, "without", disks->lent.each[i], NULL);
+    vm_disks_gather(vm, disks, &gathered);
+    add_record(order, VM_DESCRIPTION, gathered.description);
+    add_record(order, VM_SERIALS, gathered.serials);
+    add_record(order, VM_DISK_LIST, gathered.list);
+    vm_gathered_deinit(&gathered);
+}
+
+bool snapshot_order_make(struct snapshot_order *order, const struct vm *vm, const char *name,
+                         struct text *why)
+{
+    VM_DISKS(disks);
+    if (!vm_disks_read(vm, &disks, why))
+        return false;
+    *order = (struct snapshot_order){.name = name, .is_plain = vm_disks_are_plain(&disks)};
+    for (const char *const *word =
+             CHILD_ARGUMENTS("lunfs", "snapshot", "create", vm->directory, name);
+         *word != NULL; word++)
+        paths_add(&order->arguments, *word);
+    if (!order->is_plain)
+        add_members(order, vm, &disks);
+    return true;
+}
+
+static bool has_same_disks(const struct vm *vm)
+{
+    CLEANUP_FREE struct vm *now = memory_new(sizeof(*now));
+    TEXT(ignored, 1);
+    if (!vm_load(now, vm->directory, &ignored))
+        return false;
+    bool is_same = now->inode == vm->inode && now->disk_count == vm->disk_count;
+    for (unsigned i = 0; i < vm->disk_count && is_same; i++)
+        is_same = strcmp(now->disks[i], vm->disks[i]) == 0;
+    vm_unload(now);
+    return is_same;
+}
+
+bool snapshot_order_run(const struct vm *vm, const struct snapshot_order *order, struct text *why)
+{
+    size_t count = order->arguments.count;
+    CLEANUP_FREE const char **arguments =
+        (const char **)memory_new((count + 1) * sizeof(*arguments));
+    memcpy((void *)arguments, (const void *)order->arguments.each, count * sizeof(*arguments));
+    if (!program_run_quietly(arguments, why))
+        return false;
+    if (order->is_plain || has_same_disks(vm))
+        return true;
+    snapshot_discard(vm, order->name);
+    text_fail(why, CODE_BUSY, "%s: another command has changed its disks meanwhile; try again",
+              vm->name);
+    return false;
+}
+
+void snapshot_order_deinit(struct snapshot_order *order)
+{
+    paths_deinit(&order->arguments);
 }
 
 bool snapshot_create(const struct vm *vm, const char *name, struct text *why)
 {
-    return ask_lunfs(vm, "create", name, why);
+    SNAPSHOT_ORDER(order);
+    return snapshot_order_make(&order, vm, name, why) && snapshot_order_run(vm, &order, why);
+}
+
+void snapshot_discard(const struct vm *vm, const char *name)
+{
+    TEXT(ignored, 1);
+    ask_lunfs(vm, "delete", name, &ignored);
+}
+
+// As fs/trees/tool_tree_lock.h has it: a holder may remove the file. A volume without space for the
+// file has none for a snapshot either.
+int snapshot_lock(const struct vm *vm, struct text *why)
+{
+    CLEANUP_CLOSE int directory = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
+    for (mkdirat(directory, MACHINE_SNAPSHOTS, 0755);;) {
+        struct flock whole = {.l_type = F_WRLCK};
+        struct stat status;
+        CLEANUP_CLOSE int file = vm_open(vm, MACHINE_SNAPSHOTS "/.lock", O_RDWR | O_CREAT, 0644);
+        if (directory >= 0 && file < 0 && (file == -ENOENT || full_volume_is_cause(file)))
+            return dup(directory);
+        if (file < 0 || TEMP_FAILURE_RETRY(fcntl(file, F_OFD_SETLKW, &whole)) != 0 ||
+            fstat(file, &status) != 0) {
+            fail(vm, why);
+            return -1;
+        }
+        if (faccessat(directory, MACHINE_SNAPSHOTS "/.reverting", F_OK, 0) == 0) {
+            text_fail(why, CODE_VM_INCOMPLETE, "%s: a revert was interrupted; repeat it first",
+                      vm->name);
+            return -1;
+        }
+        if (status.st_nlink > 0)
+            return dup(file);
+    }
 }
 
 bool snapshot_delete(const struct vm *vm, const char *name, struct text *why)
@@ -195,19 +327,10 @@ static bool remove_leftovers(const struct vm *vm, const char *name)
            (snapshot_has(vm, name, VM_NOTES) || clear_notes(vm));
 }
 
-// The file that we have locked must not be replaced. A state that a crash leaves is refused: the
-// disks are other files now.
+// lunfs leaves the file that we have locked, and the labels. A state that a crash leaves is
+// refused: the disks are other files now.
 static bool revert_files(struct vm *vm, const char *name, struct text *why)
 {
-    // Nor is the VM's present filing, by which permissions go, its record of snapshots, or whether
-    // it is fault tolerant.
-    static const char *const kept[] = {VM_LOCK, VM_LABELS, VM_SNAPSHOT_TREE, VM_TOLERANCE};
-    char path[VM_PATH_BYTES];
-    for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++) {
-        snapshot_path(vm, name, kept[i], path);
-        if (!machine_file_remove(path))
-            return fail(vm, why);
-    }
     return ask_lunfs(vm, "revert", name, why) && (remove_leftovers(vm, name) || fail(vm, why)) &&
            vm_reload(vm, why);
 }

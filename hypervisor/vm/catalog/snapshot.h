@@ -5,6 +5,7 @@
 // What returns false has put one sentence into `why`.
 #pragma once
 
+#include "base/host/paths.h"
 #include "hypervisor/vm/vm.h"
 
 #define SNAPSHOT_STATE ".state"
@@ -28,7 +29,26 @@ bool snapshot_prepare(const struct vm *vm, const char *name, struct text *why);
 // Likewise: the slow part of a disk's first snapshot. After a failure the snapshot does that
 // itself.
 void snapshot_prepare_maps(const struct vm *vm);
+
+// All that is found out about what the VM owns (vm_disks.h), before a guest is made to wait.
+struct snapshot_order {
+    const char *name;
+    struct paths arguments; // of lunfs
+    bool is_plain;          // the snapshot is that of the directory
+    bool spans_volumes;     // so nothing may write to the disks while it is taken
+};
+bool snapshot_order_make(struct snapshot_order *order, const struct vm *vm, const char *name,
+                         struct text *why);
+bool snapshot_order_run(const struct vm *vm, const struct snapshot_order *order, struct text *why);
+void snapshot_order_deinit(struct snapshot_order *order);
+#define SNAPSHOT_ORDER(variable)                                                                   \
+    __attribute__((cleanup(snapshot_order_deinit))) struct snapshot_order variable = {.name = NULL}
+// Both steps, for a guest that stands still.
 bool snapshot_create(const struct vm *vm, const char *name, struct text *why);
+// Deletes one that this command has made, and that nothing uses.
+void snapshot_discard(const struct vm *vm, const char *name);
+// Keeps all hosts from taking, deleting and reverting to snapshots: a descriptor to close, or -1.
+int snapshot_lock(const struct vm *vm, struct text *why);
 bool snapshot_delete(const struct vm *vm, const char *name, struct text *why);
 // The machine has been taken. It is loaded anew, and is saved no more.
 bool snapshot_revert(struct vm *vm, const char *name, struct text *why);

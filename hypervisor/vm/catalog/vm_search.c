@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "fs/protocol/peek.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/vm/catalog/vm_transfer.h"
 #include "hypervisor/vm/vm.h"
 
 enum { PEEK_FROM_ENTRIES = 4 }; // fewer do not pay for opening the folder again
@@ -218,6 +219,7 @@ static bool search_in(const char *folder, bool descends, struct paths *vms, stru
 
 bool vm_search(const char *folder, struct paths *vms, struct text *why)
 {
+    vm_transfers_recover(folder);
     return search_in(folder, true, vms, why);
 }
 

@@ -195,3 +195,15 @@ void vm_generation_follow_disk(const struct vm *vm)
         vm_remove_file(vm, VM_GENERATION);
     json_object_put(record.json);
 }
+
+void vm_generation_carry(const struct vm *vm, const struct vm *copy)
+{
+    TEXT(volume, PLACE_BYTES);
+    TEXT(of_copy, PLACE_BYTES);
+    add_volume(vm, &volume);
+    add_volume(copy, &of_copy);
+    struct record record = load(vm, volume.bytes);
+    if (!record.is_valid || !store(copy, of_copy.bytes, record.id))
+        vm_remove_file(copy, VM_GENERATION);
+    json_object_put(record.json);
+}

@@ -26,3 +26,5 @@ void vm_generation_recall(struct vm *vm);
 // A storage migration has given a disk another file, which is no rollback. Call it while the old
 // file still exists, so that an earlier rollback is not forgotten.
 void vm_generation_follow_disk(const struct vm *vm);
+// `copy`, which need only have been found, is going to replace the VM; that is no rollback.
+void vm_generation_carry(const struct vm *vm, const struct vm *copy);

@@ -7,7 +7,9 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_names.h"
+#include "hypervisor/vm/vm.h"
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/broker/access.h"
 #include "hypervisor/web/broker/people_store.h"
@@ -37,10 +39,20 @@ static bool is_in_library(const char *path)
 }
 
 // Not deeper, where its snapshots are.
+// Its directory may have a disk that an administrator has handed to another VM (rule 100).
 static bool is_of_own_vm(const struct request *request, const char *path)
 {
-    return request->vm[0] != '\0' && path_is_below(path, request->vm) &&
-           strchr(path + strlen(request->vm) + 1, '/') == NULL;
+    static struct vm vm;
+    VM_DISKS(disks);
+    TEXT(ignored, 1);
+    if (request->vm[0] == '\0' || !vm_load(&vm, request->vm, &ignored))
+        return false;
+    const char *name = vm_inside(&vm, path);
+    bool is_own = vm_disks_read(&vm, &disks, &ignored) &&
+                  (name != NULL ? strchr(name, '/') == NULL && !paths_have(&disks.lent, name)
+                                : vm_disks_select(&disks, path, &ignored) != NULL);
+    vm_unload(&vm);
+    return is_own;
 }
 
 // Events of release 0.3.0 have only the name, so a namesake would be shown those of the other.
@@ -84,10 +96,11 @@ bool access_admit_word(struct request *request, const struct field *field, const
         return admit_new_vm(request, word);
     case FIELD_DISK: // the guest writes to it
         return word[0] != '/' || is_of_own_vm(request, word) ||
-               request_refuse(request, 403,
-                              "%s: an image from outside the VM's directory needs the role "
-                              "operator in the whole cluster",
-                              word);
+               request_refuse(
+                   request, 403,
+                   "%s: an image from outside the VM's directory, or of another VM, needs the role "
+                   "operator in the whole cluster",
+                   word);
     case FIELD_CD:
     case FIELD_FILE:
     case FIELD_IMAGE:

@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/keeper/keeper_hold.h"
+
+#include <errno.h>
+#include <event2/event.h>
+#include <libgen.h>
+#include <string.h>
+#include <sys/param.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/keeper/keeper_devices.h"
+#include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/storage/moving/relocation.h"
+#include "hypervisor/vm/catalog/vm_transfer.h"
+#include "hypervisor/vm/log/vm_log.h"
+#include "hypervisor/vm/status/run_folder.h"
+
+enum { LIMIT_S = 10, MORE_S_MAX = 3600 };
+
+static struct text answer_text(struct keeper *keeper, const char **why)
+{
+    struct text text;
+    text_init(&text, keeper->why, sizeof(keeper->why));
+    *why = keeper->why;
+    return text;
+}
+
+// --- the lock ------------------------------------------------------------------------------------
+
+// A descriptor that is received without room for it is closed.
+static void renew_pouch(const struct keeper *keeper)
+{
+    char byte = 0;
+    union {
+        struct cmsghdr header;
+        char bytes[CMSG_SPACE(sizeof(int))];
+    } control = {.header = {.cmsg_len = CMSG_LEN(sizeof(int)),
+                            .cmsg_level = SOL_SOCKET,
+                            .cmsg_type = SCM_RIGHTS}};
+    memcpy(CMSG_DATA(&control.header), &keeper->vm->lock, sizeof(int));
+    const struct msghdr message = {.msg_iov = &(struct iovec){&byte, 1},
+                                   .msg_iovlen = 1,
+                                   .msg_control = control.bytes,
+                                   .msg_controllen = sizeof(control.bytes)};
+    recv(keeper->hold.pouch[0], &byte, 1, MSG_DONTWAIT);
+    sendmsg(keeper->hold.pouch[1], &message, MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+int keeper_hold_lend_lock(struct keeper *keeper)
+{
+    keeper->hold.has_pouch =
+        socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, keeper->hold.pouch) == 0;
+    if (!keeper->hold.has_pouch)
+        return keeper->vm->lock;
+    renew_pouch(keeper);
+    return keeper->hold.pouch[0];
+}
+
+// --- holding -------------------------------------------------------------------------------------
+
+static bool resume_disks(struct keeper *keeper, struct text *why)
+{
+    bool is_served = true;
+    for (unsigned i = 0; i < keeper->hold.suspended_count; i++)
+        is_served &= disk_exports_resume(&keeper->exports, i, why);
+    keeper->hold.suspended_count = 0;
+    keeper_order(keeper, ORDER_EXPECT_LOSS, false);
+    return is_served;
+}
+
+static bool end_hold(struct keeper *keeper, struct text *why)
+{
+    event_free(keeper->hold.limit);
+    keeper->hold.limit = NULL;
+    if (keeper->hold.is_of_disks)
+        return resume_disks(keeper, why);
+    if (!keeper->is_stopped && !keeper->is_held)
+        keeper_order(keeper, ORDER_RESUME, 0);
+    return true;
+}
+
+static void give_up(struct keeper *keeper)
+{
+    TEXT(why, 2 * PATH_MAX);
+    if (keeper->hold.limit != NULL && !end_hold(keeper, &why))
+        vm_log_failure(&why);
+}
+
+static void on_limit(int none, short what, void *keeper)
+{
+    (void)none, (void)what;
+    vm_log("a command has held the guest's writes for too long; they continue");
+    give_up(keeper);
+}
+
+void keeper_hold_end(struct keeper *keeper)
+{
+    give_up(keeper);
+    for (int i = 0; i < 2 && keeper->hold.has_pouch; i++)
+        close(keeper->hold.pouch[i]);
+    keeper->hold.has_pouch = false;
+}
+
+void keeper_hold_hear_running(struct keeper *keeper)
+{
+    keeper->hold.is_broken |= !keeper->hold.is_of_disks;
+}
+
+// A daemon that is slow to answer ends the export all the same.
+static bool suspend_disks(struct keeper *keeper, struct text *why)
+{
+    keeper_order(keeper, ORDER_EXPECT_LOSS, true);
+    bool is_done = keeper_leave_direct_path(keeper, why);
+    while (is_done && keeper->hold.suspended_count < keeper->exports.count)
+        is_done = disk_exports_suspend(&keeper->exports, keeper->hold.suspended_count++, why);
+    return is_done;
+}
+
+int keeper_hold_begin(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    struct keeper_hold *hold = &keeper->hold;
+    *why = "expected the argument token: a UUID";
+    if (!persistent_id_parse(json_text(arguments, "token"), hold->token))
+        return -EINVAL;
+    *why = keeper->cdrom.is_changing ? "the VM is changing its CD; try again shortly"
+                                     : keeper_devices_find_hindrance(keeper);
+    if (*why != NULL)
+        return -CODE_BUSY;
+    struct text text = answer_text(keeper, why);
+    hold->is_of_disks = json_flag(arguments, "disks");
+    hold->is_broken = false;
+    hold->limit = evtimer_new(keeper->base, on_limit, keeper);
+    CHECK(hold->limit != NULL);
+    if (hold->is_of_disks ? !suspend_disks(keeper, &text)
+                          : !keeper->is_stopped && !keeper_order(keeper, ORDER_PAUSE, 0)) {
+        end_hold(keeper, &text);
+        return -code_or(&text, CODE_VM_SILENT);
+    }
+    event_base_update_cache_time(keeper->base);
+    time_t limit_s = LIMIT_S + (time_t)MIN(json_number(arguments, "more_seconds"), MORE_S_MAX);
+    CHECK(evtimer_add(hold->limit, &(struct timeval){.tv_sec = limit_s}) == 0);
+    // The report of an earlier release may be on its way, so `state` says nothing yet.
+    return hold->is_of_disks ||
+                   ((keeper->is_stopped || keeper->is_held) && keeper->state == KEEPER_PAUSED)
+               ? 0
+               : REPORT_PAUSED;
+}
+
+static bool has_hold(const struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    *why = "the guest's writes were not held for long enough; try again";
+    return keeper->hold.limit != NULL &&
+           strcmp(json_text(arguments, "token"), keeper->hold.token) == 0;
+}
+
+int keeper_hold_release(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    if (!has_hold(keeper, arguments, why))
+        return -CODE_CANCELLED;
+    struct text text = answer_text(keeper, why);
+    if (!end_hold(keeper, &text))
+        return -code_or(&text, CODE_EXPORT);
+    text_add(&text, "another command has resumed the guest meanwhile; try again");
+    return keeper->hold.is_broken ? -CODE_CANCELLED : 0;
+}
+
+// --- another directory ---------------------------------------------------------------------------
+
+static void follow(struct keeper *keeper, const char *folder)
+{
+    vm_log("the VM's directory is now %s", keeper->vm->directory);
+    if (!run_folder_follow(keeper->vm, folder))
+        vm_log("cannot rename %s: %s", folder, strerror(errno));
+}
+
+int keeper_rename(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    char folder[VM_RUN_PATH_BYTES];
+    const char *target = json_text(arguments, "target");
+    *why = "expected the argument target: an absolute path";
+    if (*target != '/')
+        return -EINVAL;
+    *why = strcmp(json_text_or(arguments, "id", keeper->vm->id), keeper->vm->id) != 0
+               ? "another command has renamed the VM; try again"
+               : keeper_devices_find_hindrance(keeper);
+    if (*why != NULL)
+        return -CODE_BUSY;
+    struct text text = answer_text(keeper, why);
+    vm_run_path(keeper->vm, "", folder);
+    keeper_nvram_await_writers(keeper);
+    // Saving the description makes the paths inside the directory relative.
+    if (!run_folder_check_free(keeper->vm, target, keeper->vm->directory, &text) ||
+        !vm_save(keeper->vm, keeper->vm->directory, &text) ||
+        !relocation_rename(keeper->vm, target, &text))
+        return -code_or(&text, CODE_CHANGE);
+    follow(keeper, folder);
+    return 0;
+}
+
+static bool commit(struct keeper *keeper, const struct vm_transfer *transfer, struct text *why)
+{
+    char folder[VM_RUN_PATH_BYTES], source[PATH_MAX];
+    vm_run_path(keeper->vm, "", folder);
+    text_copy(source, sizeof(source), keeper->vm->directory);
+    keeper_nvram_await_writers(keeper);
+    if (!disk_exports_can_serve(transfer->stage, why) ||
+        !run_folder_check_free(keeper->vm, transfer->target, transfer->stage, why) ||
+        !relocation_commit(keeper->vm, transfer, &keeper->runner, why))
+        return false;
+    if (keeper->hold.has_pouch)
+        renew_pouch(keeper);
+    follow(keeper, folder);
+    keeper_nvram_save_again(keeper);
+    keeper_cdrom_follow(keeper, dirname(source));
+    return true;
+}
+
+int keeper_relocate(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    static struct vm_transfer transfer;
+    if (!has_hold(keeper, arguments, why) || !keeper->hold.is_of_disks)
+        return -CODE_CANCELLED;
+    struct text text = answer_text(keeper, why);
+    transfer = (struct vm_transfer){.has_arrived = false};
+    bool is_done =
+        vm_transfer_load(&transfer, json_text(arguments, "volume"), keeper->vm->id, &text) &&
+        commit(keeper, &transfer, &text);
+    vm_transfer_deinit(&transfer);
+    return end_hold(keeper, &text) && is_done ? 0 : -code_or(&text, CODE_STORAGE);
+}

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/operations/delete.h"
+
+#include <errno.h>
+
+#include "base/host/path_beneath.h"
+#include "base/text.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/dependents/dependents.h"
+#include "hypervisor/operations/jobs.h"
+#include "hypervisor/storage/disk_writers.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
+#include "hypervisor/vm/catalog/vm_uses.h"
+#include "hypervisor/vm/disk_exports.h"
+#include "hypervisor/vm/machine_files.h"
+
+static bool check_not_written(const struct vm *vm, struct text *why)
+{
+    const char *written = disk_find_written(vm);
+    if (written != NULL)
+        text_fail(why, CODE_FILE_IN_USE,
+                  "%s: another program, such as QEMU, has this disk open for writing", written);
+    return written == NULL;
+}
+
+bool delete_run(struct vm *vm, bool skips_ha, struct text *why)
+{
+    struct persistent_id id = {.text = ""};
+    TEXT(ignored, 1); // jobs_drop goes by the path then
+    if (!vm_take_to_delete(vm, why) || !vm_uses_check_unshared(vm, why) ||
+        !disk_exports_prove_idle(vm, why) || !check_not_written(vm, why))
+        return false;
+    (void)persistent_id_read_path(vm->directory, &id); // an older daemon may not tell it
+    jobs_prepare(vm, &ignored);
+    if (!(vm->lock >= 0 ? machine_directory_remove
+                        : machine_directory_remove_unlocked)(vm->directory, why))
+        return false;
+    dependents_drop(vm, &id, skips_ha, why);
+    jobs_drop(vm, id.text, why);
+    return true;
+}
+
+static bool check_idle(const char *path, struct text *why)
+{
+    if (!vm_uses_check_none(&(struct vm_uses_query){.path = path}, why))
+        return false;
+    if (disk_exports_find_claim(path) == 0 && !disk_is_written(path))
+        return true;
+    text_fail(why, CODE_FILE_IN_USE, "%s: it is exported, or a program has it open for writing",
+              path);
+    return false;
+}
+
+bool delete_disk(const struct vm *vm, const char *wish, bool keeps_file, struct text *why)
+{
+    VM_DISKS(disks);
+    TEXT(ignored, 1); // a file that is gone leaves the list by itself
+    const struct vm_disk *disk =
+        vm_disks_read(vm, &disks, why) ? vm_disks_select(&disks, wish, why) : NULL;
+    if (disk == NULL)
+        return false;
+    if (disk->index >= 0 || (keeps_file && disk->place == VM_DISK_INSIDE)) {
+        text_fail(why, CODE_FILE_IN_USE,
+                  disk->index >= 0 ? "%s is attached; run `lunvm detach` first"
+                                   : "%s is in the VM's directory; move the file elsewhere instead",
+                  disk->path);
+        return false;
+    }
+    const struct vm_disks_change change = {.released = disk->path};
+    if (keeps_file)
+        return vm_disks_record(vm->directory, &change, why);
+    if (!check_idle(disk->path, why))
+        return false;
+    if (path_named_unlink(disk->path) != 0) {
+        text_fail(why, code_of_errno(errno), "%s: %s", disk->path, path_beneath_error_text(-errno));
+        return false;
+    }
+    vm_disks_record(vm->directory, &change, &ignored);
+    return true;
+}

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+// Deletes a VM that is off, or one of its unused disks. Both work on a full volume. False with one
+// sentence in `why`.
+#pragma once
+
+#include <stdbool.h>
+
+struct text;
+struct vm;
+
+// Its directory, and what is kept for it elsewhere. With true, `why` may name some of that which
+// stays.
+bool delete_run(struct vm *vm, bool skips_ha, struct text *why);
+// `wish` is as for vm_disks_select. With `keeps_file`, a disk outside the VM's directory is only
+// taken off the VM's list. The VM may be running.
+bool delete_disk(const struct vm *vm, const char *wish, bool keeps_file, struct text *why);

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/operations/empty.h"
+
+#include <fts.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/host/stop_request.h"
+#include "base/text.h"
+#include "fs/protocol/annex/annex.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/operations/jobs.h"
+#include "hypervisor/operations/relocate.h"
+#include "hypervisor/store/home.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
+#include "hypervisor/vm/catalog/vm_id.h"
+#include "hypervisor/vm/catalog/vm_names.h"
+#include "hypervisor/vm/catalog/vm_uses.h"
+#include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm.h"
+
+enum { WHY_BYTES = 3 * PATH_MAX, OTHERS_MAX = 100 };
+
+void empty_deinit(struct emptying *emptying)
+{
+    paths_deinit(&emptying->failures);
+    paths_deinit(&emptying->others);
+}
+
+// --- one VM --------------------------------------------------------------------------------------
+
+static bool is_on(const char *path, const char *mount)
+{
+    char real[PATH_MAX];
+    return path_is_below(realpath(path, real) != NULL ? real : path, mount);
+}
+
+struct searching {
+    const char *mount;
+    struct text *why;
+};
+
+static bool check_elsewhere(void *context, const struct vm_use *use)
+{
+    const struct searching *searching = context;
+    if (!is_on(use->file, searching->mount))
+        return true;
+    text_fail(searching->why, CODE_FILE_IN_USE, "it uses %s as its %s", use->file,
+              vm_use_kind_name(use->kind));
+    return false;
+}
+
+static bool has_disks_on(const struct vm *vm, const struct vm_disks *disks, const char *mount)
+{
+    TEXT(annexes, PATH_MAX);
+    text_add(&annexes, "%s/" ANNEX_FOLDER "/%s", mount, vm->id);
+    bool has = *vm->id != '\0' && access(annexes.bytes, F_OK) == 0;
+    for (size_t i = 0; i < disks->count; i++)
+        has |= is_on(disks->each[i].path, mount);
+    return has;
+}
+
+// A VM that lives elsewhere moves to its own place, which brings its disks into its directory.
+static bool move(const struct emptying *emptying, struct vm *vm, bool *has_moved, struct text *why)
+{
+    char from[PATH_MAX], target[PATH_MAX];
+    struct relocate_result result;
+    const struct relocate_wish wish = {target, emptying->is_forced, emptying->stop};
+    VM_DISKS(disks);
+    text_copy(from, sizeof(from), vm->directory);
+    text_copy(target, sizeof(target), vm->directory);
+    vm_id_note(vm);
+    bool lives_there = path_is_below(from, emptying->mount);
+    if (lives_there
+            ? !relocate_place_on(vm, emptying->successor, !emptying->is_dry_run, target, why)
+            : !vm_disks_read(vm, &disks, why))
+        return false;
+    if (!lives_there && !has_disks_on(vm, &disks, emptying->mount))
+        return vm_uses_list(vm, check_elsewhere, &(struct searching){emptying->mount, why});
+    if (!emptying->is_dry_run && !relocate_run(vm, &wish, &result, why))
+        return false;
+    vm_unload(vm); // Pacemaker may start it now
+    if (!emptying->is_dry_run)
+        jobs_follow(from, target, emptying->skips_ha, why);
+    emptying->report(from, target, why->bytes);
+    *has_moved = true;
+    return true;
+}
+
+// --- all VMs -------------------------------------------------------------------------------------
+
+static bool move_all(struct emptying *emptying, bool *has_moved, struct text *why)
+{
+    CLEANUP_PATHS struct paths directories = {.count = 0};
+    static struct vm vm;
+    paths_deinit(&emptying->failures);
+    emptying->failures = (struct paths){.count = 0};
+    if (!vm_names_list(NULL, &directories, why))
+        return false;
+    for (size_t i = 0; i < directories.count; i++) {
+        TEXT(problem, WHY_BYTES);
+        TEXT(sentence, WHY_BYTES + PATH_MAX);
+        if (stop_request_has_come(emptying->stop)) {
+            text_fail(why, CODE_CANCELLED, "the command was cancelled; repeat it to continue");
+            return false;
+        }
+        bool is_loaded = vm_load(&vm, directories.each[i], &problem);
+        if (!(is_loaded ? move(emptying, &vm, has_moved, &problem)
+                        : !is_on(directories.each[i], emptying->mount))) {
+            text_add(&sentence, "%s: %s", directories.each[i], problem.bytes);
+            paths_add(&emptying->failures, sentence.bytes);
+        }
+        if (is_loaded)
+            vm_unload(&vm);
+    }
+    return true;
+}
+
+// Hidden entries of the top folder are the volume's own.
+static void list_others(struct emptying *emptying)
+{
+    char top[PATH_MAX];
+    text_copy(top, sizeof(top), emptying->mount);
+    FTS *tree =
+        fts_open((char *[]){top, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_NOSTAT | FTS_XDEV, NULL);
+    for (FTSENT *entry;
+         tree != NULL && emptying->others.count < OTHERS_MAX && (entry = fts_read(tree)) != NULL;) {
+        TEXT(description, PATH_MAX + sizeof(VM_DESCRIPTION) + 1);
+        text_add(&description, "%s/" VM_DESCRIPTION, entry->fts_path);
+        bool is_own = entry->fts_level == 1 && entry->fts_name[0] == '.';
+        bool is_snapshots = strcmp(entry->fts_name, MACHINE_SNAPSHOTS) == 0;
+        if (entry->fts_info == FTS_DP)
+            continue;
+        if (entry->fts_info == FTS_D &&
+            (is_own || is_snapshots || access(description.bytes, F_OK) == 0))
+            fts_set(tree, entry, FTS_SKIP);
+        if (is_snapshots || (entry->fts_info != FTS_D && !is_own))
+            paths_add(&emptying->others, entry->fts_path);
+    }
+    if (tree != NULL)
+        fts_close(tree);
+}
+
+// A VM whose directory has a file of another VM can move once that one has.
+bool empty_run(struct emptying *emptying, struct text *why)
+{
+    char home[PATH_MAX];
+    bool has_moved;
+    do {
+        has_moved = false;
+        if (!move_all(emptying, &has_moved, why))
+            return false;
+    } while (has_moved && !emptying->is_dry_run);
+    list_others(emptying);
+    return emptying->is_dry_run || store_leave(emptying->mount, emptying->successor, home, why);
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/operations/jobs.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "base/host/child.h"
+#include "base/host/mount_type.h"
+#include "base/host/program_answer.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "hypervisor/manage/dependents/dependents.h"
+#include "hypervisor/vm/program.h"
+#include "hypervisor/vm/vm.h"
+
+enum { WHY_BYTES = 2 * PATH_MAX };
+
+static bool ask(const char *const *arguments, const char *noun, struct text *why)
+{
+    TEXT(said, WHY_BYTES);
+    if (program_run_quietly(arguments, &said))
+        return true;
+    text_fail(why, said.code, "%sits %s: %s", why->length > 0 ? "; " : "", noun, said.bytes);
+    return false;
+}
+
+// Only root has jobs.
+static bool can_have_jobs(const char *directory)
+{
+    return geteuid() == 0 && !mount_type_is_foreign(directory);
+}
+
+static bool gather(const char *directory, struct text *why)
+{
+    if (!can_have_jobs(directory))
+        return true;
+    bool has_schedules = ask(CHILD_ARGUMENTS("lunfs", "schedule", "follow", "--", directory),
+                             "snapshot schedules", why);
+    return ask(CHILD_ARGUMENTS("lunfs", "replicate", "follow", "--", directory), "replication",
+               why) &&
+           has_schedules;
+}
+
+bool jobs_prepare(const struct vm *vm, struct text *why)
+{
+    TEXT(problem, WHY_BYTES);
+    if (gather(vm->directory, &problem))
+        return true;
+    text_fail(why, problem.code, "%s: a job of the VM could not follow it: %s", vm->name,
+              problem.bytes);
+    return false;
+}
+
+bool jobs_follow(const char *from, const char *to, bool skips_ha, struct text *why)
+{
+    bool is_done = dependents_follow(from, to, skips_ha, why);
+    return gather(to, why) && is_done;
+}
+
+static bool is_of(struct json_object *row, const char *member, const struct vm *vm, const char *id)
+{
+    return strcmp(json_text(row, "directory"), vm->directory) == 0 &&
+           strcmp(json_text_or(row, member, id), id) == 0;
+}
+
+bool jobs_drop(const struct vm *vm, const char *id, struct text *why)
+{
+    if (!can_have_jobs(vm->directory))
+        return true;
+    CLEANUP_JSON struct json_object *schedules =
+        program_ask(CHILD_ARGUMENTS("lunfs", "schedule", "list", "--json"));
+    CLEANUP_JSON struct json_object *replications =
+        program_ask(CHILD_ARGUMENTS("lunfs", "replicate", "list", "--json"));
+    bool is_done = true;
+    for (size_t i = 0; i < json_length(schedules); i++) {
+        struct json_object *row = json_at(schedules, i);
+        if (is_of(row, "vm_id", vm, id))
+            is_done &= ask(CHILD_ARGUMENTS("lunfs", "schedule", "remove", "--name",
+                                           json_text(row, "name"), "--", vm->directory),
+                           "snapshot schedule", why);
+    }
+    for (size_t i = 0; i < json_length(replications); i++) {
+        if (is_of(json_at(replications, i), "id", vm, id))
+            is_done &= ask(CHILD_ARGUMENTS("lunfs", "replicate", "remove", "--", vm->directory),
+                           "replication", why);
+    }
+    return is_done;
+}

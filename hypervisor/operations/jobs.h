@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// All that is kept for a VM outside its directory, when it is renamed, moved or deleted: its
+// dependents (hypervisor/manage/dependents), and the snapshot schedules and the replication that
+// lunfs keeps. Each goes by the VM's ID and finds it by itself, so a failure after the change is
+// only a warning. What returns false has put its causes into `why`.
+#pragma once
+
+#include <stdbool.h>
+
+struct text;
+struct vm;
+
+// Before the change: ties the jobs that an earlier release has set up to the VM's ID.
+bool jobs_prepare(const struct vm *vm, struct text *why);
+// The VM that was in `from` is now in `to`.
+bool jobs_follow(const char *from, const char *to, bool skips_ha, struct text *why);
+// The VM, which is still loaded, has been deleted. Its replica stays at the other site.
+bool jobs_drop(const struct vm *vm, const char *id, struct text *why);

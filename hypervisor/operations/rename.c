@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/operations/rename.h"
+
+#include <string.h>
+
+#include "base/json.h"
+#include "base/text.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/cluster/host_abilities.h"
+#include "hypervisor/manage/records/record_answer.h"
+#include "hypervisor/operations/hold.h"
+#include "hypervisor/operations/jobs.h"
+#include "hypervisor/storage/disk_capacity.h"
+#include "hypervisor/storage/moving/relocation.h"
+#include "hypervisor/vm/catalog/vm_uses.h"
+#include "hypervisor/vm/disk_exports.h"
+#include "hypervisor/vm/files/label_options.h"
+#include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/name_lock.h"
+
+enum { NAME_BYTES_MAX = 240 }; // leaves room for .NAME.partial
+
+// --- checks --------------------------------------------------------------------------------------
+
+bool rename_check_name(const struct vm *vm, const char *target, struct text *why)
+{
+    const char *name = strrchr(target, '/') + 1;
+    if (*name != '.' && strlen(name) <= NAME_BYTES_MAX)
+        return machine_directory_check_unreserved(target, why);
+    text_add(why,
+             "cannot rename %s to %s: a name has at most 240 bytes, and does not begin with a dot",
+             vm->name, target);
+    return false;
+}
+
+static bool stays_reachable(void *context, const struct vm_use *use)
+{
+    const struct vm *vm = context;
+    const char *name = vm_inside(vm, use->file);
+    if (use->kind != VM_USE_PARENT)
+        return name == NULL || (strncmp(name, "../", 3) != 0 && strstr(name, "/../") == NULL);
+    bool has_own_image = false;
+    for (unsigned i = 0; i < vm->disk_count; i++)
+        has_own_image |= disk_is_image(vm->disks[i]) && vm_inside(vm, vm->disks[i]) != NULL;
+    return name != NULL || !has_own_image;
+}
+
+bool rename_check_reachable(const struct vm *vm, struct text *why)
+{
+    if (vm_uses_list(vm, stays_reachable, (void *)vm))
+        return true;
+    text_add(why,
+             "%s cannot leave its folder: vm.json names a file with '..', or a disk has its parent "
+             "in another directory; from there that would be another file",
+             vm->name);
+    return false;
+}
+
+bool rename_check_running(const struct vm *vm, struct text *why)
+{
+    TEXT(lacking, PATH_MAX);
+    if (host_abilities_all_have(ABILITY_VM_IDS, &lacking))
+        return hold_check_supervisor(vm, why);
+    text_fail(why, CODE_VM_RUNNING,
+              "%s: the VM is running, and %s would lose track of it: that host runs an earlier "
+              "release, or its service does not answer; stop or save the VM first",
+              vm->name, lacking.bytes);
+    return false;
+}
+
+// --- the rename ----------------------------------------------------------------------------------
+
+// Whether a string of the description is a path that begins with the VM's directory.
+// NOLINTNEXTLINE(misc-no-recursion): the parser limits the depth
+static bool names_own_directory(const struct vm *vm, struct json_object *value)
+{
+    if (json_object_is_type(value, json_type_string))
+        return vm_inside(vm, json_object_get_string(value)) != NULL;
+    if (json_object_is_type(value, json_type_object)) {
+        json_object_object_foreach(value, name, member)
+        {
+            (void)name;
+            if (names_own_directory(vm, member))
+                return true;
+        }
+    }
+    for (size_t i = 0; i < json_length(value); i++) {
+        if (names_own_directory(vm, json_at(value, i)))
+            return true;
+    }
+    return false;
+}
+
+// A saved VM has no guest that could be waiting for its disks, and the proof would spoil its state.
+// Saving the description makes the paths inside the directory relative.
+static bool take(struct vm *vm, struct text *why)
+{
+    return vm_take_even_template(vm, why) &&
+           (vm_is_saved(vm) || disk_exports_prove_idle(vm, why)) &&
+           (!names_own_directory(vm, vm->json) || vm_save(vm, vm->directory, why));
+}
+
+// The supervisor renames the directory itself, so it never writes to the old path.
+static bool rename_running(const struct vm *vm, const char *target, struct text *why)
+{
+    CLEANUP_JSON struct json_object *arguments = json_object_new_object();
+    json_add_text(arguments, "target", target);
+    json_add_text(arguments, "id", vm->id);
+    return hold_call(vm, "rename", arguments, why);
+}
+
+bool rename_run(struct vm *vm, const char *target, struct text *why)
+{
+    struct name_lock lock;
+    struct vm_runner runner;
+    size_t folder_length = (size_t)(vm->name - vm->directory);
+    bool stays_in_folder = strncmp(target, vm->directory, folder_length) == 0 &&
+                           strchr(target + folder_length, '/') == NULL;
+    vm_find_runner(vm, &runner);
+    bool is_running = runner.is_running && runner.error == 0;
+    if (!rename_check_name(vm, target, why) ||
+        !(is_running ? rename_check_running(vm, why) : take(vm, why)) ||
+        !vm_uses_check_unshared(vm, why) || !(stays_in_folder || rename_check_reachable(vm, why)) ||
+        !jobs_prepare(vm, why) || !name_lock_acquire(&lock, target, why))
+        return false;
+    bool is_done =
+        vm_labels_note_rename(vm, why) &&
+        (is_running ? rename_running(vm, target, why) : relocation_rename(vm, target, why));
+    name_lock_release(&lock);
+    return is_done;
+}

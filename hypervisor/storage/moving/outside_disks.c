@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/storage/moving/outside_disks.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/host/draft.h"
+#include "base/host/path_beneath.h"
+#include "base/json.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "fs/protocol/annex/annex.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/storage/copying/file_copy.h"
+#include "hypervisor/vm/catalog/disk_owner.h"
+#include "hypervisor/vm/catalog/snapshot.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
+#include "hypervisor/vm/catalog/vm_uses.h"
+#include "hypervisor/vm/disk_exports.h"
+#include "hypervisor/vm/disk_serials.h"
+#include "hypervisor/vm/vm_access.h"
+#include "vhd/host/name.h"
+
+// A file of the snapshot, copied and waiting for its name.
+struct staged {
+    const char *member;
+    const struct vm_disk *disk; // that it replaces; NULL: it replaces a link in the directory
+    char name[NAME_MAX + 1];
+    int folder, file;
+    struct draft draft;
+};
+
+static bool fail(const char *path, int result, struct text *why)
+{
+    text_fail(why, code_of_errno(result), "%s: %s", path, path_beneath_error_text(result));
+    return false;
+}
+
+static struct json_object *read_list(const struct vm *vm, const char *snapshot)
+{
+    CLEANUP_CLOSE int file = snapshot_open(vm, snapshot, VM_DISK_LIST, O_RDONLY);
+    return file >= 0 ? json_object_from_fd(file) : NULL;
+}
+
+static bool is_annexed(const struct vm *vm, const char *snapshot, const char *member)
+{
+    CLEANUP_CLOSE int folder = snapshot_open(vm, snapshot, "", O_PATH | O_DIRECTORY);
+    return strchr(member, '/') == NULL && annex_is_link(folder, member);
+}
+
+// It gets the owner and permissions of `model`.
+static bool fill(struct staged *staged, int from, int model, struct text *why)
+{
+    struct copier copier = {.stop = NULL};
+    struct stat status;
+    progress_init(&copier.progress);
+    progress_begin(&copier.progress, staged->member, "B");
+    draft_init(&staged->draft, staged->folder, ".", ".partial");
+    staged->file = staged->folder >= 0 ? draft_open(&staged->draft) : staged->folder;
+    int result = staged->file >= 0 ? file_copy(&copier, -1, from, staged->file) : staged->file;
+    if (result == 0)
+        result = file_copy_attributes(model, staged->file);
+    if (result == 0 && fstat(from, &status) == 0) // a differencing image knows its parent by this
+        futimens(staged->file, (const struct timespec[]){status.st_atim, status.st_mtim});
+    return result == 0 ||
+           fail(staged->disk != NULL ? staged->disk->path : staged->member, result, why);
+}
+
+static bool fill_inside(struct staged *staged, const struct vm *vm, int from, struct text *why)
+{
+    staged->folder = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
+    text_copy(staged->name, sizeof(staged->name), staged->member);
+    return fill(staged, from, from, why);
+}
+
+static bool publish(struct staged *staged, struct text *why)
+{
+    int result = draft_publish(&staged->draft, staged->file, staged->name, true);
+    return result == 0 || fail(staged->name, result, why);
+}
+
+static void discard(struct staged *staged)
+{
+    draft_discard(&staged->draft);
+    cleanup_close_descriptor(&staged->file);
+    cleanup_close_descriptor(&staged->folder);
+}
+
+// --- a clone -------------------------------------------------------------------------------------
+
+bool outside_disks_copy(const struct vm *vm, const char *snapshot, const struct vm *clone,
+                        struct text *why)
+{
+    CLEANUP_JSON struct json_object *list = read_list(vm, snapshot);
+    bool is_done = true;
+    for (unsigned i = 0; i < json_count(list, "disks") && is_done; i++) {
+        const char *member = json_text(json_element(list, "disks", i), "file");
+        struct staged staged = {.member = member, .folder = -1, .file = -1};
+        if (!is_annexed(vm, snapshot, member))
+            continue;
+        CLEANUP_CLOSE int from = snapshot_open(vm, snapshot, member, O_RDONLY);
+        is_done = (from >= 0 || fail(member, from, why)) &&
+                  fill_inside(&staged, clone, from, why) && publish(&staged, why);
+        discard(&staged);
+    }
+    return is_done;
+}
+
+// --- a revert ------------------------------------------------------------------------------------
+
+// NULL if the member cannot take the place of its disk.
+static const struct vm_disk *find_replaced(const struct vm *vm, const struct vm_disks *disks,
+                                           struct json_object *entry, int member)
+{
+    struct stat now, then;
+    TEXT(ignored, 1);
+    const struct vm_disk *disk = vm_disks_select(disks, json_text(entry, "id"), &ignored);
+    bool fits =
+        disk != NULL && disk->place == VM_DISK_OUTSIDE && stat(disk->path, &now) == 0 &&
+        fstat(member, &then) == 0 && now.st_dev == then.st_dev &&
+        vhd_format_of_name(disk->path) == vhd_format_of_name(json_text(entry, "file")) &&
+        (disk->index >= 0 ? vm_access_check(vm, disk->path, &ignored) != VM_ACCESS_DENIED
+                          : disk_exports_find_claim(disk->path) == 0) &&
+        vm_uses_check_none(&(struct vm_uses_query){.path = disk->path, .except = vm}, &ignored);
+    return fits ? disk : NULL;
+}
+
+// `staged->file` stays -1 if the revert of the directory is enough for this member.
+static bool stage(struct staged *staged, const struct vm *vm, const char *snapshot,
+                  const struct vm_disks *disks, struct json_object *entry, struct text *why)
+{
+    char real[PATH_MAX];
+    *staged = (struct staged){.member = json_text(entry, "file"), .folder = -1, .file = -1};
+    if (!json_flag(entry, "outside"))
+        return true;
+    CLEANUP_CLOSE int from = snapshot_open(vm, snapshot, staged->member, O_RDONLY);
+    if (from < 0)
+        return fail(staged->member, from, why);
+    staged->disk = find_replaced(vm, disks, entry, from);
+    if (staged->disk == NULL)
+        return !is_annexed(vm, snapshot, staged->member) || fill_inside(staged, vm, from, why);
+    CLEANUP_CLOSE int present = path_named_open(staged->disk->path, O_RDONLY, 0);
+    int result = present >= 0 ? path_of_found(present, real) : present;
+    staged->folder = result == 0 ? path_named_parent(real, staged->name) : result;
+    return fill(staged, from, present, why);
+}
+
+// Until vm.json is saved, it names the member, which the revert has put into the directory.
+static bool put_back(struct vm *vm, const struct vm_disks *disks, struct staged *staged,
+                     struct text *why)
+{
+    char member[VM_PATH_BYTES];
+    if (!publish(staged, why))
+        return false;
+    if (staged->disk == NULL)
+        return true;
+    const char *path = staged->disk->path;
+    disk_owner_write(path, disks->vm_id, staged->disk->id);
+    vm_path(vm, staged->member, member);
+    for (unsigned i = 0; i < vm->disk_count; i++) {
+        if (strcmp(vm->disks[i], member) != 0)
+            continue;
+        if (!disk_serials_inherit(vm, member, path, why) || !vm_access_grant(vm, path, why))
+            return false;
+        vm_forget(vm, vm->disks[i]);
+        vm->disks[i] = vm_keep(vm, path);
+        if (!vm_save(vm, vm->directory, why))
+            return false;
+    }
+    return vm_remove_file(vm, staged->member) || fail(member, -errno, why);
+}
+
+static bool check_not_lent(const struct vm *vm, const char *snapshot, const struct vm_disks *disks,
+                           struct text *why)
+{
+    for (size_t i = 0; i < disks->lent.count; i++) {
+        if (!snapshot_has(vm, snapshot, disks->lent.each[i]))
+            continue;
+        text_fail(why, CODE_FILE_IN_USE, "%s/%s: the revert would replace this disk of another VM",
+                  vm->directory, disks->lent.each[i]);
+        return false;
+    }
+    return true;
+}
+
+bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why)
+{
+    VM_DISKS(disks);
+    TEXT(ignored, 1); // a revert works on a full volume too
+    CLEANUP_JSON struct json_object *list = read_list(vm, snapshot);
+    unsigned count = json_count(list, "disks"), staged_count = 0;
+    CLEANUP_FREE struct staged *all = memory_new((count + 1) * sizeof(*all));
+    bool is_done = vm_disks_read(vm, &disks, why) && check_not_lent(vm, snapshot, &disks, why);
+    if (is_done && !vm_disks_are_plain(&disks)) // those that the snapshot lacks become unused
+        vm_disks_record(vm->directory, &(struct vm_disks_change){.detaches = true}, &ignored);
+    for (; is_done && staged_count < count; staged_count++)
+        is_done = stage(&all[staged_count], vm, snapshot, &disks,
+                        json_element(list, "disks", staged_count), why);
+    is_done = is_done && snapshot_revert(vm, snapshot, why);
+    for (unsigned i = 0; i < staged_count; i++) {
+        is_done = is_done && (all[i].file < 0 || put_back(vm, &disks, &all[i], why));
+        discard(&all[i]);
+    }
+    return is_done;
+}

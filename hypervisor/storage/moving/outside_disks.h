@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+// A snapshot has each disk from outside the VM's directory as one of its own files
+// (hypervisor/vm/catalog/vm_disks.h). This is the way back. What returns false has put one sentence
+// into `why`.
+#pragma once
+
+#include <stdbool.h>
+
+struct text;
+struct vm;
+
+// snapshot_revert, and then each such disk replaces the file that has its ID now. It stays in the
+// directory if the VM no longer owns that file, or has moved it to another volume.
+bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why);
+// `clone` is a `lunfs clone` of the snapshot. Its links to other volumes become copies.
+bool outside_disks_copy(const struct vm *vm, const char *snapshot, const struct vm *clone,
+                        struct text *why);

@@ -1,0 +1,473 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/vm/catalog/vm_disks.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/host/mount_type.h"
+#include "base/host/path_beneath.h"
+#include "base/json.h"
+#include "base/memory.h"
+#include "base/text.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/vm/catalog/disk_owner.h"
+#include "hypervisor/vm/catalog/vm_uses.h"
+#include "hypervisor/vm/disk_serials.h"
+#include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_labels.h"
+#include "hypervisor/vm/vm_parts.h"
+#include "vhd/host/name.h"
+
+enum { VERSION = 1, LIST_BYTES_MAX = 1 << 20 };
+
+struct reading {
+    const struct vm *vm;
+    struct vm_disks *disks;
+    struct json_object *stored; // may be NULL
+    bool has_new;
+};
+
+void vm_disks_deinit(struct vm_disks *disks)
+{
+    free(disks->each);
+    paths_deinit(&disks->lent);
+    *disks = (struct vm_disks){.count = 0};
+}
+
+// --- one disk ------------------------------------------------------------------------------------
+
+static struct json_object *load(const struct vm *vm)
+{
+    struct stat status;
+    CLEANUP_CLOSE int file = vm_open(vm, VM_DISK_LIST, O_RDONLY, 0);
+    return file >= 0 && fstat(file, &status) == 0 && status.st_size <= LIST_BYTES_MAX
+               ? json_object_from_fd(file)
+               : NULL;
+}
+
+static const char *name_of(const struct vm *vm, const char *path)
+{
+    return vm_inside(vm, path) != NULL ? vm_inside(vm, path) : path;
+}
+
+static struct json_object *find_entry(struct json_object *list, const char *name)
+{
+    for (unsigned i = 0; i < json_count(list, "disks"); i++) {
+        if (strcmp(json_text(json_element(list, "disks", i), "file"), name) == 0)
+            return json_element(list, "disks", i);
+    }
+    return NULL;
+}
+
+static bool has_id(const struct vm_disks *disks, const char *id)
+{
+    for (size_t i = 0; i < disks->count; i++) {
+        if (strcmp(disks->each[i].id, id) == 0)
+            return true;
+    }
+    return false;
+}
+
+// The list of a clone or a restored backup names another VM, and its disks are other disks.
+static void choose_id(const struct reading *reading, struct json_object *entry,
+                      struct vm_disk *disk)
+{
+    const char *owner = reading->disks->vm_id, *name = name_of(reading->vm, disk->path);
+    struct disk_owner mark;
+    if (persistent_id_parse(json_text(entry, "id"), disk->id)) {
+        if (strcmp(json_text(reading->stored, "vm"), owner) != 0)
+            persistent_id_derive(owner, json_text(entry, "id"), disk->id);
+    } else if (disk->place != VM_DISK_FOREIGN &&
+               (disk->place == VM_DISK_OUTSIDE || reading->has_new) &&
+               disk_owner_read(disk->path, &mark)) {
+        text_copy(disk->id, sizeof(disk->id), mark.disk);
+    } else if (reading->has_new) {
+        persistent_id_make(disk->id);
+    } else {
+        persistent_id_derive(owner, name, disk->id);
+    }
+    if (has_id(reading->disks, disk->id)) // the file from which it was moved
+        persistent_id_derive(disk->id, name, disk->id);
+}
+
+static bool is_free_member(const struct reading *reading, const char *name)
+{
+    for (size_t i = 0; i < reading->disks->count; i++) {
+        if (strcmp(reading->disks->each[i].member, name) == 0)
+            return false;
+    }
+    CLEANUP_CLOSE int file = vm_open(reading->vm, name, O_PATH, 0);
+    return *name >= '0' && *name <= '9' && strpbrk(name, "/=") == NULL && file == -ENOENT;
+}
+
+// It stays the same from one snapshot to the next, so that an increment has only the changes.
+static void choose_member(const struct reading *reading, struct json_object *entry,
+                          struct vm_disk *disk)
+{
+    text_copy(disk->member, sizeof(disk->member), json_text(entry, "member"));
+    if (vhd_format_of_name(disk->member) != vhd_format_of_name(disk->path))
+        *disk->member = '\0';
+    for (size_t number = reading->disks->count;
+         !is_free_member(reading, disk->member) && number < reading->disks->count + 1000;
+         number++) {
+        const char *name = strrchr(disk->path, '/') + 1;
+        size_t skipped = strlen(name) > 200 ? strlen(name) - 200 : 0; // the ending is the format
+        (void)snprintf(disk->member, sizeof(disk->member), "%zu-%.200s", number, name + skipped);
+        for (char *sign; (sign = strchr(disk->member, '=')) != NULL;)
+            *sign = '-';
+    }
+}
+
+static void find_place(const struct vm *vm, struct vm_disk *disk)
+{
+    struct stat file, directory;
+    if (vm_holds(vm, disk->path))
+        return;
+    bool is_file = stat(disk->path, &file) == 0 && stat(vm->directory, &directory) == 0 &&
+                   S_ISREG(file.st_mode) && !mount_type_is_foreign(disk->path);
+    disk->place = is_file ? VM_DISK_OUTSIDE : VM_DISK_FOREIGN;
+    disk->is_on_other_volume = is_file && file.st_dev != directory.st_dev;
+}
+
+static void add(const struct reading *reading, const char *path, int index)
+{
+    struct vm_disks *disks = reading->disks;
+    struct json_object *entry = find_entry(reading->stored, name_of(reading->vm, path));
+    disks->each = memory_resize(disks->each, disks->count + 1, sizeof(*disks->each));
+    struct vm_disk *disk = &disks->each[disks->count];
+    *disk = (struct vm_disk){.index = index};
+    text_copy(disk->path, sizeof(disk->path), path);
+    find_place(reading->vm, disk);
+    choose_id(reading, entry, disk);
+    if (disk->place == VM_DISK_OUTSIDE)
+        choose_member(reading, entry, disk);
+    disks->count++;
+}
+
+// --- unused disks --------------------------------------------------------------------------------
+
+static bool note_file(void *files, const struct vm_use *use)
+{
+    char real[PATH_MAX];
+    paths_add(files, use->file);
+    if (path_named_resolve(use->file, R_OK, real) == 0)
+        paths_add(files, real);
+    return true;
+}
+
+static bool is_record(const char *name)
+{
+    static const char *const names[] = {
+        VM_STATE,         VM_LOCK,           VM_NOTES,    VM_UEFI_CODE, VM_UEFI_SECURE_CODE,
+        VM_UEFI_SMM_CODE, VM_UEFI_VARIABLES, VM_TPM_STATE};
+    const char *ending = strrchr(name, '.');
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (strcmp(name, names[i]) == 0)
+            return true;
+    }
+    return *name == '.' || (ending != NULL && strcmp(ending, ".json") == 0);
+}
+
+// The entries of the directory that the VM does not use.
+static bool list_strays(const struct vm *vm, const struct paths *used, struct paths *strays,
+                        struct text *why)
+{
+    struct dirent **entries = NULL;
+    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
+    int count = folder >= 0 ? scandirat(folder, ".", &entries, NULL, alphasort) : -1;
+    if (count < 0)
+        text_fail(why, code_of_errno(errno), "%s: %s", vm->directory,
+                  path_beneath_error_text(-errno));
+    for (int i = 0; i < count; i++) {
+        char path[VM_PATH_BYTES];
+        vm_path(vm, entries[i]->d_name, path);
+        if (entries[i]->d_type != DT_LNK && !is_record(entries[i]->d_name) &&
+            !paths_have(used, path))
+            paths_add(strays, path);
+        free(entries[i]);
+    }
+    free((void *)entries);
+    return count >= 0;
+}
+
+struct lending {
+    const struct paths *used;
+    const struct vm *vm;
+    struct paths *lent;
+};
+
+static bool note_lent(void *context, const struct vm_use *use)
+{
+    const struct lending *lending = context;
+    char path[VM_PATH_BYTES];
+    vm_path(lending->vm, use->below, path);
+    if (use->kind == VM_USE_DISK && *use->below != '.' && !paths_have(lending->used, path) &&
+        !paths_have(lending->lent, use->below))
+        paths_add(lending->lent, use->below);
+    return true;
+}
+
+static bool add_unused_inside(const struct reading *reading, const struct paths *used,
+                              struct text *why)
+{
+    CLEANUP_PATHS struct paths strays = {.count = 0};
+    const struct vm *vm = reading->vm;
+    struct lending lending = {used, vm, &reading->disks->lent};
+    if (!list_strays(vm, used, &strays, why) ||
+        (strays.count > 0 &&
+         !vm_uses_find(&(struct vm_uses_query){.path = vm->directory, .except = vm}, note_lent,
+                       &lending, why)))
+        return false;
+    for (size_t i = 0; i < strays.count; i++) {
+        const char *path = strays.each[i], *name = vm_inside(vm, path);
+        struct disk_owner mark;
+        if (paths_have(lending.lent, name))
+            continue;
+        if (disk_owner_read(path, &mark) && strcmp(mark.vm, reading->disks->vm_id) != 0)
+            paths_add(lending.lent, name);
+        else if ((vhd_format_of_name(name) != VHD_FORMAT_AUTO ||
+                  find_entry(reading->stored, name) != NULL) &&
+                 vm_holds(vm, path))
+            add(reading, path, -1);
+    }
+    return true;
+}
+
+static bool is_disk_of_other(const void *context, const struct vm_use *use)
+{
+    (void)context;
+    return use->kind == VM_USE_DISK;
+}
+
+// An earlier release, or `lunvm edit`, gives a disk to another VM without changing its attribute.
+static bool add_unused_outside(const struct reading *reading, struct paths *used, struct text *why)
+{
+    for (unsigned i = 0; i < json_count(reading->stored, "disks"); i++) {
+        const char *path = json_text(json_element(reading->stored, "disks", i), "file");
+        const struct vm_uses_query query = {
+            .path = path, .except = reading->vm, .counts = is_disk_of_other};
+        struct disk_owner mark;
+        TEXT(problem, 2 * PATH_MAX);
+        if (*path != '/' || strlen(path) >= PATH_MAX || vm_inside(reading->vm, path) != NULL ||
+            paths_have(used, path) || !disk_owner_read(path, &mark) ||
+            strcmp(mark.vm, reading->disks->vm_id) != 0)
+            continue;
+        paths_add(used, path);
+        if (vm_uses_check_none(&query, &problem)) {
+            add(reading, path, -1);
+        } else if (problem.code != CODE_FILE_IN_USE) {
+            text_fail(why, problem.code, "%s", problem.bytes);
+            return false;
+        }
+    }
+    return true;
+}
+
+// --- all disks -----------------------------------------------------------------------------------
+
+static void add_attached(const struct reading *reading)
+{
+    struct persistent_id id = {.text = ""};
+    vm_disks_deinit(reading->disks);
+    persistent_id_read_path(reading->vm->directory, &id);
+    text_copy(reading->disks->vm_id, sizeof(reading->disks->vm_id), id.text);
+    for (unsigned i = 0; i < reading->vm->disk_count; i++)
+        add(reading, reading->vm->disks[i], (int)i);
+}
+
+static bool read_all(const struct reading *reading, struct text *why)
+{
+    CLEANUP_PATHS struct paths used = {.count = 0};
+    add_attached(reading);
+    vm_uses_list(reading->vm, note_file, &used);
+    return add_unused_inside(reading, &used, why) && add_unused_outside(reading, &used, why);
+}
+
+bool vm_disks_read(const struct vm *vm, struct vm_disks *disks, struct text *why)
+{
+    CLEANUP_JSON struct json_object *stored = load(vm);
+    return read_all(&(struct reading){vm, disks, stored, false}, why);
+}
+
+void vm_disks_read_attached(const struct vm *vm, struct vm_disks *disks)
+{
+    CLEANUP_JSON struct json_object *stored = load(vm);
+    add_attached(&(struct reading){vm, disks, stored, false});
+}
+
+bool vm_disks_are_plain(const struct vm_disks *disks)
+{
+    bool is_plain = disks->lent.count == 0;
+    for (size_t i = 0; i < disks->count; i++)
+        is_plain &= disks->each[i].place == VM_DISK_INSIDE;
+    return is_plain;
+}
+
+const char *vm_disks_find_foreign(const struct vm *vm)
+{
+    for (unsigned i = 0; i < vm->disk_count; i++) {
+        struct vm_disk disk = {.index = (int)i};
+        text_copy(disk.path, sizeof(disk.path), vm->disks[i]);
+        find_place(vm, &disk);
+        if (disk.place == VM_DISK_FOREIGN)
+            return vm->disks[i];
+    }
+    return NULL;
+}
+
+const struct vm_disk *vm_disks_select(const struct vm_disks *disks, const char *wish,
+                                      struct text *why)
+{
+    char id[PERSISTENT_ID_BYTES] = "", real[PATH_MAX] = "";
+    const struct vm_disk *named[2] = {NULL, NULL};
+    persistent_id_parse(wish, id);
+    if (strchr(wish, '/') != NULL)
+        path_named_resolve(wish, R_OK, real);
+    for (size_t i = 0; i < disks->count; i++) {
+        const struct vm_disk *disk = &disks->each[i];
+        if (strcmp(disk->id, id) == 0 || strcmp(disk->path, wish) == 0 ||
+            strcmp(disk->path, real) == 0)
+            return disk;
+        if (strcmp(strrchr(disk->path, '/') + 1, wish) == 0)
+            named[named[0] != NULL] = disk;
+    }
+    if (named[1] != NULL)
+        text_fail(why, CODE_AMBIGUOUS, "%s: two disks have this name; give the path, %s or %s",
+                  wish, named[0]->path, named[1]->path);
+    else if (named[0] == NULL)
+        text_fail(why, CODE_NO_DEVICE, "%s: the VM has no such disk; `lunvm disk list` shows them",
+                  wish);
+    return named[1] == NULL ? named[0] : NULL;
+}
+
+int vm_disks_select_attached(const struct vm *vm, const char *wish, struct text *why)
+{
+    char id[PERSISTENT_ID_BYTES];
+    VM_DISKS(disks);
+    if (persistent_id_parse(wish, id))
+        vm_disks_read_attached(vm, &disks);
+    for (size_t i = 0; i < disks.count; i++) {
+        if (strcmp(disks.each[i].id, id) == 0)
+            return disks.each[i].index;
+    }
+    return vm_select_disk(vm, wish, why);
+}
+
+// --- changes -------------------------------------------------------------------------------------
+
+static struct json_object *add_entry(struct json_object *list, const struct vm_disk *disk,
+                                     const char *name)
+{
+    struct json_object *entry = json_append_object(json_object_object_get(list, "disks"));
+    json_add_text(entry, "id", disk->id);
+    json_add_text(entry, "file", name);
+    if (*disk->member != '\0' && strcmp(disk->member, name) != 0)
+        json_add_text(entry, "member", disk->member);
+    return entry;
+}
+
+static struct json_object *new_list(const struct vm_disks *disks)
+{
+    struct json_object *list = json_object_new_object();
+    json_add_number(list, "version", VERSION);
+    json_add_text(list, "vm", disks->vm_id);
+    json_add_array(list, "disks");
+    return list;
+}
+
+// A disk that the guest writes in its own directory is not disturbed without a need.
+static void mark(const struct vm_disks *disks, const struct vm_disk *disk, bool is_needed)
+{
+    if (disk->place == VM_DISK_OUTSIDE ||
+        (disk->place == VM_DISK_INSIDE && (disk->index < 0 || is_needed)))
+        disk_owner_write(disk->path, disks->vm_id, disk->id);
+}
+
+static bool record_locked(const struct vm *vm, const struct vm_disks_change *change,
+                          struct text *why)
+{
+    VM_DISKS(disks);
+    CLEANUP_JSON struct json_object *stored = load(vm);
+    if (json_number(stored, "version") > VERSION) {
+        text_fail(why, CODE_OTHER_RELEASE, "%s/" VM_DISK_LIST " was written by a later release",
+                  vm->directory);
+        return false;
+    }
+    if (!read_all(&(struct reading){vm, &disks, stored, change->has_new}, why))
+        return false;
+    CLEANUP_JSON struct json_object *list = new_list(&disks);
+    for (const struct vm_disk *disk = disks.each; disk < disks.each + disks.count; disk++) {
+        const char *name = name_of(vm, disk->path);
+        if (disk->index < 0 && change->released != NULL &&
+            strcmp(disk->path, change->released) == 0) {
+            disk_owner_remove(disk->path);
+            continue;
+        }
+        add_entry(list, disk, name);
+        if (change->source != NULL && strcmp(disk->path, change->source) == 0)
+            add_entry(list, disk, name_of(vm, change->target));
+        if (*disks.vm_id != '\0')
+            mark(&disks, disk,
+                 change->detaches || (change->has_new && find_entry(stored, name) == NULL));
+    }
+    return *disks.vm_id == '\0' || json_object_equal(list, stored) ||
+           vm_write_record(vm, VM_DISK_LIST, list, why);
+}
+
+bool vm_disks_record(const char *directory, const struct vm_disks_change *change, struct text *why)
+{
+    CLEANUP_FREE struct vm *vm = memory_new(sizeof(*vm));
+    CLEANUP_CLOSE int lock = vm_find(vm, directory, why) ? vm_labels_lock(vm, why) : -1;
+    if (lock < 0 || !vm_load(vm, directory, why))
+        return false;
+    bool is_done = record_locked(vm, change, why);
+    vm_unload(vm);
+    return is_done;
+}
+
+// --- with all disks inside -----------------------------------------------------------------------
+
+void vm_disks_name_inside(const struct vm *vm, const struct vm_disk *disk, char name[PATH_MAX])
+{
+    char real[PATH_MAX];
+    bool is_resolved =
+        disk->place == VM_DISK_INSIDE && path_named_resolve(disk->path, R_OK, real) == 0;
+    text_copy(name, PATH_MAX,
+              disk->place == VM_DISK_OUTSIDE ? disk->member
+                                             : name_of(vm, is_resolved ? real : disk->path));
+}
+
+void vm_disks_gather(const struct vm *vm, const struct vm_disks *disks,
+                     struct vm_gathered *gathered)
+{
+    CLEANUP_FREE struct vm *copy = memory_new(sizeof(*copy));
+    *copy = *vm;
+    gathered->serials = disk_serials_collect(vm);
+    gathered->list = new_list(disks);
+    for (const struct vm_disk *disk = disks->each; disk < disks->each + disks->count; disk++) {
+        char name[PATH_MAX];
+        vm_disks_name_inside(vm, disk, name);
+        struct json_object *entry = add_entry(gathered->list, disk, name);
+        const char *serial = json_string(gathered->serials, name_of(vm, disk->path));
+        if (disk->place == VM_DISK_OUTSIDE)
+            json_add_flag(entry, "outside", true);
+        if (serial != NULL)
+            json_add_text(gathered->serials, name, serial);
+        if (disk->index >= 0)
+            copy->disks[disk->index] = json_text(entry, "file");
+    }
+    gathered->description = vm_describe(copy);
+}
+
+void vm_gathered_deinit(struct vm_gathered *gathered)
+{
+    json_object_put(gathered->description);
+    json_object_put(gathered->serials);
+    json_object_put(gathered->list);
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+// The disks that a VM owns, wherever they lie (rule 100): those of its description, and the unused
+// ones that it has had. Snapshots, clones, backups, replication and moves follow this list.
+//
+//   DIRECTORY/disks.json   {"version": 1, "vm": ID, "disks": [{"id", "file", "member"}]}
+//
+// "file" is as in vm.json; "member" is the name that a disk from outside has in a snapshot. A disk
+// that the file lacks has an ID that follows from the VM's, so VMs of earlier releases need no
+// step. A user may be able to write the file. So an unused disk outside the directory counts only
+// with an extended attribute that names the VM, and the same attribute keeps a disk that was handed
+// to another VM from counting here.
+//
+// What returns false has put one sentence into `why`.
+#pragma once
+
+#include <limits.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "base/host/paths.h"
+#include "fs/protocol/persistent_id.h"
+
+struct json_object;
+struct text;
+struct vm;
+
+enum vm_disk_place {
+    VM_DISK_INSIDE,  // the VM's directory
+    VM_DISK_OUTSIDE, // elsewhere on a volume
+    VM_DISK_FOREIGN, // on other storage, or missing
+};
+
+struct vm_disk {
+    char id[PERSISTENT_ID_BYTES];
+    char path[PATH_MAX];
+    char member[NAME_MAX + 1]; // "" for a disk inside
+    int index;                 // in vm->disks; -1: it is unused
+    enum vm_disk_place place;
+    bool is_on_other_volume;
+};
+
+struct vm_disks {
+    char vm_id[PERSISTENT_ID_BYTES]; // "" if the daemon is too old to tell it
+    struct vm_disk *each;            // the attached ones first, in their order
+    size_t count;
+    struct paths lent; // files of the directory that are disks of other VMs; relative
+};
+
+void vm_disks_deinit(struct vm_disks *disks);
+#define VM_DISKS(name) __attribute__((cleanup(vm_disks_deinit))) struct vm_disks name = {.count = 0}
+
+// Asks the other VMs only if the directory has a file that this one does not use.
+bool vm_disks_read(const struct vm *vm, struct vm_disks *disks, struct text *why);
+// Only the attached ones, which takes no lock of a disk inside.
+void vm_disks_read_attached(const struct vm *vm, struct vm_disks *disks);
+// Whether the VM's directory is all that it owns.
+bool vm_disks_are_plain(const struct vm_disks *disks);
+// The first attached disk that no snapshot can hold, or NULL.
+const char *vm_disks_find_foreign(const struct vm *vm);
+// By ID, path or file name. NULL with a sentence in `why`.
+const struct vm_disk *vm_disks_select(const struct vm_disks *disks, const char *wish,
+                                      struct text *why);
+// vm_select_disk, which also takes the ID.
+int vm_disks_select_attached(const struct vm *vm, const char *wish, struct text *why);
+
+// --- changes -------------------------------------------------------------------------------------
+
+struct vm_disks_change {
+    // The list was recorded before the description changed, so the disks that it lacks are new.
+    bool has_new;
+    bool detaches;               // some disks are going to become unused
+    const char *source, *target; // the disk `source` is going to be moved to `target`
+    const char *released;        // this unused disk is the VM's no more
+};
+// Stores the list, with the description that is on the volume now.
+bool vm_disks_record(const char *directory, const struct vm_disks_change *change, struct text *why);
+
+// --- with all disks inside -----------------------------------------------------------------------
+
+// The disk's name then. It leads through no link.
+void vm_disks_name_inside(const struct vm *vm, const struct vm_disk *disk, char name[PATH_MAX]);
+
+// The VM's records as they read when each disk from outside lies in the directory, as its member.
+// Its entry of the list has "outside" set.
+struct vm_gathered {
+    struct json_object *description, *serials, *list;
+};
+void vm_disks_gather(const struct vm *vm, const struct vm_disks *disks,
+                     struct vm_gathered *gathered);
+void vm_gathered_deinit(struct vm_gathered *gathered);

@@ -216,6 +216,23 @@ static bool choose_record(struct replicated *replicated)
     return replicated_refuse(replicated, "the records of replication keep changing; try again");
 }
 
+// For a directory that is missing. An exchange may have put another one's record under its hash.
+static bool choose_by_path(struct replicated *replicated)
+{
+    char key[40];
+    const char *relative = relative_path(replicated);
+    if (strcmp(json_text(replicated->record, "path"), relative) == 0)
+        return true;
+    bool is_free = json_object_object_length(replicated->record) == 0;
+    CLEANUP_JSON struct json_object *records = replicated_list(replicated->volume.name, replicated->why);
+    make_key(is_free ? relative : replicated->path, key);
+    for (size_t i = 0; i < json_length(records); i++) {
+        if (strcmp(json_text(json_at(records, i), "path"), relative) == 0)
+            text_copy(key, sizeof(key), json_text(json_at(records, i), "key"));
+    }
+    return records != NULL && use_key(replicated, key);
+}
+
 // With the lock, the record can no longer become another directory's.
 static bool load_locked(struct replicated *replicated)
 {
@@ -332,7 +349,7 @@ bool replicated_open_missing(struct replicated *replicated, const char *path)
     text_init(&joined, replicated->path, sizeof(replicated->path));
     text_add(&joined, "%s/%.*s", existing, (int)(length - split), path + split);
     return joined.truncated ? replicated_refuse(replicated, "the path is too long")
-                            : open_record(replicated, existing);
+                            : open_record(replicated, existing) && choose_by_path(replicated);
 }
 
 // A receiver whose link has died cannot tell that from a slow sender, and would keep the lock.

@@ -28,7 +28,8 @@ bool delete_run(struct vm *vm, bool skips_ha, struct text *why)
     struct persistent_id id = {.text = ""};
     TEXT(ignored, 1); // jobs_drop goes by the path then
     if (!vm_take_to_delete(vm, why) || !vm_uses_check_unshared(vm, why) ||
-        !disk_exports_prove_idle(vm, why) || !check_not_written(vm, why))
+        !disk_exports_prove_idle(vm, why) || !check_not_written(vm, why) ||
+        !vm_disks_return_all(vm, why))
         return false;
     (void)persistent_id_read_path(vm->directory, &id); // an older daemon may not tell it
     jobs_prepare(vm, &ignored);

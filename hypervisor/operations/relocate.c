@@ -111,8 +111,8 @@ static bool check_own(const struct moving *moving)
     }
     if (disks->lent.count > 0)
         text_fail(moving->why, CODE_FILE_IN_USE,
-                  "%s/%s is an unused disk of another VM; delete it, or move that VM first",
-                  vm->directory, disks->lent.each[0]);
+                  "%s/%s was a disk of another VM; delete it, or attach it", vm->directory,
+                  disks->lent.each[0]);
     else if (!vm_uses_list(vm, is_parent_inside, (void *)vm))
         text_fail(moving->why, CODE_DISK_OUTSIDE,
                   "%s: a disk has its parent in another directory; `lunvm move-storage --format` "
@@ -379,8 +379,9 @@ static bool copy_and_commit(struct moving *moving)
     TEXT(ignored, 1); // the stage gets them in any case
     if (is_in_place(moving))
         return true;
-    if (!standby_check_none(vm, "move it", moving->why) || !take(moving) || !survey(moving) ||
-        !jobs_prepare(vm, moving->why) || !open_stage(moving))
+    if (!standby_check_none(vm, "move it", moving->why) || !take(moving) ||
+        !vm_uses_check_unshared(vm, moving->why) || !vm_disks_return_all(vm, moving->why) ||
+        !survey(moving) || !jobs_prepare(vm, moving->why) || !open_stage(moving))
         return false;
     disk_serials_record(vm, &ignored);
     return (moving->is_running ? converge(moving) : snapshots_copy_run(&moving->snapshots)) &&

@@ -12,6 +12,7 @@
 #include "hypervisor/operations/jobs.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/storage/moving/relocation.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/files/label_options.h"
@@ -121,7 +122,8 @@ bool rename_run(struct vm *vm, const char *target, struct text *why)
     if (!rename_check_name(vm, target, why) ||
         !(is_running ? rename_check_running(vm, why) : take(vm, why)) ||
         !vm_uses_check_unshared(vm, why) || !(stays_in_folder || rename_check_reachable(vm, why)) ||
-        !jobs_prepare(vm, why) || !name_lock_acquire(&lock, target, why))
+        !jobs_prepare(vm, why) || !vm_disks_return_all(vm, why) ||
+        !name_lock_acquire(&lock, target, why))
         return false;
     bool is_done =
         vm_labels_note_rename(vm, why) &&

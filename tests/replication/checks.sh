@@ -35,7 +35,7 @@ fingerprint() {
             -o -printf '%p %y %m %U %G %l\n' | LC_ALL=C sort
         find . -name .snapshots -prune -o -type f -print0 | LC_ALL=C sort -z | xargs -0r cksum
         find . -name .snapshots -prune -o ! -type l -print0 | LC_ALL=C sort -z |
-            xargs -0 getfattr -d -m - -e hex
+            xargs -0 getfattr -d -m '^(user|system|security|trusted\.lunvm)\.|^trusted\.[^.]*$' -e hex # all but a directory's ID
     )
 }
 

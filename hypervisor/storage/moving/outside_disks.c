@@ -174,15 +174,14 @@ static bool put_back(struct vm *vm, const struct vm_disks *disks, struct staged 
     return vm_remove_file(vm, staged->member) || fail(member, -errno, why);
 }
 
-static bool check_not_lent(const struct vm *vm, const char *snapshot, const struct vm_disks *disks,
-                           struct text *why)
+// The caller has checked that no other VM has them attached.
+static bool return_replaced(const struct vm *vm, const char *snapshot, const struct vm_disks *disks,
+                            struct text *why)
 {
     for (size_t i = 0; i < disks->lent.count; i++) {
-        if (!snapshot_has(vm, snapshot, disks->lent.each[i]))
-            continue;
-        text_fail(why, CODE_FILE_IN_USE, "%s/%s: the revert would replace this disk of another VM",
-                  vm->directory, disks->lent.each[i]);
-        return false;
+        if (snapshot_has(vm, snapshot, disks->lent.each[i]) &&
+            !vm_disks_return(vm, disks->lent.each[i], why))
+            return false;
     }
     return true;
 }
@@ -194,7 +193,7 @@ bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why)
     CLEANUP_JSON struct json_object *list = read_list(vm, snapshot);
     unsigned count = json_count(list, "disks"), staged_count = 0;
     CLEANUP_FREE struct staged *all = memory_new((count + 1) * sizeof(*all));
-    bool is_done = vm_disks_read(vm, &disks, why) && check_not_lent(vm, snapshot, &disks, why);
+    bool is_done = vm_disks_read(vm, &disks, why) && return_replaced(vm, snapshot, &disks, why);
     if (is_done && !vm_disks_are_plain(&disks)) // those that the snapshot lacks become unused
         vm_disks_record(vm->directory, &(struct vm_disks_change){.detaches = true}, &ignored);
     for (; is_done && staged_count < count; staged_count++)

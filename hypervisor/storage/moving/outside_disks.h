@@ -9,8 +9,9 @@
 struct text;
 struct vm;
 
-// snapshot_revert, and then each such disk replaces the file that has its ID now. It stays in the
-// directory if the VM no longer owns that file, or has moved it to another volume.
+// After snapshot_check_revert: snapshot_revert, and then each such disk replaces the file that has
+// its ID now. It stays in the directory if the VM no longer owns that file, or has moved it to
+// another volume.
 bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why);
 // `clone` is a `lunfs clone` of the snapshot. Its links to other volumes become copies.
 bool outside_disks_copy(const struct vm *vm, const char *snapshot, const struct vm *clone,

@@ -17,6 +17,7 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/catalog/disk_owner.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/vm.h"
@@ -84,7 +85,7 @@ static void choose_id(const struct reading *reading, struct json_object *entry,
         if (strcmp(json_text(reading->stored, "vm"), owner) != 0)
             persistent_id_derive(owner, json_text(entry, "id"), disk->id);
     } else if (disk->place != VM_DISK_FOREIGN &&
-               (disk->place == VM_DISK_OUTSIDE || reading->has_new) &&
+               (disk->place == VM_DISK_OUTSIDE || disk->index < 0 || reading->has_new) &&
                disk_owner_read(disk->path, &mark)) {
         text_copy(disk->id, sizeof(disk->id), mark.disk);
     } else if (reading->has_new) {
@@ -428,6 +429,43 @@ bool vm_disks_record(const char *directory, const struct vm_disks_change *change
         return false;
     bool is_done = record_locked(vm, change, why);
     vm_unload(vm);
+    return is_done;
+}
+
+bool vm_disks_return(const struct vm *vm, const char *lent, struct text *why)
+{
+    char path[VM_PATH_BYTES], directory[PATH_MAX];
+    struct disk_owner mark;
+    TEXT(problem, 2 * PATH_MAX);
+    TEXT(name, NAME_MAX + 1);
+    vm_path(vm, lent, path);
+    if (strchr(lent, '/') != NULL || !disk_owner_read(path, &mark))
+        return true;
+    if (!vm_id_find(mark.vm, NULL, directory, &problem)) {
+        if (problem.code != CODE_NO_VM)
+            text_fail(why, problem.code, "%s", problem.bytes);
+        return problem.code == CODE_NO_VM;
+    }
+    text_add(&name, "%.8s-%s", mark.disk, lent + (strlen(lent) > 200 ? strlen(lent) - 200 : 0));
+    CLEANUP_CLOSE int from = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
+    CLEANUP_CLOSE int to = path_named_open(directory, O_RDONLY | O_DIRECTORY, 0);
+    if (from >= 0 && to >= 0 && renameat2(from, lent, to, name.bytes, RENAME_NOREPLACE) == 0 &&
+        fsync(to) == 0)
+        return true;
+    text_fail(
+        why, CODE_FILE_IN_USE,
+        "%s is an unused disk of %s, and cannot be moved there: %s; see `lunvm disk delete` and "
+        "`lunvm disk release`",
+        path, directory, path_beneath_error_text(-errno));
+    return false;
+}
+
+bool vm_disks_return_all(const struct vm *vm, struct text *why)
+{
+    VM_DISKS(disks);
+    bool is_done = vm_disks_read(vm, &disks, why);
+    for (size_t i = 0; i < disks.lent.count && is_done; i++)
+        is_done = vm_disks_return(vm, disks.lent.each[i], why);
     return is_done;
 }
 

@@ -75,6 +75,12 @@ struct vm_disks_change {
 // Stores the list, with the description that is on the volume now.
 bool vm_disks_record(const char *directory, const struct vm_disks_change *change, struct text *why);
 
+// Before a lent file, which no VM has attached, is replaced, deleted or loses its path: moves it
+// into its owner's directory. One whose owner was deleted stays.
+bool vm_disks_return(const struct vm *vm, const char *lent, struct text *why);
+// The same for all of the VM's lent files.
+bool vm_disks_return_all(const struct vm *vm, struct text *why);
+
 // --- with all disks inside -----------------------------------------------------------------------
 
 // The disk's name then. It leads through no link.

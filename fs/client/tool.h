@@ -27,6 +27,10 @@ void tool_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
 struct due_jobs;
 // The subcommand run-due, which a timer starts. Returns its exit code.
 int tool_run_due(const struct due_jobs *jobs, const char *ability);
+struct paths;
+// For such jobs: adds the mount points, except those whose LUN hangs, which would keep the jobs of
+// all others from running. False: it has printed an error for one of those.
+bool tool_list_job_volumes(struct paths *mounts);
 // After a command has accepted a job of that kind for `path`: warns unless promise_is_kept.
 void tool_check_promise(const char *ability, const char *path);
 

@@ -6,12 +6,15 @@
 
 #include "base/cli/json.h"
 #include "base/escape.h"
+#include "base/host/mount_type.h"
+#include "base/host/paths.h"
 #include "base/jobs/due_jobs.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/command_event.h"
 #include "fs/protocol/command_warning.h"
+#include "fs/protocol/mount_health.h"
 #include "fs/protocol/promises/promise.h"
 
 int tool_fail(int exit_code, const char *format, ...)
@@ -39,6 +42,22 @@ void tool_warn(const char *format, ...)
     va_end(arguments);
     command_warning_record(sentence.bytes);
     escape_fprintf(stderr, "lunfs: warning: %s\n", sentence.bytes);
+}
+
+bool tool_list_job_volumes(struct paths *mounts)
+{
+    CLEANUP_PATHS struct paths all = {.count = 0};
+    mount_type_list_volumes(&all);
+    for (size_t i = 0; i < all.count; i++) {
+        struct mount_health health;
+        mount_health_read(all.each[i], &health);
+        if (health.state == MOUNT_STALLED)
+            tool_fail(TOOL_EXIT_FAILURE,
+                      "%s: its jobs are left out, because the LUN does not respond", all.each[i]);
+        else
+            paths_add(mounts, all.each[i]);
+    }
+    return mounts->count == all.count;
 }
 
 void tool_check_promise(const char *ability, const char *path)

@@ -137,8 +137,7 @@ static bool add_due(struct paths *jobs, const char *mount)
 static bool list_due(struct paths *jobs)
 {
     CLEANUP_PATHS struct paths mounts = {.count = 0};
-    bool is_whole = true;
-    mount_type_list_volumes(&mounts);
+    bool is_whole = tool_list_job_volumes(&mounts);
     for (size_t i = 0; i < mounts.count; i++)
         is_whole = add_due(jobs, mounts.each[i]) && is_whole;
     return is_whole;

@@ -383,10 +383,6 @@ static bool run_volume(const char *mount)
     return is_good;
 }
 
-static bool list_volumes(struct paths *mounts)
-{
-    mount_type_list_volumes(mounts);
-    return true;
-}
-
-const struct due_jobs schedule_jobs = {.list = list_volumes, .run = run_volume};
+// While one volume keeps its process waiting, the others get their next turns.
+const struct due_jobs schedule_jobs = {
+    .list = tool_list_job_volumes, .run = run_volume, .again_s = 60};

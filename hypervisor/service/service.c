@@ -33,7 +33,13 @@
 #define SERVICE_LOCK RECORD_RUN "/service.lock"
 
 enum { AT_ONCE_MAX = 16 * STREAMS_MAX }; // connections, with those of strangers
-enum { LOOK_EVERY_MS = 3000, MONITOR_AGAIN_S = 30, TEND_S = 30, WHY_BYTES = 600 };
+enum {
+    LOOK_EVERY_MS = 3000,
+    VOLUMES_EVERY_MS = 60000,
+    MONITOR_AGAIN_S = 30,
+    TEND_S = 30,
+    WHY_BYTES = 600
+};
 
 struct worker {
     const char *name;
@@ -273,10 +279,13 @@ void service_run(const struct service_config *config, struct text *why)
         record_cpu_on_new_volumes(&service);
         announce(&service);
     }
-    for (uint64_t look_ms = 0;;) {
+    for (uint64_t look_ms = 0, volumes_ms = 0;;) {
         tend_children(&service);
-        if (!config->is_listener_only && clock_now_ms(CLOCK_MONOTONIC) >= look_ms) {
+        if (!config->is_listener_only && clock_now_ms(CLOCK_MONOTONIC) >= volumes_ms) {
             record_cpu_on_new_volumes(&service);
+            volumes_ms = clock_now_ms(CLOCK_MONOTONIC) + VOLUMES_EVERY_MS;
+        }
+        if (!config->is_listener_only && clock_now_ms(CLOCK_MONOTONIC) >= look_ms) {
             follow_cluster(&service);
             look_ms = clock_now_ms(CLOCK_MONOTONIC) + LOOK_EVERY_MS;
         }

@@ -49,8 +49,9 @@ static struct condition about_directory(struct json_object *row, const struct pa
     const char *directory = json_text(row, "directory");
     const char *volume = paths_find_holder(volumes, directory);
     text_add(source, "%s", volume != NULL ? volume : directory);
-    return (struct condition){
-        .source = source->bytes, .directory = directory, .vm_id = json_text(row, "vm_id")};
+    return (struct condition){.source = source->bytes,
+                              .directory = directory,
+                              .vm_id = json_text_or(row, "vm_id", json_text(row, "id"))};
 }
 
 void judge_schedules(struct json_object *report, struct json_object *rows,

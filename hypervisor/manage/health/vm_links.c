@@ -85,6 +85,8 @@ void vm_links_name_vms(struct json_object *report)
     for (unsigned i = 0; i < json_count(report, "conditions"); i++) {
         struct json_object *condition = json_element(report, "conditions", i);
         struct json_object *vm = find_vm(index, condition);
+        if (vm == NULL && json_string(condition, "vm") == NULL) // any directory has an ID
+            json_add_text(condition, "vm_id", NULL);
         for (size_t j = 0; vm != NULL && j < sizeof(members) / sizeof(members[0]); j++)
             json_object_object_add(condition, members[j][0],
                                    json_object_get(json_object_object_get(vm, members[j][1])));

@@ -293,6 +293,8 @@ static void test_a_condition_follows_the_id(void **state)
     assert_string_equal(json_text(json_element(report, "conditions", 0), "vm"), "b");
     assert_string_equal(json_text(json_element(report, "conditions", 0), "folder"), "ours");
     assert_null(json_string(json_element(report, "conditions", 1), "folder"));
+    assert_null(
+        json_string(json_element(report, "conditions", 1), "vm_id")); // nor is it known to be a VM
 }
 
 static uint64_t lifetime_of(const struct part *part, enum condition_level level, uint64_t wish_ms)

@@ -71,7 +71,8 @@ static bool may_add_vm(const char *kind)
         "vm.create",          "vm.import",       "vm.clone",          "vm.define",
         "vm.rename",          "vm.unpack",       "vm.restore",        "backup.restore",
         "plan.fail",          "plan.test",       "replicate.promote", "replicate.demote",
-        "replicate.handover", "replicate.force", "file.clone",        "snapshot.revert"};
+        "replicate.handover", "replicate.force", "file.clone",        "snapshot.revert",
+        "vm.relocate",        "host.volume"};
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
         if (begins_with(kind, kinds[i]))
             return true;

@@ -44,7 +44,7 @@ export async function testEdits(): Promise<void> {
         await on("n1", "mkdir", `${mount}/outside`);
         const { id, warnings } = await admin.run("POST", `${path}/move-storage`, { target: `${mount}/outside` });
         assert.equal(warnings.length, 1);
-        assert.match(warnings[0], /^contested now has a disk outside .* no new snapshots or backups/);
+        assert.match(warnings[0], /^contested now has a disk outside .* deleting the VM leaves it/);
         assert.deepEqual((await admin.get(`/tasks/${id}`)).warnings, warnings);
         const events = () => other.get("/events?kind=command.warning&vm=contested");
         const event = await waitFor("the event", async () => (await events()).find(({ message }: Json) => message.endsWith(warnings[0])));

@@ -34,6 +34,7 @@ function requestsFor(folder: string): Request[] {
         ["POST", "/vms/final/clone", { name: created }],
         ["POST", "/vms/final/rename", { name: created }],
         ["POST", "/vms/final/move-storage", { target: folder }],
+        ["POST", "/vms/final/relocate", { target: folder }],
         ["POST", "/vms/final/snapshots/s/backup", { output: `${created}.backup` }],
     ];
 }

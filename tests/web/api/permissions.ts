@@ -14,7 +14,7 @@ const [VMS, LIBRARY] = [`${mount}/vms`, `${mount}/library`];
 
 // Stated a second time, so that a slip in a route's table fails: what a folder's administrator may do beyond an
 // operator, and the changes that need no VM.
-const ADMINISTRATORS_OF_VM = ["deleteVm", "revertTemplate"];
+const ADMINISTRATORS_OF_VM = ["deleteVm", "deleteDisk", "revertTemplate"];
 const CHANGES_WITHOUT_VM = ["logout", "createToken", "revokeToken", "cancelTask", "createVm", "changePassword", "beginTotp", "confirmTotp", "removeTotp"];
 
 function intendedScope({ id, method, path, role, spec }: Operation): string {
@@ -109,6 +109,7 @@ async function testIndirectWays(admin: Client, team: Client): Promise<void> {
         await team.expect(403, "POST", "/vms/mine/attach", { disk: [`${LIBRARY}/tools.iso`] });
         await team.expect(403, "POST", "/vms", { name: "thief", folder: "team", image: `${LIBRARY}/tools.iso`, allow_dir: mount });
         await team.expect(403, "POST", "/vms/mine/move-storage", { target: `${VMS}/secret-db` });
+        await team.expect(403, "POST", "/vms/mine/relocate", { target: VMS });
         await team.expect(403, "POST", "/vms/mine/snapshots/any/backup", { output: `${VMS}/secret-db/x.backup` });
         for (const rule of ["after", "with", "apart"]) await team.expect(403, "PUT", "/vms/mine/ha", { [rule]: ["secret-db"] });
         for (const directory of [mount, VMS, `${VMS}/secret-db`]) await team.expect(403, "GET", withPath("/files", directory));

@@ -36,7 +36,7 @@ await browserCase("a warning and a failure outlast a reload until they are dismi
     await script('mkdir "$0/fast"');
     await user.open("vms", "win");
     await user.choose("Move disks");
-    await user.see("no new snapshots or backups", user.dialog);
+    await user.see("the VM and its snapshots stay", user.dialog);
     await picture(user, "move");
     await user.submit("Move", { "Target directory": `${MOUNT}/fast` });
     await user.choose("Rename");

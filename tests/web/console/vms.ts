@@ -128,6 +128,9 @@ await browserCase("settings, disks, NICs and the CD-ROM drive", async (user) => 
     await user.click("Remove", user.row("disk1.raw"));
     await user.submit("Remove");
     await expectVm("parts", { disks: ["disk0.raw"] });
+    await user.click("Delete", user.card("Unused disks"));
+    await user.submit("Delete");
+    assert.equal((await lunvm("disk", "list", "parts")).length, 1);
 
     const nics = async () => (await lunvm("show", "parts")).cards;
     await user.click("Add NIC");

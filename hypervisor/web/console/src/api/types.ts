@@ -190,6 +190,14 @@ export interface Vm extends VmState {
     on_host_shutdown?: string;
 }
 
+export interface Disk {
+    id: string;
+    file: string;
+    attached: boolean;
+    outside: boolean;
+    capacity_bytes: number | null;
+}
+
 export interface Snapshot {
     name: string;
     made: string;

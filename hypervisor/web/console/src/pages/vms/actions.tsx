@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What can be done to a VM as a whole, in the list and on its own page.
 import type { ComponentChildren, VNode } from "preact";
-import { useState } from "preact/hooks";
 
 import { keyOf } from "../../api/inventory";
 import type { Store } from "../../api/store";
@@ -10,11 +9,12 @@ import type { Action, Option } from "../../ui/controls";
 import { filled, FormDialog } from "../../ui/dialog";
 import { CheckField, Group, SelectField, TextField } from "../../ui/fields";
 import { count, directoryName, size } from "../../ui/format";
-import { Alert, Loaded } from "../../ui/layout";
+import { Loaded } from "../../ui/layout";
 import { go, link } from "../../ui/route";
 import { canTake, useHosts } from "../hosts";
 import { ExportDialog } from "./export";
 import { labelChanges, LabelDialog, NewLabelFields } from "./labels";
+import { MoveStorageDialog, RelocateDialog } from "./moving";
 import { can, nameOf, routeOf, unlessAlone, unlessMovable, unlessOff, unlessRunning, unlessVm } from "./state";
 
 interface Props {
@@ -159,34 +159,6 @@ function RenameDialog({ vm }: Props) {
     );
 }
 
-function MoveStorageDialog({ vm }: Props) {
-    const [target, setTarget] = useState("");
-    const warning = target.replace(/\/+$/, "") !== vm.directory && (
-        <Alert tone="warning">
-            Only the disks move; the VM stays in {vm.directory}. While a disk is outside that directory, the VM gets no
-            new snapshots or backups, also from schedules, is not replicated, and can be cloned only while it is
-            stopped. Deleting the VM leaves such a disk.
-        </Alert>
-    );
-    return (
-        <FormDialog
-            title={`Move the disks of ${nameOf(vm)}`}
-            verb="Move"
-            submit={({ values, task }) => task("POST", routeOf(vm, "/move-storage"), filled(values))}
-            onChange={(values) => setTarget(String(values.target))}
-            note={warning}
-        >
-            <TextField
-                name="target"
-                label="Target directory"
-                hint="An existing directory on any lunfs volume. The VM can keep running."
-                isRequired
-            />
-            <SelectField name="format" label="Format" options={[["", "Keep the format"], "raw", "vhd", "vhdx"]} />
-        </FormDialog>
-    );
-}
-
 function DeleteDialog({ vm }: Props) {
     return (
         <FormDialog
@@ -249,9 +221,10 @@ export function actionsOf(store: Store, vm: VmState): { main: Action[]; more: Ac
         asking("Folder and tags", <LabelDialog vm={vm} />),
         { label: "Snapshots and backups", run: () => go("vms", keyOf(vm), "snapshots") },
         { ...asking("Export as OVA", <ExportDialog vm={vm} />), on: "cluster" },
+        { ...asking("Move to another volume", <RelocateDialog vm={vm} />), on: "cluster" },
         { ...asking("Move disks", <MoveStorageDialog vm={vm} />), on: "cluster", unless: unlessVm(vm) },
         template,
-        { ...asking("Rename", <RenameDialog vm={vm} />), unless: unlessOff(vm) },
+        asking("Rename", <RenameDialog vm={vm} />),
         { ...asking("Delete", <DeleteDialog vm={vm} />), role: "administrator", kind: "danger", unless: unlessOff(vm) },
     ];
     if (vm.template) return { main: [{ ...clone, icon: "plus", kind: "primary" }], more: always.slice(1) };

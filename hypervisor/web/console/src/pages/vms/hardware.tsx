@@ -12,6 +12,7 @@ import { Table } from "../../ui/table";
 import { BusDialog, NetworkDialog } from "./devices";
 import { busesOf, DISPLAYS, ENGINES, FIRMWARES, labelOf, NicFields, nicOf, QEMU_BUSES } from "./hardware_fields";
 import { can, nameOf, routeOf, unlessOff, unlessVm, useCurrent } from "./state";
+import { UnusedDisks } from "./unused_disks";
 
 const BOOT_ORDERS = [
     ["disk,cdrom", "Disk, then CD"],
@@ -247,7 +248,7 @@ function Disks({ vm }: { vm: Vm }) {
         <DetachDialog
             vm={vm}
             title={`Remove ${file}`}
-            text="The guest loses the disk. Its file is kept."
+            text="The guest loses the disk. The VM keeps it as an unused disk."
             device={{ disk: [file] }}
         />
     );
@@ -435,6 +436,7 @@ export function HardwareTab({ vm }: { vm: Vm }) {
         <Scope.Provider value={{ on: vm, unless: unlessVm(vm) }}>
             <Settings vm={vm} />
             <Disks vm={vm} />
+            <UnusedDisks vm={vm} />
             <Nics vm={vm} />
             <Cdrom vm={vm} />
             {vm.engine === "qemu" && vm.cdrom !== undefined && <Cdrom vm={vm} second />}

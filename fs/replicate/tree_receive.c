@@ -14,7 +14,9 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/protocol/annex/annex.h"
 #include "fs/protocol/clone_request.h"
+#include "fs/protocol/copying/file_copy.h"
 #include "fs/protocol/persistent_id.h"
 #include "fs/replicate/contents.h"
 #include "fs/replicate/tree_stream.h"
@@ -101,9 +103,13 @@ static bool clone_base(struct tree_receiver *receiver, const struct entry *entry
     errno = ENOENT;
     int folder = receiver->has_origin ? receiver->base : base;
     const char *path = receiver->has_origin ? json_text(entry->fields, "origin") : entry->name;
-    CLEANUP_CLOSE int old = folder >= 0 ? path_beneath_open(folder, path, O_RDONLY, 0) : -1;
+    CLEANUP_CLOSE int old = folder >= 0 ? annex_open(folder, path, O_RDONLY) : -1;
     if (old < 0)
         return strcmp(from, "seed") == 0 || fail(receiver, entry, "cannot open its previous state");
+    // This site was the source, and had the file on another volume.
+    if (annex_is_link(folder, path))
+        return (errno = -file_copy(&(struct copier){.stop = NULL}, -1, old, receiver->file)) == 0 ||
+               fail(receiver, entry, "cannot copy its previous state");
     return (ioctl(old, LUNFS_IOC_CLONE_SOURCE, &token) == 0 &&
             ioctl(receiver->file, LUNFS_IOC_CLONE, &token) == 0) ||
            fail(receiver, entry, "cannot clone its previous state");

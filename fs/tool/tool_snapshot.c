@@ -305,6 +305,7 @@ static bool revert(struct snapshot *snapshot)
         .only = snapshot->only,
         .lock = snapshot->lock,
         .is_forced = cli_has(snapshot->call, "force"),
+        .keeps_links = cli_has(snapshot->call, "keep-links"),
         .why = snapshot->why,
     };
     return tool_clone_survey(&clone, &snapshot->locks) && tool_revert_run(&revert);
@@ -498,6 +499,9 @@ static const struct cli_option revert_options[] = {
     {.name = "force",
      .help = "Revert even if that separates a differencing VHD or VHDX image from its parent, or "
              "replaces another owner's file with one that a user may have added to the snapshot"},
+    {.name = "keep-links",
+     .help = "For lunvm, which puts the disks of other volumes back itself",
+     .is_hidden = true},
     {0},
 };
 

@@ -14,7 +14,9 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
+#include "fs/protocol/annex/annex.h"
 #include "fs/protocol/clone_request.h"
+#include "fs/protocol/copying/file_copy.h"
 #include "fs/trees/tool_attributes.h"
 
 // --- names and checks ----------------------------------------------------------------------------
@@ -274,6 +276,25 @@ static bool add_special(const struct level *level, struct tool_clone_entry *entr
     return finish(level, entry);
 }
 
+// The link would give the copy a file that is read-only, and is deleted with its snapshot.
+static bool add_annexed(const struct level *level, struct tool_clone_entry *entry)
+{
+    struct copier copier = {.stop = NULL};
+    CLEANUP_CLOSE int from = annex_open(entry->directory->fd, entry->name, O_RDONLY);
+    if (from == -ELOOP)
+        return add_special(level, entry);
+    if (from < 0 || fstat(from, &entry->status) != 0)
+        return fail(level, entry, "cannot open it on its volume");
+    CLEANUP_CLOSE int to =
+        openat(level->to->fd, entry->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (to < 0 || (errno = -file_copy(&copier, -1, from, to)) != 0 ||
+        tool_attributes_set_times(to, &entry->status) != 0)
+        return fail(level, entry, "cannot copy it from its volume");
+    entry->from = from;
+    entry->to = to;
+    return finish(level, entry) && (fsync(to) == 0 || fail(level, entry, "cannot flush its copy"));
+}
+
 // A file cannot be moved into a directory of another project.
 static bool adopt_project(const struct level *level)
 {
@@ -328,6 +349,8 @@ static bool add_entry(void *context, const struct tool_directory *directory, con
         return true;
     if (type == DT_REG)
         return add_file(level, &entry);
+    if (type == DT_LNK && !level->clone->keeps_links && annex_is_link(directory->fd, name))
+        return add_annexed(level, &entry);
     return type == DT_DIR ? add_directory(level, &entry) : add_special(level, &entry);
 }
 

@@ -48,6 +48,7 @@ struct tool_clone {
     const struct tool_clone_extra *extras;
     size_t extra_count;
     bool has_only_extras;
+    bool keeps_links; // into a snapshot's annex; otherwise those files are copied
 };
 
 // The lock of the source itself is the caller's to take.

@@ -180,7 +180,8 @@ bool tool_revert_stage(const struct tool_revert *revert, const struct tool_direc
                   .only = revert->only,
                   .why = revert->why,
                   .replaced = revert->directory,
-                  .finish = finish},
+                  .finish = finish,
+                  .keeps_links = revert->keeps_links},
         .revert = revert,
     };
     bool is_good = tool_clone_fill(&staging.clone, staged);

@@ -12,6 +12,7 @@ struct tool_revert {
     const char *only; // the one file that is reverted; NULL: all
     int lock;         // of `snapshots`, held exclusively
     bool is_forced;
+    bool keeps_links; // as for a clone
     struct text *why;
 };
 

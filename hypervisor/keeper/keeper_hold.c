@@ -10,6 +10,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/host/mount_type.h"
+#include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
@@ -227,9 +229,13 @@ int keeper_relocate(struct keeper *keeper, struct json_object *arguments, const 
         return -CODE_CANCELLED;
     struct text text = answer_text(keeper, why);
     transfer = (struct vm_transfer){.has_arrived = false};
-    bool is_done =
-        vm_transfer_load(&transfer, json_text(arguments, "volume"), keeper->vm->id, &text) &&
-        commit(keeper, &transfer, &text);
+    const char *volume = json_text(arguments, "volume");
+    CLEANUP_PATHS struct paths mounted = {.count = 0};
+    mount_type_list_volumes(&mounted);
+    if (!paths_have(&mounted, volume))
+        text_fail(&text, CODE_NO_VOLUME, "%s is not mounted on the VM's host", volume);
+    bool is_done = text.length == 0 && vm_transfer_load(&transfer, volume, keeper->vm->id, &text) &&
+                   commit(keeper, &transfer, &text);
     vm_transfer_deinit(&transfer);
     return end_hold(keeper, &text) && is_done ? 0 : -code_or(&text, CODE_STORAGE);
 }

@@ -10,6 +10,7 @@
 #include "hypervisor/operations/jobs.h"
 #include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
+#include "hypervisor/vm/catalog/vm_transfer.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
@@ -38,6 +39,7 @@ bool delete_run(struct vm *vm, bool skips_ha, struct text *why)
         return false;
     dependents_drop(vm, &id, skips_ha, why);
     jobs_drop(vm, id.text, why);
+    vm_transfers_abandon(id.text);
     return true;
 }
 

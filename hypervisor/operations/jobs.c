@@ -6,9 +6,11 @@
 
 #include "base/host/child.h"
 #include "base/host/mount_type.h"
+#include "base/host/paths.h"
 #include "base/host/program_answer.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/dependents/dependents.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
@@ -49,6 +51,36 @@ bool jobs_prepare(const struct vm *vm, struct text *why)
     text_fail(why, problem.code, "%s: a job of the VM could not follow it: %s", vm->name,
               problem.bytes);
     return false;
+}
+
+static bool check_kind(const struct vm *vm, const char *target, const char *command,
+                       const char *noun, struct text *why)
+{
+    CLEANUP_JSON struct json_object *rows =
+        program_ask(CHILD_ARGUMENTS("lunfs", command, "list", "--json"));
+    const char *left = NULL;
+    for (size_t i = 0; i < json_length(rows); i++) {
+        const char *folder = json_text(json_at(rows, i), "directory");
+        if (*folder == '\0')
+            continue;
+        if (path_is_below(target, folder) || strcmp(vm->directory, folder) == 0)
+            return true;
+        if (path_is_below(vm->directory, folder))
+            left = folder;
+    }
+    if (left != NULL)
+        text_fail(why, CODE_STORAGE,
+                  "%s would lose the %s of the folder %s; add one for the VM or for its new "
+                  "folder first, or remove that one (`lunfs %s`)",
+                  vm->name, noun, left, command);
+    return left == NULL;
+}
+
+bool jobs_check_folders(const struct vm *vm, const char *target, struct text *why)
+{
+    return !can_have_jobs(vm->directory) ||
+           (check_kind(vm, target, "schedule", "snapshot schedule", why) &&
+            check_kind(vm, target, "replicate", "replication", why));
 }
 
 bool jobs_follow(const char *from, const char *to, bool skips_ha, struct text *why)

@@ -12,6 +12,9 @@ struct vm;
 
 // Before the change: ties the jobs that an earlier release has set up to the VM's ID.
 bool jobs_prepare(const struct vm *vm, struct text *why);
+// A job of a folder above the VM cannot follow it. False if the VM would have no such job in
+// `target`.
+bool jobs_check_folders(const struct vm *vm, const char *target, struct text *why);
 // The VM that was in `from` is now in `to`.
 bool jobs_follow(const char *from, const char *to, bool skips_ha, struct text *why);
 // The VM, which is still loaded, has been deleted. Its replica stays at the other site.

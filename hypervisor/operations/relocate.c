@@ -17,14 +17,17 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/protocol/annex/annex.h"
+#include "fs/protocol/copying/file_copy.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/cluster/host_abilities.h"
+#include "hypervisor/manage/records/record_answer.h"
 #include "hypervisor/manage/tolerance/standby.h"
 #include "hypervisor/operations/hold.h"
 #include "hypervisor/operations/jobs.h"
 #include "hypervisor/operations/rename.h"
 #include "hypervisor/storage/copying/directory_copy.h"
-#include "hypervisor/storage/copying/file_copy.h"
 #include "hypervisor/storage/copying/snapshots_copy.h"
+#include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/storage/moving/relocation.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
@@ -97,6 +100,14 @@ static bool is_parent_inside(void *vm, const struct vm_use *use)
     return use->kind != VM_USE_PARENT || vm_holds(vm, use->file);
 }
 
+// Its writes would go to a file that is about to be removed.
+static bool is_used_by_program(const struct moving *moving, const struct vm_disk *disk)
+{
+    if (disk->index < 0 && disk_exports_find_claim(disk->path) != 0)
+        return true;
+    return (disk->index < 0 || !moving->is_running) && disk_is_written(disk->path);
+}
+
 static bool check_own(const struct moving *moving)
 {
     const struct vm *vm = moving->vm;
@@ -108,6 +119,12 @@ static bool check_own(const struct moving *moving)
         const struct vm_uses_query query = {.path = disks->each[i].path, .except = vm};
         if (disks->each[i].place == VM_DISK_OUTSIDE && !vm_uses_check_none(&query, moving->why))
             return false;
+        if (disks->each[i].place != VM_DISK_FOREIGN &&
+            is_used_by_program(moving, &disks->each[i])) {
+            text_fail(moving->why, CODE_FILE_IN_USE,
+                      "%s: it is exported, or a program has it open for writing", query.path);
+            return false;
+        }
     }
     if (disks->lent.count > 0)
         text_fail(moving->why, CODE_FILE_IN_USE,
@@ -373,13 +390,28 @@ static bool is_in_place(struct moving *moving)
     return is_whole;
 }
 
+// Such a host would take the VM for deleted, and remove the base of its next backup.
+static bool check_hosts(const struct moving *moving)
+{
+    TEXT(lacking, PATH_MAX);
+    if (moving->is_running || moving->wish->is_forced ||
+        host_abilities_all_have(ABILITY_VM_IDS, &lacking))
+        return true;
+    text_fail(moving->why, CODE_STORAGE,
+              "%s: %s would lose track of it: that host runs an earlier release, or its service "
+              "does not answer; with --force, the VM's next backup may be a full one",
+              moving->vm->name, lacking.bytes);
+    return false;
+}
+
 static bool copy_and_commit(struct moving *moving)
 {
     struct vm *vm = moving->vm;
     TEXT(ignored, 1); // the stage gets them in any case
     if (is_in_place(moving))
         return true;
-    if (!standby_check_none(vm, "move it", moving->why) || !take(moving) ||
+    if (!standby_check_none(vm, "move it", moving->why) || !take(moving) || !check_hosts(moving) ||
+        !jobs_check_folders(vm, moving->wish->target, moving->why) ||
         !vm_uses_check_unshared(vm, moving->why) || !vm_disks_return_all(vm, moving->why) ||
         !survey(moving) || !jobs_prepare(vm, moving->why) || !open_stage(moving))
         return false;

@@ -15,8 +15,8 @@
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/protocol/copying/file_copy.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/storage/copying/file_copy.h"
 #include "hypervisor/vm/machine_files.h"
 
 static bool has_entry(int folder, const char *name)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Two links in the directory say which snapshot it has, and which one it is getting in place. While
 // it has the second it has no description, so nobody starts it.
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -12,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/host/path_beneath.h"
+#include "base/host/paths.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
 #include "base/text.h"
@@ -33,6 +35,7 @@ struct unpacking {
     struct progress progress;
     struct stop_request *stop; // NULL: signals are not held back
     struct stop_request held;
+    struct paths names; // of the files in the stream
 };
 
 static bool fail(const struct unpacking *u)
@@ -159,6 +162,7 @@ static bool take_file(struct unpacking *u)
     if (!backup_input_file(u->input, &file))
         return false;
     const char *name = strcmp(file.name, VM_DESCRIPTION) == 0 ? BACKUP_NEXT_DESCRIPTION : file.name;
+    paths_add(&u->names, file.name);
     bool has_change = backup_input_change(u->input, &file, &change);
     if (u->from->why->length > 0)
         return false;
@@ -189,8 +193,27 @@ static bool commit(struct unpacking *u)
                : fail(u);
 }
 
+// An increment names every file of its snapshot, so the others were deleted since the base. Only a
+// restore has a directory that nobody else has put files into. False with errno.
+static bool remove_deleted(const struct unpacking *u)
+{
+    struct dirent **entries = NULL;
+    int count = scandirat(u->folder, ".", &entries, NULL, NULL);
+    bool is_done = count >= 0;
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+        if (is_done && *name != '.' && backup_includes(name) && !paths_have(&u->names, name))
+            is_done = unlinkat(u->folder, name, 0) == 0;
+        free(entries[i]);
+    }
+    free((void *)entries);
+    return is_done;
+}
+
 static bool end(struct unpacking *u)
 {
+    if (is_restoring(u) && *u->input->since != '\0' && !remove_deleted(u))
+        return fail(u);
     enum backup_place place = u->is_staged      ? BACKUP_STAGED
                               : is_restoring(u) ? BACKUP_TEMPORARY
                                                 : BACKUP_UNPACKED;
@@ -223,6 +246,7 @@ bool backup_unpack(struct backup_input *input, const char *directory, enum backu
     if (!is_restoring(&u))
         signal_cleanup_end();
     backup_stage_close(&u.stage);
+    paths_deinit(&u.names);
     if (u.folder >= 0)
         close(u.folder);
     return is_good;

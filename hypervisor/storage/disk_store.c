@@ -11,7 +11,7 @@
 #include "base/host/clock.h"
 #include "base/host/progress.h"
 #include "fs/protocol/clone_request.h"
-#include "hypervisor/storage/copying/file_copy.h"
+#include "fs/protocol/copying/file_copy.h"
 #include "vhd/edit/copy.h"
 #include "vhd/edit/source.h"
 #include "vhd/host/file_posix.h"

@@ -15,7 +15,6 @@
 #include "hypervisor/link/moving/linked_clone.h"
 #include "hypervisor/operations/hold.h"
 #include "hypervisor/storage/import/warm_record.h"
-#include "hypervisor/storage/moving/outside_disks.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/tool/tool_engine.h"
@@ -105,9 +104,9 @@ struct wish {
     const char *snapshot;                     // NULL: the directory is all that the VM owns
 };
 
-static bool take_from_snapshot(const struct wish *wish, const struct vm *clone, struct text *why)
+static bool make_disks_private(const struct vm *clone, struct text *why)
 {
-    bool is_done = outside_disks_copy(wish->vm, wish->snapshot, clone, why);
+    bool is_done = true;
     for (unsigned i = 0; i < clone->disk_count && is_done; i++)
         is_done = make_private(clone, vm_inside(clone, clone->disks[i]) ?: "", why);
     return is_done;
@@ -146,9 +145,9 @@ static bool fill(void *context, const char *partial, struct text *why)
         fit_for_link(&clone);
     // The copy is checked, because the original may have changed since it was loaded.
     clone.origin.is_user_writable |= vm->origin.is_user_writable;
-    bool is_done = check_boot_files(vm, &clone, why) &&
-                   (wish->snapshot != NULL ? take_from_snapshot(wish, &clone, why)
-                                           : take_in_disks(vm, &clone, why));
+    bool is_done =
+        check_boot_files(vm, &clone, why) &&
+        (wish->snapshot != NULL ? make_disks_private(&clone, why) : take_in_disks(vm, &clone, why));
     vm_remove_file(&clone, VM_DISK_LIST);
     for (unsigned i = 0; i < clone.machine.card_count && is_done; i++) {
         struct card_options *card = &clone.machine.cards[i];

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -253,13 +254,19 @@ static int list(struct vm *vm, const struct tool_options *options)
     return TOOL_EXIT_OK;
 }
 
-// A shared CD image is not part of a snapshot, and may have been removed since.
+// A shared CD image is not part of a snapshot, and may have been removed since, or have stayed on
+// the volume that the VM has left.
 static bool eject_missing_medium(struct vm *vm, unsigned drive, struct text *why)
 {
     const char *file = vm->machine.cdroms[drive].file;
-    if (file == NULL || access(file, F_OK) == 0 || errno != ENOENT)
+    struct stat medium, home;
+    if (file == NULL)
         return true;
-    tool_say_warning("warning: the CD image %s no longer exists, so the drive is empty", file);
+    bool exists = stat(file, &medium) == 0;
+    if (exists ? stat(vm->directory, &home) != 0 || home.st_dev == medium.st_dev : errno != ENOENT)
+        return true;
+    tool_say_warning("warning: the CD image %s %s, so the drive is empty", file,
+                     exists ? "is not on the VM's volume" : "no longer exists");
     return vm_medium_set(vm, drive, NULL, why) && vm_save(vm, vm->directory, why);
 }
 

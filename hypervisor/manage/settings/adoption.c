@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/settings/adoption.h"
 
+#include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +13,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/store/recovery.h"
 #include "hypervisor/vm/catalog/vm_search.h"
+#include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 
 enum { UUID_BYTES = 16, HEXADECIMAL = 16 };
@@ -72,6 +75,30 @@ static bool give_id_back(const char *directory, const uint8_t original[UUID_BYTE
     return result == 0;
 }
 
+// Before their VM, whose ID decides which annexes it takes for its own and may remove.
+static bool give_snapshots_ids_back(const char *directory, const uint8_t original[UUID_BYTES],
+                                    struct text *why)
+{
+    struct dirent **entries = NULL;
+    TEXT(folder, 2 * PATH_MAX);
+    text_add(&folder, "%s/" MACHINE_SNAPSHOTS, directory);
+    CLEANUP_CLOSE int snapshots = path_named_open(folder.bytes, O_RDONLY | O_DIRECTORY, 0);
+    int count = snapshots >= 0 ? scandirat(snapshots, ".", &entries, NULL, NULL) : -1;
+    bool is_done = count >= 0 || errno == ENOENT;
+    if (!is_done)
+        text_fail(why, code_of_errno(errno), "%s: %s", folder.bytes,
+                  path_beneath_error_text(-errno));
+    for (int i = 0; i < count; i++) {
+        TEXT(path, 3 * PATH_MAX);
+        text_add(&path, "%s/%s", folder.bytes, entries[i]->d_name);
+        if (is_done && entries[i]->d_type == DT_DIR && entries[i]->d_name[0] != '.')
+            is_done = give_id_back(path.bytes, original, why);
+        free(entries[i]);
+    }
+    free((void *)entries);
+    return is_done;
+}
+
 static bool give_ids_back(const char *mount, const char *original, struct text *why)
 {
     CLEANUP_PATHS struct paths vms = {.count = 0};
@@ -84,7 +111,8 @@ static bool give_ids_back(const char *mount, const char *original, struct text *
     for (size_t i = 0; is_done && i < vms.count; i++)
         is_done = check_stopped(vms.each[i], why);
     for (size_t i = 0; is_done && i < vms.count; i++)
-        is_done = give_id_back(vms.each[i], uuid, why);
+        is_done =
+            give_snapshots_ids_back(vms.each[i], uuid, why) && give_id_back(vms.each[i], uuid, why);
     return is_done;
 }
 

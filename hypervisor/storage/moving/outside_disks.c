@@ -14,8 +14,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/protocol/annex/annex.h"
+#include "fs/protocol/copying/file_copy.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/storage/copying/file_copy.h"
 #include "hypervisor/vm/catalog/disk_owner.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
@@ -89,28 +89,6 @@ static void discard(struct staged *staged)
     cleanup_close_descriptor(&staged->file);
     cleanup_close_descriptor(&staged->folder);
 }
-
-// --- a clone -------------------------------------------------------------------------------------
-
-bool outside_disks_copy(const struct vm *vm, const char *snapshot, const struct vm *clone,
-                        struct text *why)
-{
-    CLEANUP_JSON struct json_object *list = read_list(vm, snapshot);
-    bool is_done = true;
-    for (unsigned i = 0; i < json_count(list, "disks") && is_done; i++) {
-        const char *member = json_text(json_element(list, "disks", i), "file");
-        struct staged staged = {.member = member, .folder = -1, .file = -1};
-        if (!is_annexed(vm, snapshot, member))
-            continue;
-        CLEANUP_CLOSE int from = snapshot_open(vm, snapshot, member, O_RDONLY);
-        is_done = (from >= 0 || fail(member, from, why)) &&
-                  fill_inside(&staged, clone, from, why) && publish(&staged, why);
-        discard(&staged);
-    }
-    return is_done;
-}
-
-// --- a revert ------------------------------------------------------------------------------------
 
 // NULL if the member cannot take the place of its disk.
 static const struct vm_disk *find_replaced(const struct vm *vm, const struct vm_disks *disks,

@@ -13,6 +13,3 @@ struct vm;
 // its ID now. It stays in the directory if the VM no longer owns that file, or has moved it to
 // another volume.
 bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why);
-// `clone` is a `lunfs clone` of the snapshot. Its links to other volumes become copies.
-bool outside_disks_copy(const struct vm *vm, const char *snapshot, const struct vm *clone,
-                        struct text *why);

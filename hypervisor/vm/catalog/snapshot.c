@@ -117,9 +117,10 @@ static bool fail(const struct vm *vm, struct text *why)
 static bool ask_lunfs(const struct vm *vm, const char *action, const char *name, struct text *why)
 {
     // We have asked the VMs of all volumes already.
-    const char *const arguments[] = {"lunfs", "snapshot",     action, vm->directory,
-                                     name,    "--ignore-vms", NULL};
-    return program_run_quietly(arguments, why);
+    return program_run_quietly(
+        CHILD_ARGUMENTS("lunfs", "snapshot", action, vm->directory, name, "--ignore-vms",
+                        strcmp(action, "revert") == 0 ? "--keep-links" : NULL),
+        why);
 }
 
 // A revert that was cut off has left another snapshot's state.

@@ -303,6 +303,23 @@ int vm_transfer_lock(const char *volume, const char *id, struct text *why)
     return -1;
 }
 
+void vm_transfers_abandon(const char *id)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    TEXT(name, FILE_BYTES);
+    text_add(&name, "%s.json", id);
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count && geteuid() == 0; i++) {
+        TEXT(ignored, 1); // only space is lost
+        CLEANUP_CLOSE int folder = open_folder(volumes.each[i], false);
+        CLEANUP_CLOSE int lock = folder >= 0 && faccessat(folder, name.bytes, F_OK, 0) == 0
+                                     ? vm_transfer_lock(volumes.each[i], id, &ignored)
+                                     : -1;
+        if (lock >= 0)
+            vm_transfer_settle(volumes.each[i], id, true, &ignored);
+    }
+}
+
 static int is_record(const struct dirent *entry)
 {
     return strlen(entry->d_name) == PERSISTENT_ID_BYTES - 1 + strlen(".json") &&

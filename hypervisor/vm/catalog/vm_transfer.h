@@ -49,3 +49,5 @@ bool vm_transfer_commit(const struct vm_transfer *transfer, struct text *why);
 bool vm_transfer_settle(const char *volume, const char *id, bool abandons, struct text *why);
 // The same for each record of this volume that nobody works on. Does nothing for a user.
 void vm_transfers_recover(const char *volume);
+// Removes the partial copies of a VM that has been deleted, from all volumes.
+void vm_transfers_abandon(const char *id);

@@ -14,6 +14,7 @@
 #include "base/host/mount_type.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/protocol/annex/annex.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/catalog/vm_search.h"
 #include "hypervisor/vm/machine_files.h"
@@ -333,6 +334,13 @@ static bool may_start_with(void *why, const struct vm_use *use)
     if (real != NULL && strstr(real, "/" MACHINE_SNAPSHOTS "/replica-") != NULL) {
         text_fail(why, CODE_FILE_IN_USE,
                   "%s: replication will delete this file; give the VM a clone of it", real);
+        return false;
+    }
+    // A revert was interrupted, or was made by release 0.3.0.
+    if (real != NULL && use->kind == VM_USE_DISK && strstr(real, "/" ANNEX_FOLDER "/") != NULL) {
+        text_fail(why, CODE_FILE_IN_USE,
+                  "%s is a link to a snapshot's file; run `lunvm snapshot revert` again",
+                  use->file);
         return false;
     }
     if (real == NULL || use->kind != VM_USE_DISK || !is_image(real))

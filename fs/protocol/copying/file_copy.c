@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/storage/copying/file_copy.h"
+#include "fs/protocol/copying/file_copy.h"
 
 #include <errno.h>
 #include <fcntl.h>

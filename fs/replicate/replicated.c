@@ -224,7 +224,8 @@ static bool choose_by_path(struct replicated *replicated)
     if (strcmp(json_text(replicated->record, "path"), relative) == 0)
         return true;
     bool is_free = json_object_object_length(replicated->record) == 0;
-    CLEANUP_JSON struct json_object *records = replicated_list(replicated->volume.name, replicated->why);
+    CLEANUP_JSON struct json_object *records =
+        replicated_list(replicated->volume.name, replicated->why);
     make_key(is_free ? relative : replicated->path, key);
     for (size_t i = 0; i < json_length(records); i++) {
         if (strcmp(json_text(json_at(records, i), "path"), relative) == 0)

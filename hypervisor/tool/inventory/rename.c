@@ -181,7 +181,7 @@ const struct cli_command tool_relocate_command = {
     .options = {CLI_OPTIONS(
                     {.name = "force",
                      .help = "Finish even if a busy guest must wait for more than 256 MiB "
-                             "to be copied, or if a stopped VM's backups may start anew"},
+                             "to be copied, or if a stopped VM's next backup may be a full one"},
                     {.name = "abandon",
                      .help = "Remove what an interrupted run of the same command left behind"}),
                 tool_no_ha_options, tool_outcome_options},

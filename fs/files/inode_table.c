@@ -43,8 +43,7 @@ struct inode_table {
     void (*lost)(void *context, uint64_t inode);
     void *lost_context;
     struct environment_timer flush_timer;
-    struct environment_timer copies_timer; // flushes only the files with many pending copies
-    bool flush_is_armed, copies_is_armed;
+    bool flush_is_armed;
     bool flush_is_running;
     bool returns_unused; // at the next flush in the background
     bool is_stopping;
@@ -59,7 +58,6 @@ struct inode_table {
 // --- life --------------------------------------------------------------------------------------
 
 static void on_flush_timer(struct environment_timer *timer);
-static void on_copies_timer(struct environment_timer *timer);
 
 struct inode_table *inode_table_new(struct volume *volume)
 {
@@ -71,7 +69,6 @@ struct inode_table *inode_table_new(struct volume *volume)
     table->reaper = reaper_new(volume);
     table->past_blocks = past_blocks_new(volume);
     table->flush_timer.fire = on_flush_timer;
-    table->copies_timer.fire = on_copies_timer;
     wait_queue_init(&table->drained);
     wait_queue_init(&table->flush_ended);
     size_t share = cache_share_with(volume->cache, &table->pass_pool.bytes);
@@ -80,19 +77,12 @@ struct inode_table *inode_table_new(struct volume *volume)
     return table;
 }
 
-static void disarm_timers(struct inode_table *table)
-{
-    if (table->flush_is_armed)
-        environment_timer_disarm(table->volume->environment, &table->flush_timer);
-    if (table->copies_is_armed)
-        environment_timer_disarm(table->volume->environment, &table->copies_timer);
-    table->flush_is_armed = table->copies_is_armed = false;
-}
-
 void inode_table_stop(struct inode_table *table)
 {
     table->is_stopping = true;
-    disarm_timers(table);
+    if (table->flush_is_armed)
+        environment_timer_disarm(table->volume->environment, &table->flush_timer);
+    table->flush_is_armed = false;
     while (table->flush_is_running)
         wait_queue_wait(table->volume->scheduler, &table->flush_ended);
     past_blocks_stop(table->past_blocks);
@@ -102,7 +92,8 @@ void inode_table_stop(struct inode_table *table)
 void inode_table_free(struct inode_table *table)
 {
     CHECK(table->by_number == NULL && !table->flush_is_running);
-    disarm_timers(table);
+    if (table->flush_is_armed)
+        environment_timer_disarm(table->volume->environment, &table->flush_timer);
     past_blocks_free(table->past_blocks);
     reaper_free(table->reaper);
     cache_share_with(table->volume->cache, NULL);
@@ -516,41 +507,4 @@ void inode_table_note_dirty(struct inode_table *table)
     table->flush_is_armed = true;
     environment_timer_arm(environment, &table->flush_timer,
                           environment_boot_ns(environment) + flush_interval_ns);
-}
-
-// A flush that fails is repeated by the other timer.
-static void flush_copies_in_background(void *argument)
-{
-    struct inode_table *table = argument;
-    size_t seen = 0;
-    for (struct open_inode *open = table->by_number; open != NULL;
-         open = leave_for_next(open, seen++)) {
-        open_inode_get(open);
-        if (open->copies.count >= INODE_TABLE_COPIES_MANY)
-            open_inode_flush_unlocked(open);
-    }
-    table->flush_is_running = false;
-    wait_queue_wake_all(table->volume->scheduler, &table->flush_ended);
-}
-
-static void on_copies_timer(struct environment_timer *timer)
-{
-    struct inode_table *table =
-        (struct inode_table *)((char *)timer - offsetof(struct inode_table, copies_timer));
-    table->copies_is_armed = false;
-    if (table->is_stopping || table->flush_is_running || volume_check(table->volume) != 0)
-        return;
-    table->flush_is_running = true;
-    coroutine_start(table->volume->scheduler, "flush of pending copies", flush_copies_in_background,
-                    table);
-}
-
-void inode_table_note_copies(struct inode_table *table)
-{
-    struct environment *environment = table->volume->environment;
-    if (table->copies_is_armed || table->is_stopping)
-        return;
-    table->copies_is_armed = true;
-    environment_timer_arm(environment, &table->copies_timer,
-                          environment_boot_ns(environment) + flush_interval_ns / 10);
 }

@@ -24,10 +24,6 @@ void inode_table_wake(struct inode_table *table);
 void inode_table_wait_drained(struct inode_table *table);
 // Some open inode became dirty: a flush comes within some seconds.
 void inode_table_note_dirty(struct inode_table *table);
-// Some open inode has so many pending copies: its flush comes within half a second. The guest's
-// writes wait while copies are put into the map, so a slow guest must not collect them for long.
-enum { INODE_TABLE_COPIES_MANY = 256 };
-void inode_table_note_copies(struct inode_table *table);
 
 // As open_inode_publish, of what `keep` covers, to which this node's right is on its way down.
 int open_inode_publish_under(struct open_inode *open, struct inode *inode, enum lock_right keep);

@@ -443,8 +443,6 @@ void open_inode_add_copy(struct open_inode *open, const struct pending_copy *cop
     if (!SABOTAGE(receipt_copy_hidden))
         pass_fill(&open->pass, &extent, 1);
     open_inode_note_aside(open);
-    if (open->copies.count >= INODE_TABLE_COPIES_MANY)
-        inode_table_note_copies(open->table);
 }
 
 void open_inode_grow(struct open_inode *open, const struct inode *inode, uint64_t size)

@@ -255,7 +255,7 @@ const struct route routes_vms[] = {
      .summary = "List the disks that a VM owns, attached and unused",
      .command = "lunvm disk list --json {vm}", .schema = "Disks"},
     {ROUTE("DELETE", "/vms/{vm}/disks/{disk}", "deleteDisk", ADMINISTRATOR, TASK),
-     .is_filtered = true, .summary = "Delete an unused disk, given by its ID or its file",
+     .is_filtered = true, .summary = "Delete an unused disk, given by its ID or its file name",
      .command = "lunvm disk delete --json {vm} {disk}", .title = "Delete a disk of {vm}"},
     {ROUTE("POST", "/vms/{vm}/disks/{disk}/release", "releaseDisk", OPERATOR, TASK),
      .summary = "Give up an unused disk outside the VM's directory, and keep its file",

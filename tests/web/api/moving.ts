@@ -22,7 +22,7 @@ export async function testMoving(): Promise<void> {
         await admin.run("POST", `${path}/detach`, { disk: ["disk1.raw", image] });
         const [inside, outside] = (await unused()).sort((a: Json, b: Json) => a.outside - b.outside);
         assert.deepEqual([inside.capacity_bytes, outside.file], [8 << 20, image]);
-        await admin.fails(/no disk/, "DELETE", `${path}/disks/${encodeURIComponent(`${mount}/guest.rom`)}`);
+        await admin.fails(/no such disk/, "DELETE", `${path}/disks/vm.json`);
         await admin.run("DELETE", `${path}/disks/${inside.id}`);
         await admin.run("POST", `${path}/disks/${outside.id}/release`);
         assert.deepEqual(await unused(), []);

@@ -248,15 +248,17 @@ static void run_as_sender(struct json_object *settings)
     CLEANUP_JSON struct json_object *stored = record_read(folder, STORED_LEDGER);
     if (stored == NULL && errno != ENOENT && errno != EBADMSG)
         return; // a new ledger would send every event again
-    const struct health_wish wish = make_wish();
-    CLEANUP_JSON struct json_object *report = health_gather(&wish);
-    report_filter(report, is_for_stored_round);
     round_init(&round, settings, STORED_LEDGER, stored);
     round.folder = folder;
     if (json_number(round.saved, "serial") > json_number(stored, "serial"))
         record_write_spared(folder, STORED_LEDGER, round.saved); // an earlier round could not
-    ledger_take_conditions(&round.ledger, report, true);
+    // Before the checks, which take seconds: a destination that is added meanwhile would miss
+    // events.
     take_events(&round.ledger);
+    const struct health_wish wish = make_wish();
+    CLEANUP_JSON struct json_object *report = health_gather(&wish);
+    report_filter(report, is_for_stored_round);
+    ledger_take_conditions(&round.ledger, report, true);
     send_due(&round);
     round_deinit(&round);
 }

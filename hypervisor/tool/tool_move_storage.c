@@ -156,6 +156,17 @@ static void record(const struct vm *vm, const struct vm_disks_change *change)
     vm_disks_record(vm->directory, change, &ignored);
 }
 
+// For the record after the switch: another command may store the list before it, without the
+// target.
+static struct json_object *id_of_target(const struct vm *vm, unsigned index, const char *target)
+{
+    VM_DISKS(disks);
+    struct json_object *ids = json_object_new_object();
+    vm_disks_read_attached(vm, &disks);
+    json_add_text(ids, target, disks.each[index].id);
+    return ids;
+}
+
 // A file outside of its directory may be another machine's, too.
 static int move_disk(struct moving *moving, unsigned index)
 {
@@ -192,6 +203,7 @@ static int move_disk(struct moving *moving, unsigned index)
             CODE_NO_VOLUME,
             "%s is not on a lunfs volume; run this command on %s, where the VM is running",
             source.bytes, moving->runner.node);
+    CLEANUP_JSON struct json_object *ids = id_of_target(moving->vm, index, target.bytes);
     bool is_copied = converge(moving, &mirror);
     if (is_copied)
         record(moving->vm,
@@ -206,7 +218,7 @@ static int move_disk(struct moving *moving, unsigned index)
     bool is_removed = vm_holds(moving->vm, source.bytes) &&
                       vm_uses_check_none(&(struct vm_uses_query){.path = source.bytes}, &why) &&
                       path_named_unlink(source.bytes) == 0;
-    record(moving->vm, &(struct vm_disks_change){.released = source.bytes});
+    record(moving->vm, &(struct vm_disks_change){.released = source.bytes, .ids = ids});
     tool_say("%s moved to %s%s%s%s", source.bytes, target.bytes,
              is_removed ? "" : "; the old file was kept", why.length > 0 ? ": " : "", why.bytes);
     return TOOL_EXIT_OK;

@@ -92,15 +92,15 @@ static void discard(struct staged *staged)
 
 // NULL if the member cannot take the place of its disk.
 static const struct vm_disk *find_replaced(const struct vm *vm, const struct vm_disks *disks,
-                                           struct json_object *entry, int member)
+                                           const char *id, const char *name, int member)
 {
     struct stat now, then;
     TEXT(ignored, 1);
-    const struct vm_disk *disk = vm_disks_select(disks, json_text(entry, "id"), &ignored);
+    const struct vm_disk *disk = vm_disks_select(disks, id, &ignored);
     bool fits =
         disk != NULL && disk->place == VM_DISK_OUTSIDE && stat(disk->path, &now) == 0 &&
         fstat(member, &then) == 0 && now.st_dev == then.st_dev &&
-        vhd_format_of_name(disk->path) == vhd_format_of_name(json_text(entry, "file")) &&
+        vhd_format_of_name(disk->path) == vhd_format_of_name(name) &&
         (disk->index >= 0 ? vm_access_check(vm, disk->path, &ignored) != VM_ACCESS_DENIED
                           : disk_exports_find_claim(disk->path) == 0) &&
         vm_uses_check_none(&(struct vm_uses_query){.path = disk->path, .except = vm}, &ignored);
@@ -109,16 +109,18 @@ static const struct vm_disk *find_replaced(const struct vm *vm, const struct vm_
 
 // `staged->file` stays -1 if the revert of the directory is enough for this member.
 static bool stage(struct staged *staged, const struct vm *vm, const char *snapshot,
-                  const struct vm_disks *disks, struct json_object *entry, struct text *why)
+                  const struct vm_disks *disks, struct json_object *list, struct json_object *entry,
+                  struct text *why)
 {
-    char real[PATH_MAX];
+    char real[PATH_MAX], id[PERSISTENT_ID_BYTES];
     *staged = (struct staged){.member = json_text(entry, "file"), .folder = -1, .file = -1};
     if (!json_flag(entry, "outside"))
         return true;
     CLEANUP_CLOSE int from = snapshot_open(vm, snapshot, staged->member, O_RDONLY);
     if (from < 0)
         return fail(staged->member, from, why);
-    staged->disk = find_replaced(vm, disks, entry, from);
+    vm_disks_id_in(disks, list, staged->member, id);
+    staged->disk = find_replaced(vm, disks, id, staged->member, from);
     if (staged->disk == NULL)
         return !is_annexed(vm, snapshot, staged->member) || fill_inside(staged, vm, from, why);
     CLEANUP_CLOSE int present = path_named_open(staged->disk->path, O_RDONLY, 0);
@@ -164,6 +166,27 @@ static bool return_replaced(const struct vm *vm, const char *snapshot, const str
     return true;
 }
 
+// A disk that was deleted or moved since the snapshot is back with its ID.
+static void restore_ids(const struct vm *vm, const char *snapshot, struct json_object *list)
+{
+    VM_DISKS(disks);
+    TEXT(ignored, 1); // a revert works on a full volume too
+    CLEANUP_JSON struct json_object *ids = json_object_new_object();
+    bool differs = false;
+    vm_disks_read(vm, &disks, &ignored);
+    for (const struct vm_disk *disk = disks.each; disk < disks.each + disks.count; disk++) {
+        char id[PERSISTENT_ID_BYTES];
+        const char *name = vm_inside(vm, disk->path);
+        if (name == NULL || !snapshot_has(vm, snapshot, name))
+            continue;
+        vm_disks_id_in(&disks, list, name, id);
+        json_add_text(ids, disk->path, id);
+        differs |= strcmp(id, disk->id) != 0;
+    }
+    if (differs)
+        vm_disks_record(vm->directory, &(struct vm_disks_change){.ids = ids}, &ignored);
+}
+
 bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why)
 {
     VM_DISKS(disks);
@@ -175,12 +198,14 @@ bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why)
     if (is_done && !vm_disks_are_plain(&disks)) // those that the snapshot lacks become unused
         vm_disks_record(vm->directory, &(struct vm_disks_change){.detaches = true}, &ignored);
     for (; is_done && staged_count < count; staged_count++)
-        is_done = stage(&all[staged_count], vm, snapshot, &disks,
+        is_done = stage(&all[staged_count], vm, snapshot, &disks, list,
                         json_element(list, "disks", staged_count), why);
     is_done = is_done && snapshot_revert(vm, snapshot, why);
     for (unsigned i = 0; i < staged_count; i++) {
         is_done = is_done && (all[i].file < 0 || put_back(vm, &disks, &all[i], why));
         discard(&all[i]);
     }
+    if (is_done)
+        restore_ids(vm, snapshot, list);
     return is_done;
 }

@@ -390,6 +390,20 @@ static void mark(const struct vm_disks *disks, const struct vm_disk *disk, bool 
         disk_owner_write(disk->path, disks->vm_id, disk->id);
 }
 
+static void impose_ids(struct vm_disks *disks, struct json_object *ids)
+{
+    for (struct vm_disk *disk = disks->each; disk < disks->each + disks->count; disk++) {
+        const char *id = json_string(ids, disk->path);
+        if (id == NULL)
+            continue;
+        for (size_t i = 0; i < disks->count; i++) {
+            if (strcmp(disks->each[i].id, id) == 0)
+                persistent_id_make(disks->each[i].id);
+        }
+        text_copy(disk->id, sizeof(disk->id), id);
+    }
+}
+
 static bool record_locked(const struct vm *vm, const struct vm_disks_change *change,
                           struct text *why)
 {
@@ -402,6 +416,7 @@ static bool record_locked(const struct vm *vm, const struct vm_disks_change *cha
     }
     if (!read_all(&(struct reading){vm, &disks, stored, change->has_new}, why))
         return false;
+    impose_ids(&disks, change->ids);
     CLEANUP_JSON struct json_object *list = new_list(&disks);
     for (const struct vm_disk *disk = disks.each; disk < disks.each + disks.count; disk++) {
         const char *name = name_of(vm, disk->path);
@@ -430,6 +445,16 @@ bool vm_disks_record(const char *directory, const struct vm_disks_change *change
     bool is_done = record_locked(vm, change, why);
     vm_unload(vm);
     return is_done;
+}
+
+void vm_disks_id_in(const struct vm_disks *disks, struct json_object *list, const char *name,
+                    char id[PERSISTENT_ID_BYTES])
+{
+    const char *listed = json_text(find_entry(list, name), "id");
+    if (!persistent_id_parse(listed, id))
+        persistent_id_derive(disks->vm_id, name, id);
+    else if (strcmp(json_text(list, "vm"), disks->vm_id) != 0) // it has come with a copy
+        persistent_id_derive(disks->vm_id, listed, id);
 }
 
 bool vm_disks_return(const struct vm *vm, const char *lent, struct text *why)

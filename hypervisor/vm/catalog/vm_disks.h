@@ -71,9 +71,15 @@ struct vm_disks_change {
     bool detaches;               // some disks are going to become unused
     const char *source, *target; // the disk `source` is going to be moved to `target`
     const char *released;        // this unused disk is the VM's no more
+    // By path, the IDs that these disks have. Another disk that had one of them gets a new one.
+    struct json_object *ids;
 };
 // Stores the list, with the description that is on the volume now.
 bool vm_disks_record(const char *directory, const struct vm_disks_change *change, struct text *why);
+
+// The ID that the disk `name` has in a snapshot whose list is `list`, which may be NULL.
+void vm_disks_id_in(const struct vm_disks *disks, struct json_object *list, const char *name,
+                    char id[PERSISTENT_ID_BYTES]);
 
 // Before a lent file, which no VM has attached, is replaced, deleted or loses its path: moves it
 // into its owner's directory. One whose owner was deleted stays.

@@ -34,12 +34,14 @@ bool delete_run(struct vm *vm, bool skips_ha, struct text *why)
         return false;
     (void)persistent_id_read_path(vm->directory, &id); // an older daemon may not tell it
     jobs_prepare(vm, &ignored);
+    // If the command is killed once the directory is gone, its repeat no longer knows the VM.
+    jobs_drop(vm, id.text, &ignored);
     if (!(vm->lock >= 0 ? machine_directory_remove
                         : machine_directory_remove_unlocked)(vm->directory, why))
         return false;
     dependents_drop(vm, &id, skips_ha, why);
-    jobs_drop(vm, id.text, why);
     vm_transfers_abandon(id.text);
+    jobs_drop(vm, id.text, why); // those that were added meanwhile, or have resisted
     return true;
 }
 

@@ -17,5 +17,5 @@ bool jobs_prepare(const struct vm *vm, struct text *why);
 bool jobs_check_folders(const struct vm *vm, const char *target, struct text *why);
 // The VM that was in `from` is now in `to`.
 bool jobs_follow(const char *from, const char *to, bool skips_ha, struct text *why);
-// The VM, which is still loaded, has been deleted. Its replica stays at the other site.
+// The VM, which is still loaded, is being deleted. Its replica stays at the other site.
 bool jobs_drop(const struct vm *vm, const char *id, struct text *why);

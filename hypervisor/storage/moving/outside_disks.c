@@ -16,6 +16,7 @@
 #include "fs/protocol/annex/annex.h"
 #include "fs/protocol/copying/file_copy.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/storage/moving/reverted_ids.h"
 #include "hypervisor/vm/catalog/disk_owner.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
@@ -166,25 +167,12 @@ static bool return_replaced(const struct vm *vm, const char *snapshot, const str
     return true;
 }
 
-// A disk that was deleted or moved since the snapshot is back with its ID.
-static void restore_ids(const struct vm *vm, const char *snapshot, struct json_object *list)
+static bool revert_directory(struct vm *vm, struct reverted_ids *ids, struct text *why)
 {
-    VM_DISKS(disks);
-    TEXT(ignored, 1); // a revert works on a full volume too
-    CLEANUP_JSON struct json_object *ids = json_object_new_object();
-    bool differs = false;
-    vm_disks_read(vm, &disks, &ignored);
-    for (const struct vm_disk *disk = disks.each; disk < disks.each + disks.count; disk++) {
-        char id[PERSISTENT_ID_BYTES];
-        const char *name = vm_inside(vm, disk->path);
-        if (name == NULL || !snapshot_has(vm, snapshot, name))
-            continue;
-        vm_disks_id_in(&disks, list, name, id);
-        json_add_text(ids, disk->path, id);
-        differs |= strcmp(id, disk->id) != 0;
-    }
-    if (differs)
-        vm_disks_record(vm->directory, &(struct vm_disks_change){.ids = ids}, &ignored);
+    bool is_done = reverted_ids_store(ids, why) && snapshot_revert(vm, ids->snapshot, why);
+    if (!is_done)
+        reverted_ids_undo(ids);
+    return is_done;
 }
 
 bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why)
@@ -192,6 +180,7 @@ bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why)
     VM_DISKS(disks);
     TEXT(ignored, 1); // a revert works on a full volume too
     CLEANUP_JSON struct json_object *list = read_list(vm, snapshot);
+    struct reverted_ids ids = {.vm = vm, .disks = &disks, .snapshot = snapshot, .list = list};
     unsigned count = json_count(list, "disks"), staged_count = 0;
     CLEANUP_FREE struct staged *all = memory_new((count + 1) * sizeof(*all));
     bool is_done = vm_disks_read(vm, &disks, why) && return_replaced(vm, snapshot, &disks, why);
@@ -200,12 +189,15 @@ bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why)
     for (; is_done && staged_count < count; staged_count++)
         is_done = stage(&all[staged_count], vm, snapshot, &disks, list,
                         json_element(list, "disks", staged_count), why);
-    is_done = is_done && snapshot_revert(vm, snapshot, why);
+    for (unsigned i = 0; i < staged_count; i++) {
+        if (all[i].disk != NULL)
+            paths_add(&ids.passing, all[i].member);
+    }
+    is_done = is_done && revert_directory(vm, &ids, why);
     for (unsigned i = 0; i < staged_count; i++) {
         is_done = is_done && (all[i].file < 0 || put_back(vm, &disks, &all[i], why));
         discard(&all[i]);
     }
-    if (is_done)
-        restore_ids(vm, snapshot, list);
+    reverted_ids_deinit(&ids);
     return is_done;
 }

@@ -88,13 +88,16 @@ static void choose_id(const struct reading *reading, struct json_object *entry,
                (disk->place == VM_DISK_OUTSIDE || disk->index < 0 || reading->has_new) &&
                disk_owner_read(disk->path, &mark)) {
         text_copy(disk->id, sizeof(disk->id), mark.disk);
+        reading->disks->has_unlisted_id = true;
     } else if (reading->has_new) {
         persistent_id_make(disk->id);
     } else {
         persistent_id_derive(owner, name, disk->id);
     }
-    if (has_id(reading->disks, disk->id)) // the file from which it was moved
+    if (has_id(reading->disks, disk->id)) { // the file from which it was moved
         persistent_id_derive(disk->id, name, disk->id);
+        reading->disks->has_unlisted_id = true;
+    }
 }
 
 static bool is_free_member(const struct reading *reading, const char *name)
@@ -390,17 +393,35 @@ static void mark(const struct vm_disks *disks, const struct vm_disk *disk, bool 
         disk_owner_write(disk->path, disks->vm_id, disk->id);
 }
 
-static void impose_ids(struct vm_disks *disks, struct json_object *ids)
+static bool is_imposed(struct json_object *ids, const char *id)
 {
+    json_object_object_foreach(ids, path, imposed)
+    {
+        (void)path;
+        if (strcmp(json_object_get_string(imposed), id) == 0)
+            return true;
+    }
+    return false;
+}
+
+// `list` gets the entries of the files that are yet to come.
+static void impose_ids(const struct vm *vm, struct vm_disks *disks, struct json_object *ids,
+                       struct json_object *list)
+{
+    CLEANUP_PATHS struct paths present = {.count = 0};
     for (struct vm_disk *disk = disks->each; disk < disks->each + disks->count; disk++) {
-        const char *id = json_string(ids, disk->path);
-        if (id == NULL)
-            continue;
-        for (size_t i = 0; i < disks->count; i++) {
-            if (strcmp(disks->each[i].id, id) == 0)
-                persistent_id_make(disks->each[i].id);
-        }
-        text_copy(disk->id, sizeof(disk->id), id);
+        paths_add(&present, disk->path);
+        if (json_string(ids, disk->path) != NULL)
+            text_copy(disk->id, sizeof(disk->id), json_string(ids, disk->path));
+        else if (is_imposed(ids, disk->id))
+            persistent_id_make(disk->id);
+    }
+    json_object_object_foreach(ids, path, id)
+    {
+        struct vm_disk coming = {.index = -1};
+        text_copy(coming.id, sizeof(coming.id), json_object_get_string(id));
+        if (!paths_have(&present, path))
+            add_entry(list, &coming, name_of(vm, path));
     }
 }
 
@@ -416,8 +437,9 @@ static bool record_locked(const struct vm *vm, const struct vm_disks_change *cha
     }
     if (!read_all(&(struct reading){vm, &disks, stored, change->has_new}, why))
         return false;
-    impose_ids(&disks, change->ids);
     CLEANUP_JSON struct json_object *list = new_list(&disks);
+    if (change->ids != NULL)
+        impose_ids(vm, &disks, change->ids, list);
     for (const struct vm_disk *disk = disks.each; disk < disks.each + disks.count; disk++) {
         const char *name = name_of(vm, disk->path);
         if (disk->index < 0 && change->released != NULL &&
@@ -447,7 +469,7 @@ bool vm_disks_record(const char *directory, const struct vm_disks_change *change
     return is_done;
 }
 
-void vm_disks_id_in(const struct vm_disks *disks, struct json_object *list, const char *name,
+bool vm_disks_id_in(const struct vm_disks *disks, struct json_object *list, const char *name,
                     char id[PERSISTENT_ID_BYTES])
 {
     const char *listed = json_text(find_entry(list, name), "id");
@@ -455,6 +477,7 @@ void vm_disks_id_in(const struct vm_disks *disks, struct json_object *list, cons
         persistent_id_derive(disks->vm_id, name, id);
     else if (strcmp(json_text(list, "vm"), disks->vm_id) != 0) // it has come with a copy
         persistent_id_derive(disks->vm_id, listed, id);
+    return *listed != '\0';
 }
 
 bool vm_disks_return(const struct vm *vm, const char *lent, struct text *why)

@@ -43,7 +43,8 @@ struct vm_disks {
     char vm_id[PERSISTENT_ID_BYTES]; // "" if the daemon is too old to tell it
     struct vm_disk *each;            // the attached ones first, in their order
     size_t count;
-    struct paths lent; // files of the directory that are disks of other VMs; relative
+    struct paths lent;    // files of the directory that are disks of other VMs; relative
+    bool has_unlisted_id; // a copy of the stored list would not tell the ID of each disk
 };
 
 void vm_disks_deinit(struct vm_disks *disks);
@@ -71,14 +72,16 @@ struct vm_disks_change {
     bool detaches;               // some disks are going to become unused
     const char *source, *target; // the disk `source` is going to be moved to `target`
     const char *released;        // this unused disk is the VM's no more
-    // By path, the IDs that these disks have. Another disk that had one of them gets a new one.
+    // By path, the IDs that these disks have, also those that are yet to come. Another disk that
+    // had one of them gets a new one.
     struct json_object *ids;
 };
 // Stores the list, with the description that is on the volume now.
 bool vm_disks_record(const char *directory, const struct vm_disks_change *change, struct text *why);
 
-// The ID that the disk `name` has in a snapshot whose list is `list`, which may be NULL.
-void vm_disks_id_in(const struct vm_disks *disks, struct json_object *list, const char *name,
+// The ID that the disk `name` has in a snapshot whose list is `list`, which may be NULL. False if
+// the list lacks it.
+bool vm_disks_id_in(const struct vm_disks *disks, struct json_object *list, const char *name,
                     char id[PERSISTENT_ID_BYTES]);
 
 // Before a lent file, which no VM has attached, is replaced, deleted or loses its path: moves it

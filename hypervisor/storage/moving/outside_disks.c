@@ -170,7 +170,9 @@ static bool return_replaced(const struct vm *vm, const char *snapshot, const str
 static bool revert_directory(struct vm *vm, struct reverted_ids *ids, struct text *why)
 {
     bool is_done = reverted_ids_store(ids, why) && snapshot_revert(vm, ids->snapshot, why);
-    if (!is_done)
+    if (is_done)
+        reverted_ids_confirm(ids);
+    else
         reverted_ids_undo(ids);
     return is_done;
 }

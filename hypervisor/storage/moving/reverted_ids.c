@@ -22,6 +22,7 @@ enum { KEPT_NAME_BYTES = 200 }; // of the end, which has the format
 
 void reverted_ids_deinit(struct reverted_ids *ids)
 {
+    json_object_put(ids->by_path);
     paths_deinit(&ids->passing);
     paths_deinit(&ids->second_names);
 }
@@ -97,7 +98,7 @@ static void renew_taken(const struct reverted_ids *ids, struct json_object *by_p
 bool reverted_ids_store(struct reverted_ids *ids, struct text *why)
 {
     struct dirent **entries = NULL;
-    CLEANUP_JSON struct json_object *by_path = json_object_new_object();
+    struct json_object *by_path = ids->by_path = json_object_new_object();
     CLEANUP_CLOSE int folder = snapshot_open(ids->vm, ids->snapshot, "", O_PATH | O_DIRECTORY);
     int count = folder >= 0 ? scandirat(folder, ".", &entries, NULL, alphasort) : -1;
     bool is_done = count >= 0 || fail(ids->snapshot, why);
@@ -108,10 +109,15 @@ bool reverted_ids_store(struct reverted_ids *ids, struct text *why)
     }
     free((void *)entries);
     renew_taken(ids, by_path);
-    ids->is_stored = is_done && json_object_object_length(by_path) > 0;
-    if (ids->is_stored)
-        record(ids->vm, by_path);
+    if (is_done)
+        reverted_ids_confirm(ids);
     return is_done;
+}
+
+void reverted_ids_confirm(const struct reverted_ids *ids)
+{
+    if (json_object_object_length(ids->by_path) > 0)
+        record(ids->vm, ids->by_path);
 }
 
 void reverted_ids_undo(const struct reverted_ids *ids)
@@ -125,6 +131,6 @@ void reverted_ids_undo(const struct reverted_ids *ids)
     }
     for (size_t i = 0; i < ids->disks->count; i++)
         json_add_text(by_path, ids->disks->each[i].path, ids->disks->each[i].id);
-    if (ids->is_stored)
+    if (json_object_object_length(ids->by_path) > 0)
         record(ids->vm, by_path);
 }

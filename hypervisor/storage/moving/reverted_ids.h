@@ -23,11 +23,13 @@ struct reverted_ids {
     struct json_object *list; // the snapshot's list of disks, or NULL
     struct paths passing;     // the files that the revert will put back outside the directory
     struct paths second_names;
-    bool is_stored;
+    struct json_object *by_path; // the IDs that change
 };
 
 void reverted_ids_deinit(struct reverted_ids *ids);
 // False with one sentence in `why`.
 bool reverted_ids_store(struct reverted_ids *ids, struct text *why);
+// After the revert: another command may have stored the list without the files that were to come.
+void reverted_ids_confirm(const struct reverted_ids *ids);
 // After a revert that has replaced no file.
 void reverted_ids_undo(const struct reverted_ids *ids);

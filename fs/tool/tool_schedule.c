@@ -64,6 +64,11 @@ static bool add(struct change *change)
     struct json_object *record = schedule->record;
     json_add_text(record, "directory", change->directory);
     schedule_tie(schedule);
+    // If its VM has just left, the schedule would go by the path, and wait for a namesake.
+    TEXT(path, 2 * PATH_MAX);
+    schedule_add_path(schedule, &path);
+    if (!check_directory(path.bytes, change->why))
+        return false;
     if (change->interval_ms != 0)
         json_add_number(record, "interval_seconds", change->interval_ms / MS_PER_S);
     if (change->keep != 0)

@@ -80,6 +80,7 @@ bool delete_disk(const struct vm *vm, const char *wish, bool keeps_file, struct 
         text_fail(why, code_of_errno(errno), "%s: %s", disk->path, path_beneath_error_text(-errno));
         return false;
     }
-    vm_disks_record(vm->directory, &change, &ignored);
+    // Without `released`: a revert may have brought the disk back by now.
+    vm_disks_record(vm->directory, &(struct vm_disks_change){.released = NULL}, &ignored);
     return true;
 }

@@ -71,9 +71,10 @@ static bool plan_file(struct reverted_ids *ids, const char *name, struct json_ob
         text_copy(own, sizeof(own), id);
         persistent_id_derive(own, name, id);
     }
+    json_add_text(by_path, path, id);
     if (present != NULL && strcmp(present->id, id) == 0)
         return true;
-    json_add_text(by_path, path, id);
+    ids->is_changing = true;
     return present == NULL || add_second_name(ids, present, by_path, why);
 }
 
@@ -109,14 +110,20 @@ bool reverted_ids_store(struct reverted_ids *ids, struct text *why)
     }
     free((void *)entries);
     renew_taken(ids, by_path);
-    if (is_done)
-        reverted_ids_confirm(ids);
+    if (is_done && ids->is_changing)
+        record(ids->vm, by_path);
     return is_done;
 }
 
 void reverted_ids_confirm(const struct reverted_ids *ids)
 {
-    if (json_object_object_length(ids->by_path) > 0)
+    VM_DISKS(disks);
+    TEXT(ignored, 1);
+    bool differs = false;
+    vm_disks_read(ids->vm, &disks, &ignored);
+    for (const struct vm_disk *disk = disks.each; disk < disks.each + disks.count; disk++)
+        differs |= strcmp(json_text_or(ids->by_path, disk->path, disk->id), disk->id) != 0;
+    if (differs)
         record(ids->vm, ids->by_path);
 }
 
@@ -131,6 +138,6 @@ void reverted_ids_undo(const struct reverted_ids *ids)
     }
     for (size_t i = 0; i < ids->disks->count; i++)
         json_add_text(by_path, ids->disks->each[i].path, ids->disks->each[i].id);
-    if (json_object_object_length(ids->by_path) > 0)
+    if (ids->is_changing)
         record(ids->vm, by_path);
 }

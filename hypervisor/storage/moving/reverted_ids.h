@@ -23,7 +23,8 @@ struct reverted_ids {
     struct json_object *list; // the snapshot's list of disks, or NULL
     struct paths passing;     // the files that the revert will put back outside the directory
     struct paths second_names;
-    struct json_object *by_path; // the IDs that change
+    struct json_object *by_path; // the IDs after the revert
+    bool is_changing;            // some of them differ from the present ones
 };
 
 void reverted_ids_deinit(struct reverted_ids *ids);

@@ -56,10 +56,15 @@ static bool check_idle(const char *path, struct text *why)
     return false;
 }
 
-bool delete_disk(const struct vm *vm, const char *wish, bool keeps_file, struct text *why)
+bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *why)
 {
     VM_DISKS(disks);
     TEXT(ignored, 1); // a file that is gone leaves the list by itself
+    struct vm_runner runner;
+    vm_find_runner(vm, &runner);
+    // Otherwise an attach or a revert could give it to the guest between the check and the unlink.
+    if (!runner.is_running && !vm_take_to_delete(vm, why))
+        return false;
     const struct vm_disk *disk =
         vm_disks_read(vm, &disks, why) ? vm_disks_select(&disks, wish, why) : NULL;
     if (disk == NULL)

@@ -13,4 +13,4 @@ struct vm;
 bool delete_run(struct vm *vm, bool skips_ha, struct text *why);
 // `wish` is as for vm_disks_select. With `keeps_file`, a disk outside the VM's directory is only
 // taken off the VM's list. The VM may be running.
-bool delete_disk(const struct vm *vm, const char *wish, bool keeps_file, struct text *why);
+bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *why);

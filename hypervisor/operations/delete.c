@@ -2,7 +2,9 @@
 #include "hypervisor/operations/delete.h"
 
 #include <errno.h>
+#include <fcntl.h>
 
+#include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
@@ -79,6 +81,9 @@ bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *
     const struct vm_disks_change change = {.released = disk->path};
     if (keeps_file)
         return vm_disks_record(vm->directory, &change, why);
+    // A running VM's attach cannot export it while it is open, and finds it gone afterwards.
+    CLEANUP_CLOSE int writer = path_named_open(disk->path, O_RDWR, 0);
+    (void)writer;
     if (!check_idle(disk->path, why))
         return false;
     if (path_named_unlink(disk->path) != 0) {

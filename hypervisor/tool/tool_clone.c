@@ -230,6 +230,9 @@ static int clone_with(struct vm *vm, const struct tool_options *options,
         return tool_refuse("a linked clone does not boot, so cloud-init cannot configure it");
     if (tool_is_given(options, "linked"))
         return clone_linked(vm, options->call, options->second);
+    CLEANUP_CLOSE int state = snapshot_lock_state(vm, false);
+    if (state >= 0 && !vm_reload(vm, &why))
+        return tool_fail_why(CODE_STORAGE, &why);
     tool_firmware_flush(vm);
     return make(&(struct wish){options->call, vm, false, options->second, cloud_init, NULL},
                 options->second);

@@ -163,8 +163,9 @@ static int create(struct vm *vm, const struct tool_options *options)
         return tool_refuse("%s", why.bytes);
     if (tool_is_given(options, "memory") && tool_engine_require(vm, ENGINE_MOVES) != TOOL_EXIT_OK)
         return TOOL_EXIT_FAILURE;
+    CLEANUP_CLOSE int state = snapshot_lock_state(vm, false);
     stop_request_init(&stop);
-    if (!snapshot_prepare(vm, options->second, &why))
+    if ((state >= 0 && !vm_reload(vm, &why)) || !snapshot_prepare(vm, options->second, &why))
         return tool_fail_why(CODE_SNAPSHOT, &why);
     int status = take(vm, options, &stop);
     if (status == TOOL_EXIT_OK && !tool_is_given(options, "as-state"))
@@ -299,7 +300,10 @@ static int revert(struct vm *vm, const struct tool_options *options)
     if (options->bytes_per_s != 0 && check_bandwidth(vm, options->second) != TOOL_EXIT_OK)
         return TOOL_EXIT_FAILURE;
     saved_state_release_detached(vm);
-    if (!outside_disks_revert(vm, options->second, &why))
+    int state = snapshot_lock_state(vm, true);
+    bool is_reverted = outside_disks_revert(vm, options->second, &why);
+    cleanup_close_descriptor(&state);
+    if (!is_reverted)
         return tool_fail_why(CODE_SNAPSHOT, &why);
     note(vm, &(struct snapshot_note){.name = options->second, .is_current = true});
     if (!eject_missing_medium(vm, 0, &why) || !eject_missing_medium(vm, 1, &why))

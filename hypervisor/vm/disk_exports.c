@@ -176,6 +176,13 @@ bool disk_exports_add(struct disk_exports *exports, struct text *why)
     exports->used[exports->count] = choose_socket(exports);
     bool is_done = disk_exports_resume(exports, exports->count, why);
     exports->count += is_done;
+    // The export may have waited for `lunvm disk delete`.
+    if (is_done && access(exports->vm->disks[exports->count - 1], F_OK) != 0 && errno == ENOENT) {
+        text_fail(why, CODE_NO_FILE, "%s has just been deleted",
+                  exports->vm->disks[exports->count - 1]);
+        disk_exports_remove(exports, exports->count - 1);
+        return false;
+    }
     return is_done;
 }
 

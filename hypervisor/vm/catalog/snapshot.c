@@ -6,6 +6,7 @@
 #include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -280,6 +281,15 @@ int snapshot_lock(const struct vm *vm, struct text *why)
         if (status.st_nlink > 0)
             return dup(file);
     }
+}
+
+// lunfs locks the same file with fcntl, which is independent of this.
+int snapshot_lock_state(const struct vm *vm, bool is_exclusive)
+{
+    int file = vm_open(vm, MACHINE_SNAPSHOTS "/.lock", O_RDONLY, 0);
+    if (file >= 0 && TEMP_FAILURE_RETRY(flock(file, is_exclusive ? LOCK_EX : LOCK_SH)) != 0)
+        cleanup_close_descriptor(&file);
+    return file;
 }
 
 bool snapshot_delete(const struct vm *vm, const char *name, struct text *why)

@@ -49,6 +49,10 @@ bool snapshot_create(const struct vm *vm, const char *name, struct text *why);
 void snapshot_discard(const struct vm *vm, const char *name);
 // Keeps all hosts from taking, deleting and reverting to snapshots: a descriptor to close, or -1.
 int snapshot_lock(const struct vm *vm, struct text *why);
+// A revert has several steps, and a snapshot or clone between them would get a mixture of two
+// states. The revert holds this lock exclusively, and they share it. Waits. A descriptor to close;
+// negative if the VM has no snapshot to revert to, or the caller cannot open the lock.
+int snapshot_lock_state(const struct vm *vm, bool is_exclusive);
 bool snapshot_delete(const struct vm *vm, const char *name, struct text *why);
 // The machine has been taken. It is loaded anew, and is saved no more.
 bool snapshot_revert(struct vm *vm, const char *name, struct text *why);

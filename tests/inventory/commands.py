@@ -421,7 +421,7 @@ def back_up(choice):
 
 @command(6)
 def restore(choice):
-    backup = choice.of(backup for vm in choice.world.ever().values() for backup in vm.backups)
+    backup = choice.of(backup for vm in choice.world.ever().values() for backup in vm.backups if backup.is_certain)
     volume, name = choice.of(VOLUMES), choice.new_name()
     return Command(f"lunvm catalog restore vault {backup.id} {directory(volume, name)} --copy",
                    lambda world: world.add(Vm(volume, name, copies_of(backup.disks), backup.folder, list(backup.tags))))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""driver.py SEED STEPS: runs random steps, then deletes everything. A seed repeats a run up to its first race."""
+"""driver.py SEED STEPS [KIND...]: runs random steps, then deletes everything. A seed repeats a run up to its first race."""
 import random
 import sys
 
@@ -27,11 +27,11 @@ def delete_everything(run):
         raise Fault(f"left over: {paths}")
 
 
-def main(seed, steps):
+def main(seed, steps, kinds):
     run, number = Run(random.Random(seed)), 0
     try:
         for number in range(1, steps + 1):
-            kind = run.random.choices(list(KINDS), list(KINDS.values()))[0]
+            kind = run.random.choices(kinds, [KINDS[kind] for kind in kinds])[0]
             run.step(kind, commands.choose(run.random, run.world, kind))
             if number % 500 == 0:
                 print(f"{number} steps hold", flush=True)
@@ -46,4 +46,4 @@ def main(seed, steps):
 
 
 if __name__ == "__main__":
-    sys.exit(main(int(sys.argv[1]), int(sys.argv[2])))
+    sys.exit(main(int(sys.argv[1]), int(sys.argv[2]), sys.argv[3:] or list(KINDS)))

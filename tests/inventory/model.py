@@ -48,6 +48,7 @@ class Backup:
     folder: str
     tags: list
     id: str = field(default_factory=lambda: unknown("id"))
+    is_certain: bool = True  # otherwise it was taken in a race, and nothing that is observed tells its contents
 
 
 @dataclass

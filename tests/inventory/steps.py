@@ -24,6 +24,16 @@ def attempts(seconds):
         yield
 
 
+def doubt_backups(learned, chosen, worlds):
+    """The newest backup of a VM may be from before or after the other command of a race."""
+    def newest(world, key):
+        vm = world.ever().get(key)
+        return [(backup.disks, backup.folder, backup.tags) for backup in vm.backups[-1:]] if vm else []
+    for key, vm in learned.ever().items():
+        if vm.backups and any(newest(world, key) != newest(chosen, key) for world in worlds):
+            vm.backups[-1].is_certain = False
+
+
 class Run:
     def __init__(self, random):
         self.random, self.world, self.used_ids = random, World(), set()
@@ -74,6 +84,7 @@ class Run:
         for world in worlds:
             learned, differences = compare(world, seen, self.used_ids)
             if learned:
+                doubt_backups(learned, world, worlds)
                 self.world = learned
                 return []
             found.append(differences)

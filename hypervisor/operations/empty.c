@@ -51,11 +51,16 @@ static bool check_elsewhere(void *context, const struct vm_use *use)
     return false;
 }
 
-bool empty_has_disks_on(const struct vm *vm, const struct vm_disks *disks, const char *mount)
+bool empty_has_annex_on(const struct vm *vm, const char *mount)
 {
     TEXT(annexes, PATH_MAX);
     text_add(&annexes, "%s/" ANNEX_FOLDER "/%s", mount, vm->id);
-    bool has = *vm->id != '\0' && access(annexes.bytes, F_OK) == 0;
+    return *vm->id != '\0' && access(annexes.bytes, F_OK) == 0;
+}
+
+static bool has_disks_on(const struct vm *vm, const struct vm_disks *disks, const char *mount)
+{
+    bool has = empty_has_annex_on(vm, mount);
     for (size_t i = 0; i < disks->count; i++)
         has |= is_on(disks->each[i].path, mount);
     return has;
@@ -76,7 +81,7 @@ static bool move(const struct emptying *emptying, struct vm *vm, bool *has_moved
             ? !relocate_place_on(vm, emptying->successor, !emptying->is_dry_run, target, why)
             : !vm_disks_read(vm, &disks, why))
         return false;
-    if (!lives_there && !empty_has_disks_on(vm, &disks, emptying->mount))
+    if (!lives_there && !has_disks_on(vm, &disks, emptying->mount))
         return vm_uses_list(vm, check_elsewhere, &(struct searching){emptying->mount, why});
     if (!emptying->is_dry_run && !relocate_run(vm, &wish, &result, why))
         return false;

@@ -11,7 +11,6 @@
 struct stop_request;
 struct text;
 struct vm;
-struct vm_disks;
 
 struct emptying {
     const char *mount, *successor; // both are mount points of this host
@@ -27,5 +26,5 @@ struct emptying {
 // False with one sentence in `why` if it could not look at all VMs, or move the settings.
 bool empty_run(struct emptying *emptying, struct text *why);
 void empty_deinit(struct emptying *emptying);
-// Whether one of the VM's disks, or a snapshot of one, lies on the volume. vm->id has been read.
-bool empty_has_disks_on(const struct vm *vm, const struct vm_disks *disks, const char *mount);
+// Whether a snapshot of the VM has a disk on that other volume. vm->id has been read.
+bool empty_has_annex_on(const struct vm *vm, const char *mount);

@@ -12,8 +12,10 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
+#include "hypervisor/manage/tolerance/standby.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
+#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_id.h"
@@ -244,6 +246,9 @@ static int attach(struct vm *vm, const struct tool_options *options)
                          "%s: an AHCI disk cannot be attached while the VM runs; stop the VM, or "
                          "add --disk-bus virtio",
                          vm->name);
+    // The supervisor would refuse too, but only after the list of disks has been written.
+    if (options->disk_count > 0 && !standby_check_none(vm, "attach a disk", &why))
+        return tool_fail_why(CODE_CHANGE, &why);
     char directory[PATH_MAX];
     text_copy(directory, sizeof(directory), vm->directory);
     bool is_listed = record_disks(directory, options, (struct vm_disks_change){.has_new = false});
@@ -277,6 +282,12 @@ static int detach(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, 2 * PATH_MAX + 300);
     bool moves = moves_others(vm, options);
+    // As in attach.
+    if (options->disk_count > 0 && !standby_check_none(vm, "detach a disk", &why))
+        return tool_fail_why(CODE_CHANGE, &why);
+    if (options->disk_count > 0 && options->is_forced && is_running(vm) &&
+        tool_engine_require(vm, ENGINE_FORCED_DETACH) != TOOL_EXIT_OK)
+        return TOOL_EXIT_FAILURE;
     record_disks(vm->directory, options, (struct vm_disks_change){.detaches = true});
     bool is_done =
         is_running(vm) ? detach_running(vm, options, &why) : detach_resting(vm, options, &why);

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""driver.py SEED STEPS [KIND...]: runs random steps, then deletes everything. A seed repeats a run up to its first race."""
+"""driver.py SEED STEPS [KIND...]: random steps, then deletes everything. A seed repeats a run up to its first race."""
 import random
 import sys
 

@@ -11,7 +11,6 @@
 #include "hypervisor/store/home.h"
 #include "hypervisor/store/store.h"
 #include "hypervisor/tool/ha/ha_commands.h"
-#include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 
@@ -35,13 +34,11 @@ static bool has_file_on(const struct vm *vm, const char *mount)
     return has_file;
 }
 
-static bool owns_file_on(struct vm *vm, const char *mount)
+// Unused disks do not count: earlier releases removed a volume once its disks were detached.
+static bool needs_volume(struct vm *vm, const char *mount)
 {
-    VM_DISKS(disks);
-    TEXT(ignored, 1);
     vm_id_note(vm);
-    return has_file_on(vm, mount) ||
-           (vm_disks_read(vm, &disks, &ignored) && empty_has_disks_on(vm, &disks, mount));
+    return has_file_on(vm, mount) || empty_has_annex_on(vm, mount);
 }
 
 static bool check_vm(const struct volume_work *work, const char *directory, struct text *why)
@@ -57,7 +54,7 @@ static bool check_vm(const struct volume_work *work, const char *directory, stru
     if (has_file_on(&vm, work->mount) && (runner.is_running || is_wanted))
         text_fail(why, CODE_HOST_NOT_EMPTY, "%s uses %s; stop or save it, or move its storage",
                   vm.name, work->mount);
-    else if (work->is_removal && owns_file_on(&vm, work->mount))
+    else if (work->is_removal && needs_volume(&vm, work->mount))
         text_fail(why, CODE_HOST_NOT_EMPTY,
                   "%s has files on %s; run `lunvm volume empty`, or delete it", vm.name,
                   work->mount);

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/store/locks.h"
 
+#include <dirent.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -22,6 +24,29 @@ void store_lock_release(struct store_lock *lock)
 {
     while (lock->count > 0)
         close(lock->files[--lock->count]);
+}
+
+static bool is_lock(const char *path)
+{
+    const char *name = strstr(path, "/" RECORD_ROOT "/");
+    for (size_t i = 0; name != NULL && i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        if (strcmp(name + strlen("/" RECORD_ROOT "/"), kinds[i].name) == 0)
+            return true;
+    }
+    return false;
+}
+
+void store_lock_close_inherited(void)
+{
+    enum { DECIMAL = 10 };
+    DIR *files = opendir("/proc/self/fd");
+    for (struct dirent *file; files != NULL && (file = readdir(files)) != NULL;) {
+        char path[PATH_MAX] = "";
+        if (readlinkat(dirfd(files), file->d_name, path, sizeof(path) - 1) > 0 && is_lock(path))
+            close((int)strtol(file->d_name, NULL, DECIMAL));
+    }
+    if (files != NULL)
+        closedir(files);
 }
 
 static bool take_on(struct store_lock *lock, const char *mount, enum store_lock_kind kind,

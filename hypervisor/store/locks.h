@@ -19,6 +19,9 @@ struct store_lock {
 
 // A child process does not inherit it. False with a sentence in `why`.
 bool store_lock_take(struct store_lock *lock, enum store_lock_kind kind, struct text *why);
+// For a child that outlives the command without running another program. It has not inherited the
+// locks, but their files, which would keep their volumes from being unmounted.
+void store_lock_close_inherited(void);
 // A zeroed one is not held.
 void store_lock_release(struct store_lock *lock);
 #define STORE_LOCK(name)                                                                           \

@@ -19,6 +19,7 @@
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/host/systemd_scope.h"
 #include "hypervisor/manage/memory/pool.h"
+#include "hypervisor/store/locks.h"
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/tool/tool_protected.h"
@@ -49,6 +50,7 @@ _Noreturn static void keep(struct vm *vm, struct arrival *arrival, int log, int 
     int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
     setsid();
     progress_drop_descriptor();
+    store_lock_close_inherited();
     if (nothing < 0 || dup2(nothing, STDIN_FILENO) < 0 || dup2(nothing, STDOUT_FILENO) < 0 ||
         dup2(log, STDERR_FILENO) < 0 || chdir("/") != 0)
         _exit(TOOL_EXIT_FAILURE);

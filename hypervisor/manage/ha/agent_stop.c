@@ -24,10 +24,20 @@ enum {
 
 enum intent {
     LET_GO,
+    MOVED,    // its directory has changed, and a start follows
     ASKED,    // by a person, with Pacemaker's tools
     EVICTED,  // by Pacemaker, while it still places the VMs
     OBSOLETE, // lunvm has recorded the end of an earlier run
 };
+
+// Pacemaker reloads a resource whose parameter has changed, but restarts it if a probe had found it
+// running, or if an agent of release 0.3.0 has started it.
+static bool has_just_moved(const struct xml *resource)
+{
+    enum { JUST_S = 60 };
+    return resource != NULL &&
+           clock_now_s(CLOCK_REALTIME) < resources_get_number(resource, RESOURCE_MOVED) + JUST_S;
+}
 
 // Without the node's name, a person runs the agent and not Pacemaker.
 static enum intent find_intent(const struct agent *agent)
@@ -41,6 +51,8 @@ static enum intent find_intent(const struct agent *agent)
     const struct xml *resource = xml_find(cib.resources, "primitive", "id", agent->id);
     if (resource != NULL && resources_is_stopped(&cib, resource))
         return cib_get(resource, CIB_META, RESOURCE_OFF) != NULL ? OBSOLETE : ASKED;
+    if (has_just_moved(resource))
+        return MOVED;
     return resource == NULL || resources_are_planned(&cib) ? LET_GO : EVICTED;
 }
 
@@ -127,7 +139,7 @@ static void let_go(struct agent *agent, enum intent intent)
         agent_kill(agent);
     else if (seen.is_running && intent == OBSOLETE)
         agent_record_host(agent, &seen, true);
-    else if (seen.is_here)
+    else if (seen.is_here && intent != MOVED)
         vm_event(agent->directory, agent->vm_id, EVENT_WARNING, "ha.release",
                  "keeps running on this host, where Pacemaker no longer watches it");
 }
@@ -147,7 +159,7 @@ int agent_stop(struct agent *agent)
     enum intent intent = find_intent(agent);
     bool is_here = agent_find_instance(agent);
     TEXT(ignored, 1);
-    if (is_here && (intent == LET_GO || intent == OBSOLETE)) {
+    if (is_here && (intent == LET_GO || intent == MOVED || intent == OBSOLETE)) {
         let_go(agent, intent);
         return OCF_SUCCESS;
     }

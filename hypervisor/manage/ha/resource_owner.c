@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/host/clock.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/catalog/vm_id.h"
@@ -65,14 +66,22 @@ struct xml *resource_owner_find(const struct cib *cib, const struct vm *vm)
     return has_uuid_of(named, vm) && is_gone(named) ? named : find_unconverted(cib, vm, NULL);
 }
 
+static void set_directory(struct cib *cib, struct xml *resource, const char *directory)
+{
+    if (!xml_can_hold(directory) ||
+        strcmp(cib_get(resource, CIB_PARAMETERS, "directory"), directory) == 0)
+        return;
+    cib_set(cib, resource, CIB_PARAMETERS, "directory", directory);
+    resources_set_number(cib, resource, RESOURCE_MOVED, clock_now_s(CLOCK_REALTIME));
+}
+
 void resource_owner_record(struct cib *cib, struct xml *resource, const struct vm *vm)
 {
     struct persistent_id id;
     read_id(vm, &id);
     if (id.text[0] != '\0')
         resources_set_vm_id(cib, resource, id.text);
-    if (xml_can_hold(vm->directory))
-        cib_set(cib, resource, CIB_PARAMETERS, "directory", vm->directory);
+    set_directory(cib, resource, vm->directory);
 }
 
 static bool convert(struct cib *cib, struct xml *resource, const char *directory)
@@ -97,7 +106,6 @@ bool resource_owner_follow(struct cib *cib, struct xml *resource)
         return convert(cib, resource, last);
     if (!vm_id_find(id_of(resource), last, directory, &why))
         return why.code != CODE_NO_VM;
-    if (xml_can_hold(directory))
-        cib_set(cib, resource, CIB_PARAMETERS, "directory", directory);
+    set_directory(cib, resource, directory);
     return true;
 }

@@ -24,6 +24,7 @@ struct paths;
 #define RESOURCE_VM_ID    "lunvm-id"
 #define RESOURCE_UUID     "lunvm-uuid"
 #define RESOURCE_OFF      "lunvm-off"
+#define RESOURCE_MOVED    "lunvm-moved" // when its directory last changed, in seconds since 1970
 
 #define RESOURCE_AT            "lunvm-at-" // + id: a node attribute; the VM has been put there
 #define RESOURCE_AT_SCORE      "200000"

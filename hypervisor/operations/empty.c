@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/host/stop_request.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/annex/annex.h"
 #include "hypervisor/errors/codes.h"
@@ -83,7 +84,8 @@ static bool move(const struct emptying *emptying, struct vm *vm, bool *has_moved
         return false;
     if (!lives_there && !has_disks_on(vm, &disks, emptying->mount))
         return vm_uses_list(vm, check_elsewhere, &(struct searching){emptying->mount, why});
-    if (!emptying->is_dry_run && !relocate_run(vm, &wish, &result, why))
+    if ((!emptying->skips_ha && !jobs_check_protection(vm, target, why)) ||
+        (!emptying->is_dry_run && !relocate_run(vm, &wish, &result, why)))
         return false;
     vm_unload(vm); // Pacemaker may start it now
     if (!emptying->is_dry_run)
@@ -91,6 +93,16 @@ static bool move(const struct emptying *emptying, struct vm *vm, bool *has_moved
     emptying->report(from, target, why->bytes);
     *has_moved = true;
     return true;
+}
+
+// Finishes for an earlier move, which was killed or has only warned.
+static bool fetch_jobs(const struct emptying *emptying, struct vm *vm, struct json_object *left,
+                       struct text *why)
+{
+    vm_id_note(vm);
+    const char *from = json_string(left, vm->id);
+    return from == NULL || emptying->is_dry_run ||
+           jobs_follow(from, vm->directory, emptying->skips_ha, why);
 }
 
 // --- all VMs -------------------------------------------------------------------------------------
@@ -101,7 +113,9 @@ static bool move_all(struct emptying *emptying, bool *has_moved, struct text *wh
     static struct vm vm;
     paths_deinit(&emptying->failures);
     emptying->failures = (struct paths){.count = 0};
-    if (!vm_names_list(NULL, &directories, why))
+    CLEANUP_JSON struct json_object *left =
+        jobs_list_left(emptying->mount, emptying->skips_ha, why);
+    if (left == NULL || !vm_names_list(NULL, &directories, why))
         return false;
     for (size_t i = 0; i < directories.count; i++) {
         TEXT(problem, WHY_BYTES);
@@ -111,7 +125,8 @@ static bool move_all(struct emptying *emptying, bool *has_moved, struct text *wh
             return false;
         }
         bool is_loaded = vm_load(&vm, directories.each[i], &problem);
-        if (!(is_loaded ? move(emptying, &vm, has_moved, &problem)
+        if (!(is_loaded ? fetch_jobs(emptying, &vm, left, &problem) &&
+                              move(emptying, &vm, has_moved, &problem)
                         : !is_on(directories.each[i], emptying->mount))) {
             text_add(&sentence, "%s: %s", directories.each[i], problem.bytes);
             paths_add(&emptying->failures, sentence.bytes);

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/dependents/dependents.h"
+#include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
 
@@ -83,10 +84,56 @@ bool jobs_check_folders(const struct vm *vm, const char *target, struct text *wh
             check_kind(vm, target, "replicate", "replication", why));
 }
 
+bool jobs_check_protection(const struct vm *vm, const char *target, struct text *why)
+{
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
+    return protection_open(&protection, vm, why) &&
+           protection_check_target(&protection, target, why);
+}
+
 bool jobs_follow(const char *from, const char *to, bool skips_ha, struct text *why)
 {
     bool is_done = dependents_follow(from, to, skips_ha, why);
     return gather(to, why) && is_done;
+}
+
+static void add_if_left(struct json_object *left, const char *mount, const char *directory,
+                        const char *id)
+{
+    struct persistent_id found;
+    if (id != NULL && path_is_below(directory, mount) &&
+        (persistent_id_read_path(directory, &found) != 0 || strcmp(found.text, id) != 0))
+        json_add_text(left, id, directory);
+}
+
+static bool add_left_jobs(struct json_object *left, const char *mount, const char *command,
+                          const char *member, struct text *why)
+{
+    CLEANUP_JSON struct json_object *rows =
+        program_ask(CHILD_ARGUMENTS("lunfs", command, "list", "--json"));
+    for (size_t i = 0; i < json_length(rows); i++)
+        add_if_left(left, mount, json_text(json_at(rows, i), "directory"),
+                    json_string(json_at(rows, i), member));
+    if (rows == NULL)
+        text_fail(why, CODE_STORAGE, "cannot tell which jobs %s has: `lunfs %s list` has failed",
+                  mount, command);
+    return rows != NULL;
+}
+
+struct json_object *jobs_list_left(const char *mount, bool skips_ha, struct text *why)
+{
+    CLEANUP_JSON struct json_object *left = json_object_new_object();
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    TEXT(ignored, 1); // Pacemaker does not run here
+    if (can_have_jobs(mount) && !(add_left_jobs(left, mount, "schedule", "vm_id", why) &&
+                                  add_left_jobs(left, mount, "replicate", "id", why)))
+        return NULL;
+    if (!skips_ha && cib_read(&cib, &ignored)) {
+        for (struct xml *resource = NULL; (resource = resources_next_vm(&cib, resource)) != NULL;)
+            add_if_left(left, mount, cib_get(resource, CIB_PARAMETERS, "directory"),
+                        cib_get(resource, CIB_META, RESOURCE_VM_ID));
+    }
+    return json_object_get(left);
 }
 
 static bool is_of(struct json_object *row, const char *member, const struct vm *vm, const char *id)

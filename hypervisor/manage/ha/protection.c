@@ -163,6 +163,14 @@ static bool add_volume_of(const struct cib *cib, const char *path, struct paths 
     return true;
 }
 
+bool protection_check_target(const struct protection *protection, const char *target,
+                             struct text *why)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    return protection->resource == NULL || !resources_are_enabled(&protection->cib) ||
+           add_volume_of(&protection->cib, target, &volumes, why);
+}
+
 bool protection_list_volumes(const struct cib *cib, const struct vm *vm, struct paths *volumes,
                              struct text *why)
 {

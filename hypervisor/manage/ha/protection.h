@@ -27,6 +27,9 @@ void protection_close(struct protection *protection);
 // Gives the VM the exclusion that is its own, and drops what a VM that is gone has left under its
 // name. Commits the configuration. After protection_open.
 bool protection_claim(struct protection *protection, const struct vm *vm, struct text *why);
+// Before a move: Pacemaker could still restart the VM in `target`. After protection_open.
+bool protection_check_target(const struct protection *protection, const char *target,
+                             struct text *why);
 // The VM has come from `from`, and may be running; or it was deleted. Both can be repeated.
 bool protection_follow(const struct vm *vm, const char *from, struct text *why);
 bool protection_drop(const struct vm *vm, struct text *why);

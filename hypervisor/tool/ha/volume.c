@@ -3,11 +3,13 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/operations/empty.h"
+#include "hypervisor/operations/jobs.h"
 #include "hypervisor/store/home.h"
 #include "hypervisor/store/store.h"
 #include "hypervisor/tool/ha/ha_commands.h"
@@ -41,7 +43,9 @@ static bool needs_volume(struct vm *vm, const char *mount)
     return has_file_on(vm, mount) || empty_has_annex_on(vm, mount);
 }
 
-static bool check_vm(const struct volume_work *work, const char *directory, struct text *why)
+// `left` is NULL, or from jobs_list_left.
+static bool check_vm(const struct volume_work *work, const char *directory,
+                     struct json_object *left, struct text *why)
 {
     static struct vm vm;
     const struct xml *resource = resources_find_vm(&work->cib, directory);
@@ -58,6 +62,11 @@ static bool check_vm(const struct volume_work *work, const char *directory, stru
         text_fail(why, CODE_HOST_NOT_EMPTY,
                   "%s has files on %s; run `lunvm volume empty`, or delete it", vm.name,
                   work->mount);
+    else if (json_string(left, vm.id) != NULL)
+        text_fail(why, CODE_HOST_NOT_EMPTY,
+                  "the jobs or HA settings of %s have not followed it from %s; run `lunvm volume "
+                  "empty`",
+                  vm.name, work->mount);
     vm_unload(&vm);
     return why->length == 0;
 }
@@ -65,10 +74,13 @@ static bool check_vm(const struct volume_work *work, const char *directory, stru
 static bool check_unused(const struct volume_work *work, struct text *why)
 {
     CLEANUP_PATHS struct paths directories = {.count = 0};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a volume whose LUN has failed must be removable
+    bool keeps_jobs = work->is_removal && !work->is_forced;
+    CLEANUP_JSON struct json_object *left =
+        keeps_jobs ? jobs_list_left(work->mount, false, &ignored) : NULL;
     vm_names_list(NULL, &directories, &ignored);
     for (size_t i = 0; i < directories.count; i++) {
-        if (!check_vm(work, directories.each[i], why))
+        if (!check_vm(work, directories.each[i], left, why))
             return false;
     }
     return true;

@@ -135,7 +135,8 @@ static int relocate_vm(struct vm *vm, const struct tool_options *options)
         return relocate_abandon(vm, target, &why) ? TOOL_EXIT_OK
                                                   : tool_fail_why(CODE_STORAGE, &why);
     stop_request_init(&stop);
-    if (!check_protection(vm, options, &why) || !relocate_run(vm, &wish, &result, &why))
+    if (!(tool_is_given(options, "no-ha") || jobs_check_protection(vm, target, &why)) ||
+        !relocate_run(vm, &wish, &result, &why))
         return tool_fail(code_or(&why, CODE_STORAGE), "%s%s", why.bytes,
                          result.has_stage ? "; repeat the command to continue, or add --abandon to "
                                             "discard the partial copy"

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/store/host_copy.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -9,6 +10,7 @@
 #include "base/host/draft.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/store/record_file.h"
 
 void host_copy_release(struct host_copy *copy)
@@ -73,7 +75,19 @@ static struct json_object *read_packed(const struct record_kind *kind)
 void host_copy_read(const struct record_kind *kind, struct host_copy *copy)
 {
     CLEANUP_JSON struct json_object *packed = read_packed(kind);
+    bool is_unreadable = packed == NULL && errno != ENOENT;
     host_copy_unpack(packed, copy);
+    copy->is_unreadable = is_unreadable;
+}
+
+bool host_copy_check(const struct record_kind *kind, const struct host_copy *copy, struct text *why)
+{
+    if (copy->is_unreadable)
+        text_fail(why, CODE_FILE,
+                  "%s, this host's copy of the %s, cannot be read; use another host, or delete it "
+                  "to do without them",
+                  kind->host_copy, kind->noun);
+    return !copy->is_unreadable;
 }
 
 void host_copy_remove(const struct record_kind *kind)
@@ -82,16 +96,15 @@ void host_copy_remove(const struct record_kind *kind)
 }
 
 // Several processes may write at once, so the draft has a random name.
-void host_copy_keep(const struct record_kind *kind, const struct host_copy *copy)
+bool host_copy_keep(const struct record_kind *kind, const struct host_copy *copy)
 {
     CLEANUP_JSON struct json_object *present = read_packed(kind);
     CLEANUP_JSON struct json_object *packed = host_copy_pack(copy);
     if (packed == NULL || json_object_equal(present, packed))
-        return;
+        return true;
     CLEANUP_CLOSE int folder = open_folder(kind, true);
     struct draft_content content = {.mode = S_IRUSR | S_IWUSR};
     content.bytes =
         json_object_to_json_string_length(packed, JSON_C_TO_STRING_NOSLASHESCAPE, &content.length);
-    if (folder >= 0)
-        draft_replace(folder, name_of(kind), &content);
+    return folder >= 0 && draft_replace(folder, name_of(kind), &content) == 0;
 }

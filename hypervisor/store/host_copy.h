@@ -9,6 +9,7 @@ struct host_copy {
     struct json_object *value; // NULL: there is none
     char volume[PATH_MAX];
     char store_id[PERSISTENT_ID_BYTES]; // empty if release 0.3.0 has made the copy
+    bool is_unreadable;                 // there is a file, but it has given no value
 };
 
 void host_copy_release(struct host_copy *copy);
@@ -16,9 +17,12 @@ void host_copy_release(struct host_copy *copy);
     __attribute__((cleanup(host_copy_release))) struct host_copy name = {.value = NULL}
 
 void host_copy_read(const struct record_kind *kind, struct host_copy *copy);
-// Writes only if it differs.
-void host_copy_keep(const struct record_kind *kind, const struct host_copy *copy);
+// Writes only if it differs. False with errno.
+bool host_copy_keep(const struct record_kind *kind, const struct host_copy *copy);
 void host_copy_remove(const struct record_kind *kind);
+// False with a sentence in `why` if it `is_unreadable`.
+bool host_copy_check(const struct record_kind *kind, const struct host_copy *copy,
+                     struct text *why);
 // Sets `*copy` to the record as it is now.
 void host_copy_of(const struct record *record, struct host_copy *copy);
 

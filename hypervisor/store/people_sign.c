@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/store/people_sign.h"
 
+#include <errno.h>
 #include <fcntl.h>
 
 #include "base/cleanup.h"
@@ -20,10 +21,11 @@ static int open_root(const char *mount, bool creates)
     if (root < 0 || (fstat(root, &status) == 0 && path_is_root_only(&status)))
         return root;
     close(root);
+    errno = ENOENT; // a user has made it
     return -1;
 }
 
-// The caller's, or NULL.
+// The caller's, or NULL with errno.
 static struct json_object *read_sign(const char *mount)
 {
     CLEANUP_CLOSE int root = open_root(mount, false);
@@ -65,8 +67,15 @@ bool people_sign_check(const struct store *store, struct text *why)
 {
     for (size_t i = 0; i < store->count; i++) {
         const struct store_volume *volume = &store->volumes[i];
-        CLEANUP_JSON struct json_object *sign =
-            store_volume_counts(volume, &people_records) ? read_sign(volume->mount) : NULL;
+        if (!store_volume_counts(volume, &people_records))
+            continue;
+        CLEANUP_JSON struct json_object *sign = read_sign(volume->mount);
+        if (sign == NULL && errno != ENOENT && errno != ENOTDIR && errno != ELOOP) {
+            text_fail(why, CODE_FILE,
+                      "cannot read %s/" RECORD_ROOT "/" NAME ", which says where the users are: %s",
+                      volume->mount, record_error_text(errno));
+            return false;
+        }
         const struct store_volume *named = store_find_volume(store, json_text(sign, "volume"));
         if (sign == NULL ||
             (named != NULL && named != volume && store_volume_counts(named, &people_records)))

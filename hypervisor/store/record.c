@@ -213,11 +213,16 @@ bool record_remove(const struct record *record, struct text *why)
     for (size_t i = 0; i < store.count; i++) {
         const struct store_volume *volume = &store.volumes[i];
         RECORD(other);
-        TEXT(ignored, 1);
-        if (store_volume_counts(volume, record->kind) &&
-            strcmp(volume->mount, record->volume) != 0 &&
-            record_find_on(&other, volume->mount, record->kind, record->name, &ignored) &&
-            other.value != NULL && record_is_same(record, &other) && !record_unlink(&other, why))
+        TEXT(problem, STORE_WHY_BYTES);
+        if (!store_volume_counts(volume, record->kind) ||
+            strcmp(volume->mount, record->volume) == 0)
+            continue;
+        if (!record_find_on(&other, volume->mount, record->kind, record->name, &problem) &&
+            !other.is_damaged && problem.code != CODE_PERMISSION) {
+            text_fail(why, problem.code, "%s", problem.bytes);
+            return false;
+        }
+        if (other.value != NULL && record_is_same(record, &other) && !record_unlink(&other, why))
             return false;
     }
     return record_unlink(record, why);

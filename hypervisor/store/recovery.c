@@ -22,6 +22,8 @@ static bool seed(const struct store_volume *home, const char *store_id,
     RECORD(record);
     HOST_COPY(copy);
     host_copy_read(kind, &copy);
+    if (!host_copy_check(kind, &copy, why))
+        return false;
     if (copy.value == NULL || (copy.store_id[0] != '\0' && strcmp(copy.store_id, store_id) != 0))
         return true;
     if (!record_open_on(&record, home->mount, kind, kind->only_name, true, why) ||

@@ -123,6 +123,7 @@ struct edit {
     struct text *said;
     char deleted_id[ID_LENGTH + 1]; // after a deletion: what the user had, and was
     struct json_object *described;
+    size_t revoked_count;
 };
 
 __attribute__((format(printf, 3, 4))) static int conclude(struct edit *edit, int status,
@@ -315,8 +316,7 @@ static int change_entry(struct edit *edit)
 // NULL if there is no such account. The tokens of one that was removed can still be deleted.
 static struct user *enter_account(struct edit *edit)
 {
-    if (!account_exists(edit->name) &&
-        (edit->change->action != PEOPLE_DELETE || token_revoke_all(edit->name, "") == 0))
+    if (!account_exists(edit->name) && edit->revoked_count == 0)
         return NULL;
     if (edit->entry == NULL)
         renew_entry(edit);
@@ -330,6 +330,12 @@ static int apply(struct people_store *store, struct people_change *change, struc
     struct edit edit = {.change = change, .people = &store->people, .said = &sentence};
     people_find(edit.people, change->user, edit.name);
     edit.entry = people_get(edit.people, edit.name);
+    // An account's tokens go by its name alone, so none may be left when it counts as forgotten.
+    int revoked = change->action == PEOPLE_DELETE && !people_is_stored(edit.entry)
+                      ? token_revoke_all(edit.name, "", &edit.revoked_count, said)
+                      : 0;
+    if (revoked != 0)
+        return revoked;
     if (is_blank(edit.entry))
         edit.entry = change->action != PEOPLE_CREATE ? enter_account(&edit) : NULL;
     int status =
@@ -345,8 +351,9 @@ static int apply(struct people_store *store, struct people_change *change, struc
     text_add(said, "%s", sentence.bytes);
     if (status != 0)
         return status;
-    if (change->action == PEOPLE_DELETE)
-        token_revoke_all(edit.name, edit.deleted_id);
+    TEXT(ignored, 1); // the tokens of a stored user are void without its ID
+    if (edit.deleted_id[0] != '\0')
+        token_revoke_all(edit.name, edit.deleted_id, &edit.revoked_count, &ignored);
     change->described =
         deleted != NULL ? json_object_get(deleted) : people_describe(edit.name, edit.entry);
     text_copy(change->stamp, sizeof(change->stamp), edit.entry->stamp);

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/web/broker/people_store.h"
 
+#include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -17,6 +19,8 @@
 
 // In place of a copy. Release 0.3.0 would take an empty copy for the trace of lost users.
 #define NO_USERS STATE_RUN "/no-users"
+
+#define SILENT "a volume does not answer"
 
 enum { LOOKUP_MS = 2000, FIRST_LOOKUP_MS = 10000, RESERVE_MS = 20000 };
 
@@ -67,7 +71,8 @@ static bool check_against_copy(const struct record *record, struct text *why)
     HOST_COPY(copy);
     host_copy_read(&people_records, &copy);
     if (copy.value == NULL)
-        return record->value != NULL || check_none_elsewhere(why);
+        return record->value != NULL ||
+               (host_copy_check(&people_records, &copy, why) && check_none_elsewhere(why));
     if (record->value == NULL) {
         text_fail(
             why, CODE_SETTINGS_AWAY,
@@ -168,14 +173,13 @@ void people_store_read(struct people *people)
     people_release(people);
     host_copy_read(&people_records, &copy);
     bool has_copy = copy.value != NULL ? layout_read(&people_layout, copy.value, people, &ignored)
-                                       : access(NO_USERS, F_OK) == 0;
+                                       : !copy.is_unreadable && access(NO_USERS, F_OK) == 0;
     // In a child, because a LUN can hang for seconds before the daemon reports it.
     CLEANUP_JSON struct json_object *answer =
         background_run(look_up, NULL, has_copy ? LOOKUP_MS : FIRST_LOOKUP_MS);
     if (answer == NULL || json_string(answer, "doubt") != NULL) {
         people->source = source_after(answer, has_copy);
-        text_copy(people->doubt, sizeof(people->doubt),
-                  json_text_or(answer, "doubt", "a volume does not answer"));
+        text_copy(people->doubt, sizeof(people->doubt), json_text_or(answer, "doubt", SILENT));
         return;
     }
     host_copy_unpack(json_object_object_get(answer, "copy"), &copy);
@@ -186,7 +190,9 @@ void people_store_read(struct people *people)
         return;
     }
     unlink(NO_USERS);
-    host_copy_keep(&people_records, &copy);
+    if (!host_copy_keep(&people_records, &copy))
+        (void)snprintf(people->doubt, sizeof(people->doubt), "cannot write %s: %s",
+                       people_records.host_copy, strerror(errno));
     if (!layout_read(&people_layout, copy.value, people, &ignored))
         people->source = PEOPLE_UNKNOWN;
 }
@@ -230,24 +236,34 @@ void people_store_close(struct people_store *store)
     record_close(&store->record);
 }
 
-static struct json_object *reserve(const void *unused)
+static bool take_space(struct text *why)
 {
     struct people_store store;
     RECORD(record);
     PEOPLE(people);
     TEXT(ignored, 1);
-    (void)unused;
     store_tend(&ignored); // the host's service reports what is wrong with the store
-    if (!find(&record, &people, &ignored) ||
-        spared_file_has_spare(record.folder.descriptor, record_own_file(&record).name))
-        return NULL;
-    if (people_store_open(&store, &ignored) == 0)
-        record_store(&store.record, &people_layout, &store.people, &ignored);
+    if (!find(&record, &people, why))
+        return false;
+    if (spared_file_has_spare(record.folder.descriptor, record_own_file(&record).name))
+        return true;
+    bool is_done = people_store_open(&store, why) == 0 &&
+                   record_store(&store.record, &people_layout, &store.people, why);
     people_store_close(&store);
-    return NULL;
+    return is_done;
 }
 
-void people_store_reserve(void)
+static struct json_object *reserve(const void *unused)
 {
-    json_object_put(background_run(reserve, NULL, RESERVE_MS));
+    TEXT(why, CALLER_DOUBT_BYTES);
+    (void)unused;
+    take_space(&why);
+    return json_object_new_string(why.bytes);
+}
+
+bool people_store_reserve(struct text *why)
+{
+    CLEANUP_JSON struct json_object *problem = background_run(reserve, NULL, RESERVE_MS);
+    text_add(why, "%s", problem != NULL ? json_object_get_string(problem) : SILENT);
+    return why->length == 0;
 }

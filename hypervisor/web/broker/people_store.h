@@ -44,7 +44,7 @@ struct people {
     uint64_t revision;
     struct layout_list users; // struct user
     enum people_source source;
-    char doubt[CALLER_DOUBT_BYTES]; // why it is not current
+    char doubt[CALLER_DOUBT_BYTES]; // why it is not current, or this node's copy is not renewed
 };
 
 extern const struct layout grant_layout, user_layout;
@@ -83,5 +83,6 @@ int people_store_commit(struct people_store *store, struct text *why);
 void people_store_close(struct people_store *store);
 
 // Takes the space that changes need on a full volume, if that has not been done, and puts the store
-// in order (store_tend). Before the first change this makes a record of revision 0.
-void people_store_reserve(void);
+// in order (store_tend). Before the first change this makes a record of revision 0. False with
+// the cause in `why`, which is empty before.
+bool people_store_reserve(struct text *why);

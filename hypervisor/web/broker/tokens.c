@@ -205,19 +205,24 @@ int token_revoke(const char *id, const struct caller *caller, struct json_object
     return 0;
 }
 
-size_t token_revoke_all(const char *user, const char *user_id)
+int token_revoke_all(const char *user, const char *user_id, size_t *count, struct text *why)
 {
     struct caller owner = {.role = ROLE_NONE};
     CLEANUP_JSON struct json_object *tokens = NULL;
-    TEXT(ignored, 1);
     text_copy(owner.user, sizeof(owner.user), user);
     text_copy(owner.id, sizeof(owner.id), user_id);
-    token_list(&owner, &tokens, &ignored);
-    for (size_t i = 0; i < json_length(tokens); i++) {
+    int status = token_list(&owner, &tokens, why);
+    for (size_t i = 0; i < json_length(tokens) && status == 0; i++) {
         CLEANUP_JSON struct json_object *revoked = NULL;
-        token_revoke(json_text(json_at(tokens, i), "id"), NULL, &revoked, &ignored);
+        TEXT(problem, STORE_WHY_BYTES);
+        status = token_revoke(json_text(json_at(tokens, i), "id"), NULL, &revoked, &problem);
+        if (status == 404) // another command has revoked it
+            status = 0;
+        else if (status != 0)
+            text_fail(why, problem.code, "%s", problem.bytes);
     }
-    return json_length(tokens);
+    *count += json_length(tokens);
+    return status;
 }
 
 // --- checking one --------------------------------------------------------------------------------

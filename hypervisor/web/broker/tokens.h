@@ -25,8 +25,8 @@ int token_list(const struct caller *owner, struct json_object **tokens, struct t
 // with a higher role than its own. `caller` NULL: root.
 int token_revoke(const char *id, const struct caller *caller, struct json_object **token,
                  struct text *why);
-// Those of a user who has been deleted, as far as the volumes can be read. Returns how many.
-size_t token_revoke_all(const char *user, const char *user_id);
+// Those of a user who is deleted. Adds their number to `*count`.
+int token_revoke_all(const char *user, const char *user_id, size_t *count, struct text *why);
 
 // Sets the caller's user, ID, role and is_degraded from caller->token. False if it is not valid.
 bool token_find(struct caller *caller);

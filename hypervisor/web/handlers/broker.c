@@ -11,6 +11,8 @@
 #include "base/cleanup.h"
 #include "base/host/child.h"
 #include "base/json.h"
+#include "base/text.h"
+#include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/web/api/channel.h"
 #include "hypervisor/web/api/limits.h"
 #include "hypervisor/web/broker/inventory.h"
@@ -65,11 +67,17 @@ static void start_copying_users(struct child *child)
         .death_signal = SIGKILL, .closes_files = true, .has_session = true};
     if (child_fork(child, &options) != 0 || child->pid != 0)
         return;
-    for (;; sleep(USERS_COPY_S)) {
+    for (struct vm_log_once failure = {0};; sleep(USERS_COPY_S)) {
         PEOPLE(people);
+        TEXT(why, CALLER_DOUBT_BYTES);
         people_store_read(&people);
-        if (people.source == PEOPLE_CURRENT)
-            people_store_reserve();
+        bool has_space = people.source != PEOPLE_CURRENT || people_store_reserve(&why);
+        if (people.source != PEOPLE_CURRENT || people.doubt[0] != '\0')
+            vm_log_once(&failure, "cannot renew this host's copy of the users: %s", people.doubt);
+        else if (!has_space)
+            vm_log_once(&failure, "cannot set space aside for changes of users: %s", why.bytes);
+        else
+            failure = (struct vm_log_once){0};
     }
 }
 

@@ -14,6 +14,7 @@
 #include "hypervisor/manage/records/local_tasks.h"
 #include "hypervisor/manage/records/record_folder.h"
 #include "hypervisor/manage/records/sample_spool.h"
+#include "hypervisor/store/host_copy.h"
 #include "hypervisor/vm/hardware/bridge.h"
 
 enum { WHY_BYTES = 1000, REPORT_AGE_MS_MAX = 120000 };
@@ -101,6 +102,19 @@ static struct json_object *tell_abilities(struct json_object *request, struct te
     return answer;
 }
 
+static struct json_object *tell_users(struct json_object *request, struct text *why)
+{
+    HOST_COPY(copy);
+    struct json_object *answer = json_object_new_object();
+    const char *id = json_text(request, "id");
+    (void)why;
+    host_copy_read(&people_records, &copy);
+    if ((*id == '\0' || strcmp(id, json_text(copy.value, "id")) == 0) &&
+        json_number(copy.value, "revision") > json_number(request, "revision"))
+        json_object_object_add(answer, "copy", host_copy_pack(&copy));
+    return answer;
+}
+
 static answerer *find(const char *what)
 {
     static const struct {
@@ -111,6 +125,7 @@ static answerer *find(const char *what)
         {"vm-log", tell_vm_log},         {"tasks", tell_tasks},
         {"conditions", tell_conditions}, {"volumes", tell_volumes},
         {"bridge", tell_bridge},         {"abilities", tell_abilities},
+        {"users", tell_users},
     };
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
         if (strcmp(table[i].what, what) == 0)

@@ -10,6 +10,7 @@
 //   {"what": "volumes", "volume": V}                               {"volumes"} as it would report
 //   {"what": "bridge", "name": B, "vlan": N}                       {"warnings": bridge.h}
 //   {"what": "abilities"}                                          {"abilities": record_abilities}
+//   {"what": "users", "id": I, "revision": N}                      {"copy": host_copy.h}, if later
 #pragma once
 
 #include <stdbool.h>

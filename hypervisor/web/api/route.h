@@ -90,7 +90,8 @@ struct route {
     unsigned cache_s; // callers share the output of an expensive query for so long
     bool is_rationed; // ... or longer if it is slow, and also after a change (query_cache.h)
     bool is_filtered; // the role on some VMs suffices, and the handler shows only those (access.h)
-    bool is_cancellable; // SIGINT makes the command undo its work
+    bool is_cancellable;   // SIGINT makes the command undo its work
+    bool is_for_emergency; // it can end a hang, so a host's copy of the users suffices (rule 110)
 };
 
 #define ROUTE_FIELDS(...) ((const struct field[]){__VA_ARGS__, {0}})

@@ -28,7 +28,7 @@ static void add_permission(struct caller *caller, const struct grant *grant, enu
 }
 
 // A copy may have rights that have been revoked since (rule 103). The groups still count while the
-// volume only hangs, because that is when a node must be fenced or a volume thawed.
+// volume only hangs, because that is when a node must be fenced or a volume thawed (rule 110).
 static bool trusts_groups(const struct people *people, const char *name)
 {
     return people->source <= PEOPLE_DELAYED || account_is_root(name);
@@ -58,6 +58,7 @@ bool caller_find_roles(struct caller *caller, const struct people *people, enum 
         add_permission(caller, user_grant_at(user, i), doubted);
     caller->is_degraded |= people->source != PEOPLE_CURRENT &&
                            (user->permissions.count > 0 || !trusts_groups(people, name));
+    caller->is_unconfirmed = people->source != PEOPLE_CURRENT && !account_is_root(name);
     text_copy(caller->doubt, sizeof(caller->doubt), people->doubt);
     return caller->best_role != ROLE_NONE;
 }
@@ -67,7 +68,7 @@ bool caller_may_log_in(const struct caller *caller, const struct people *people)
     return trusts_groups(people, caller->user);
 }
 
-bool caller_identify(struct caller *caller)
+static bool identify(struct caller *caller, enum people_effort effort)
 {
     PEOPLE(people);
     caller->is_degraded = false;
@@ -78,11 +79,25 @@ bool caller_identify(struct caller *caller)
         caller->role = caller->best_role = ROLE_NONE;
         return false;
     }
-    people_store_read(&people);
+    people_store_read(&people, effort);
     return caller_find_roles(caller, &people, caller->role);
+}
+
+bool caller_identify(struct caller *caller, const struct route *route)
+{
+    bool is_known = identify(caller, route->is_for_emergency     ? PEOPLE_ASK_HOSTS
+                                     : route->role > ROLE_VIEWER ? PEOPLE_WAIT
+                                                                 : PEOPLE_TAKE_COPY);
+    if (is_known && caller->is_unconfirmed && route->role > ROLE_VIEWER &&
+        !route->is_for_emergency) {
+        caller->role = role_lower(caller->role, ROLE_VIEWER);
+        caller->best_role = ROLE_VIEWER;
+        caller->is_degraded = true;
+    }
+    return is_known;
 }
 
 bool caller_is_still_allowed(struct request *request)
 {
-    return caller_identify(&request->caller) && access_still_holds(request);
+    return identify(&request->caller, PEOPLE_TAKE_COPY) && access_still_holds(request);
 }

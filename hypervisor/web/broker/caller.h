@@ -11,8 +11,9 @@ struct people;
 
 enum { CALLER_CHECK_MS = 2000 };
 
-// Fills in the caller from its token or session. False if that is not valid, or has no role.
-bool caller_identify(struct caller *caller);
+// Fills in the caller from its token or session, with the roles that count for this route. False if
+// that is not valid, or has no role.
+bool caller_identify(struct caller *caller, const struct route *route);
 // Sets the roles and permissions, none above `most`, of the caller's user and ID. False if the
 // user is gone, disabled or has no role, or if the users are unknown.
 bool caller_find_roles(struct caller *caller, const struct people *people, enum role most);

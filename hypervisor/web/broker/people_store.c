@@ -7,9 +7,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/host/mount_type.h"
 #include "base/json.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/manage/cluster/host_records.h"
 #include "hypervisor/store/home.h"
 #include "hypervisor/store/host_copy.h"
 #include "hypervisor/store/people_sign.h"
@@ -22,7 +24,7 @@
 
 #define SILENT "a volume does not answer"
 
-enum { LOOKUP_MS = 2000, FIRST_LOOKUP_MS = 10000, RESERVE_MS = 20000 };
+enum { LOOKUP_MS = 2000, PATIENT_LOOKUP_MS = 10000, RESERVE_MS = 20000 };
 
 const struct layout grant_layout =
     LAYOUT(struct grant, LAYOUT_MEMBER(struct grant, folder, LAYOUT_TEXT),
@@ -166,7 +168,44 @@ static enum people_source source_after(struct json_object *answer, bool has_copy
                : PEOPLE_OUTDATED;
 }
 
-void people_store_read(struct people *people)
+// Without a list of its own, this host knows the cluster's only by the volume that has it.
+static bool is_later(const struct host_copy *other, const struct people *people)
+{
+    CLEANUP_PATHS struct paths mounts = {.count = 0};
+    mount_type_list_volumes(&mounts);
+    return json_number(other->value, "revision") > people->revision &&
+           (people->id[0] != '\0' ? strcmp(json_text(other->value, "id"), people->id) == 0
+                                  : paths_have(&mounts, other->volume));
+}
+
+// The host that has made a change has it in its copy at once.
+static void take_latest_copy(struct people *people)
+{
+    static struct nodes nodes;
+    struct json_object *answers[NODES_MAX];
+    CLEANUP_JSON struct json_object *request = json_object_new_object();
+    json_add_text(request, "what", "users");
+    json_add_text(request, "id", people->id);
+    json_add_number(request, "revision", people->revision);
+    uint64_t online = host_records_nodes(&nodes);
+    host_records_ask_each(&nodes, online, request, answers);
+    for (unsigned i = 0; i < NODES_MAX; i++) {
+        CLEANUP_JSON struct json_object *answer = answers[i];
+        HOST_COPY(other);
+        PEOPLE(later);
+        TEXT(ignored, 1); // that host reports its own copy
+        host_copy_unpack(json_object_object_get(answer, "copy"), &other);
+        if (other.value == NULL || !is_later(&other, people) ||
+            !layout_read(&people_layout, other.value, &later, &ignored))
+            continue;
+        host_copy_keep(&people_records, &other);
+        people_release(people);
+        *people = later;
+        later = (struct people){.revision = 0};
+    }
+}
+
+void people_store_read(struct people *people, enum people_effort effort)
 {
     HOST_COPY(copy);
     TEXT(ignored, 1);
@@ -175,9 +214,11 @@ void people_store_read(struct people *people)
     bool has_copy = copy.value != NULL ? layout_read(&people_layout, copy.value, people, &ignored)
                                        : !copy.is_unreadable && access(NO_USERS, F_OK) == 0;
     // In a child, because a LUN can hang for seconds before the daemon reports it.
-    CLEANUP_JSON struct json_object *answer =
-        background_run(look_up, NULL, has_copy ? LOOKUP_MS : FIRST_LOOKUP_MS);
+    CLEANUP_JSON struct json_object *answer = background_run(
+        look_up, NULL, has_copy && effort != PEOPLE_WAIT ? LOOKUP_MS : PATIENT_LOOKUP_MS);
     if (answer == NULL || json_string(answer, "doubt") != NULL) {
+        if (has_copy && effort == PEOPLE_ASK_HOSTS)
+            take_latest_copy(people);
         people->source = source_after(answer, has_copy);
         text_copy(people->doubt, sizeof(people->doubt), json_text_or(answer, "doubt", SILENT));
         return;

@@ -65,8 +65,13 @@ static inline struct grant *user_grant_at(const struct user *user, size_t index)
 // By the exact name, also a deleted one; or NULL.
 struct user *people_get(const struct people *people, const char *name);
 
-// Takes at most 2 s on a node that has a copy.
-void people_store_read(struct people *people);
+// What a node that has a copy does if the record cannot be read within 2 s.
+enum people_effort {
+    PEOPLE_TAKE_COPY,
+    PEOPLE_ASK_HOSTS, // takes a later copy from another host, in up to 4 s more (rule 110)
+    PEOPLE_WAIT,      // up to 10 s, for a caller who can do nothing with the copy
+};
+void people_store_read(struct people *people, enum people_effort effort);
 // The same without the copy and the time limit. False with a sentence in `why`, also if two
 // volumes have different users.
 bool people_store_read_now(struct people *people, struct text *why);

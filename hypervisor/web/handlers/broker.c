@@ -70,7 +70,7 @@ static void start_copying_users(struct child *child)
     for (struct vm_log_once failure = {0};; sleep(USERS_COPY_S)) {
         PEOPLE(people);
         TEXT(why, CALLER_DOUBT_BYTES);
-        people_store_read(&people);
+        people_store_read(&people, PEOPLE_ASK_HOSTS);
         bool has_space = people.source != PEOPLE_CURRENT || people_store_reserve(&why);
         if (people.source != PEOPLE_CURRENT || people.doubt[0] != '\0')
             vm_log_once(&failure, "cannot renew this host's copy of the users: %s", people.doubt);

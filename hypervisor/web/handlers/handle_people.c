@@ -139,7 +139,7 @@ void handle_account(struct request *request)
 {
     char name[USER_NAME_BYTES];
     PEOPLE(people);
-    people_store_read(&people);
+    people_store_read(&people, PEOPLE_TAKE_COPY);
     const struct user *entry = people_find(&people, request->caller.user, name);
     if (is_route(request, "getAccount"))
         request_reply_json(request, 200, people_describe(name, entry), NULL);

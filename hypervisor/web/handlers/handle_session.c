@@ -52,7 +52,7 @@ void handle_login(struct request *request)
     struct caller *caller = &request->caller;
     char name[USER_NAME_BYTES];
     PEOPLE(people);
-    people_store_read(&people);
+    people_store_read(&people, PEOPLE_ASK_HOSTS);
     if (people.source == PEOPLE_UNKNOWN) {
         refuse_unchecked(request);
         return;

@@ -67,7 +67,7 @@ static bool identify(struct request *request, struct json_object *head)
         return true;
     caller->token = json_string(head, "token");
     caller->session = caller->token == NULL ? json_string(head, "session") : NULL;
-    bool is_known = caller_identify(caller);
+    bool is_known = caller_identify(caller, route);
     if (caller->is_degraded && access_role_for(caller, route) < route->role)
         return request_refuse(request, 503,
                               "this node cannot check the %s, because it cannot read a volume%s%s",

@@ -58,4 +58,25 @@ await testCase("while its LUN hangs, a node asks for codes and takes every permi
     await waitFor("the permission", async () => (await stalled.get("/session")).permissions[0].role === "operator", 90);
 });
 
+await testCase("while its LUN hangs, a node learns who has been disabled, and lets a group only view, fence and thaw", async () => {
+    const local = await Client.login("n3", "admin");
+    await Client.login("n3", "operator");
+    const volume = `/volumes/${encodeURIComponent(mount)}`;
+    await shell("web_lun_stall n3");
+    try {
+        await waitFor("the stall", async () => (await local.get("/status")).volumes[0].state !== "running");
+        assert.equal((await local.get("/session")).role, "administrator");
+        await local.refuses(503, /cannot check the permissions/, "POST", "/hosts/n2/maintenance");
+        await local.expect(202, "POST", `${volume}/thaw`);
+        await local.expect(202, "POST", `${volume}/nodes/absent/fence`);
+        const disable = (name: string) => on("n1", "timeout", "100", "lunvm-web", "user", "disable", name);
+        await disable("operator");
+        await new Client("n3").refuses(403, /is disabled/, "POST", "/session", { user: "operator", password: await password("operator") });
+        await disable("admin");
+        await local.refuses(401, /session has ended/, "POST", `${volume}/nodes/absent/fence`);
+    } finally {
+        await shell("web_lun_resume n3");
+    }
+});
+
 process.exit();

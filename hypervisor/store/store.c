@@ -67,6 +67,11 @@ bool store_volume_is_signed(const struct store_volume *volume)
     return volume->sign.store[0] != '\0';
 }
 
+bool store_volume_is_unadopted(const struct store_volume *volume)
+{
+    return volume->is_copy && !store_volume_is_signed(volume);
+}
+
 bool store_volume_names_itself(const struct store_volume *volume)
 {
     return store_volume_is_signed(volume) && strcmp(volume->sign.home, volume->sign.volume) == 0;
@@ -343,6 +348,17 @@ enum store_state store_open_with_condition(struct store *store, struct text *sen
 {
     if (!store_open(store, sentence))
         return store->count == 0 ? STORE_NO_VOLUME : STORE_OUT_OF_REACH;
+    for (size_t i = 0; i < store->count; i++) {
+        const char *mount = store->volumes[i].mount;
+        if (!store_volume_is_unadopted(&store->volumes[i]))
+            continue;
+        text_fail(sentence, CODE_SETTINGS_COPY,
+                  "the backup jobs and recovery plans of %s are not carried out, because `lunfs "
+                  "uuid --new` has marked it as a copy; if it is in production, run `lunvm "
+                  "settings adopt %s`, and for a test copy add --separate",
+                  mount, mount);
+        return STORE_UNADOPTED;
+    }
     if (store->is_on_copy) {
         store_explain_copy(store->home->mount, sentence);
         return STORE_ON_COPY;

@@ -53,6 +53,8 @@ bool store_volume_counts(const struct store_volume *volume, const struct record_
 // The member that suits best as the home, other than `except`; NULL if there is none.
 struct store_volume *store_find_best(const struct store *store, const struct store_volume *except);
 bool store_volume_is_signed(const struct store_volume *volume);
+// A copy with the settings of release 0.3.0, which may as well have been in production for years.
+bool store_volume_is_unadopted(const struct store_volume *volume);
 // Whether it was the home when its sign was written.
 bool store_volume_names_itself(const struct store_volume *volume);
 // Also true if that cannot be read.
@@ -79,6 +81,7 @@ enum store_state {
     STORE_READY,
     STORE_NO_VOLUME,    // an error only on a host that should have one
     STORE_OUT_OF_REACH, // an error: nothing can be read or changed, and no job runs here
+    STORE_UNADOPTED,    // an error: jobs that ran before the upgrade may have stopped
     STORE_ON_COPY,      // a warning: no job, alert or plan is carried out
     STORE_DIVIDED,      // a warning: all works, but a volume names another store
 };

@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "hypervisor/manage/records/record_folder.h"
 #include "hypervisor/store/host_copy.h"
+#include "hypervisor/store/record_volume.h"
 #include "hypervisor/store/store.h"
 
 static void complete(struct json_object *settings)
@@ -74,6 +75,26 @@ struct json_object *settings_read_copy(void)
     return host_copy_pack(&copy);
 }
 
+// A host that has sent a volume's alerts before the upgrade continues, so that it can report that
+// the volume's jobs have stopped (rule 105).
+static bool find_to_send(struct record *record, const struct host_copy *copy, struct text *why)
+{
+    STORE(store);
+    if (!find(record, why))
+        return false;
+    if (copy->value == NULL || copy->store_id[0] != '\0' ||
+        (record->value != NULL && !record->is_on_copy))
+        return true;
+    if (!store_open(&store, why))
+        return false;
+    const struct store_volume *volume = store_find_volume(&store, copy->volume);
+    if (volume == NULL || !store_volume_is_unadopted(volume))
+        return true;
+    record->is_on_copy = false;
+    record->store_id[0] = '\0';
+    return record_find_on(record, volume->mount, &alert_records, alert_records.only_name, why);
+}
+
 // A volume that is not mounted still has its destinations.
 void settings_renew_copy(void)
 {
@@ -81,8 +102,9 @@ void settings_renew_copy(void)
     HOST_COPY(copy);
     TEXT(why, STORE_WHY_BYTES);
     host_copy_read(&alert_records, &copy);
-    if (!find(&record, &why) || (record.value == NULL && !record.is_on_copy &&
-                                 (copy.value == NULL || !record_volume_is_usable(copy.volume))))
+    if (!find_to_send(&record, &copy, &why) ||
+        (record.value == NULL && !record.is_on_copy &&
+         (copy.value == NULL || !record_volume_is_usable(copy.volume))))
         return;
     if (record.is_on_copy || json_count(record.value, "destinations") == 0) {
         host_copy_remove(&alert_records);

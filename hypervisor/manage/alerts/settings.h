@@ -27,7 +27,7 @@ bool settings_change(settings_changer *change, const void *context, struct text 
 bool settings_check_original(struct text *why);
 
 // Makes this host's copy equal to what is stored, if that can be read. On a copy of a volume it has
-// none, and so no alert is sent.
+// none, and so no alert is sent, unless it has sent that volume's with release 0.3.0.
 void settings_renew_copy(void);
 // The caller's; NULL if there is no destination. Touches no volume.
 struct json_object *settings_read_copy(void);

@@ -255,8 +255,8 @@ void check_store(struct json_object *report, const char *host)
 {
     TEXT(sentence, STORE_WHY_BYTES);
     enum store_state state = store_condition(&sentence);
-    const struct condition about = {.kind = state == STORE_OUT_OF_REACH ? KIND_STORE_UNAVAILABLE
-                                                                        : KIND_STORE_DOUBTFUL,
+    bool is_error = state == STORE_OUT_OF_REACH || state == STORE_UNADOPTED;
+    const struct condition about = {.kind = is_error ? KIND_STORE_UNAVAILABLE : KIND_STORE_DOUBTFUL,
                                     .source = report_add_source(report, "store on %s", host),
                                     .host = host};
     if (state != STORE_READY && state != STORE_NO_VOLUME)

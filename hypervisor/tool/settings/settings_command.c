@@ -54,8 +54,9 @@ static bool adopt(const struct cli_call *call, struct text *why)
                  "plans are set aside in its .lunvm/store.",
                  mount);
     else
-        tool_say("%s has taken the place of its original. Renew its replication jobs with `lunfs "
-                 "replicate remove` and `add`.",
+        tool_say("%s has taken the place of its original. If `lunfs replicate list` shows a job "
+                 "with the role "
+                 "copy, renew it with `remove` and `add`.",
                  mount);
     return true;
 }

@@ -14,6 +14,7 @@
 static const char *const state_names[] = {[STORE_READY] = "ready",
                                           [STORE_NO_VOLUME] = "no-volume",
                                           [STORE_OUT_OF_REACH] = "out-of-reach",
+                                          [STORE_UNADOPTED] = "unadopted",
                                           [STORE_ON_COPY] = "on-copy",
                                           [STORE_DIVIDED] = "divided"};
 

@@ -91,8 +91,8 @@ static bool search(struct record *record, const struct store *store, const struc
     return record->value != NULL || check_whole(store, kind, why);
 }
 
-static bool find(struct record *record, const struct store *store, const struct record_kind *kind,
-                 const char *name, struct text *why)
+bool record_find_in(struct record *record, const struct store *store,
+                    const struct record_kind *kind, const char *name, struct text *why)
 {
     record_close(record);
     text_copy(record->name, sizeof(record->name), name);
@@ -111,7 +111,7 @@ bool record_find(struct record *record, const struct record_kind *kind, const ch
     STORE(store);
     record_close(record);
     return record_check_name(kind, name, why) && open_for(&store, kind, why) &&
-           find(record, &store, kind, name, why);
+           record_find_in(record, &store, kind, name, why);
 }
 
 static bool check_exists(const struct record *record, const struct record_kind *kind,
@@ -164,7 +164,7 @@ static bool try_taking(struct record *record, const struct record_kind *kind, co
     TEXT(ignored, 1);
     record_close(record);
     store_tend(&ignored); // a volume that is full must not keep a user from being disabled
-    if (!store_open(&store, why) || !find(record, &store, kind, name, why))
+    if (!store_open(&store, why) || !record_find_in(record, &store, kind, name, why))
         return false;
     bool existed = record->value != NULL;
     if ((!existed && !record_open_on(record, store.home->mount, kind, name, true, why)) ||

@@ -18,6 +18,8 @@
 #include "hypervisor/store/kinds.h"
 #include "hypervisor/store/layout.h"
 
+struct store;
+
 // For a name that a user gives, and for that of a record with a folder of its own.
 enum { RECORD_NAME_BYTES = 33, RECORD_KEY_BYTES = 129 };
 
@@ -49,7 +51,10 @@ bool record_list(const struct record_kind *kind, struct paths *names, struct tex
 // Succeeds without a value if there is certainly no such record. Never writes.
 bool record_find(struct record *record, const struct record_kind *kind, const char *name,
                  struct text *why);
-// The same, but fails then.
+// The same for one of many, in a store that has been opened.
+bool record_find_in(struct record *record, const struct store *store,
+                    const struct record_kind *kind, const char *name, struct text *why);
+// As record_find, but fails then.
 bool record_load(struct record *record, const struct record_kind *kind, const char *name,
                  struct text *why);
 // Loads it for a change, and keeps other changes out until record_close. A record that `is_new`

@@ -93,13 +93,15 @@ int token_list(const struct caller *owner, struct json_object **tokens, struct t
 {
     CLEANUP_PATHS struct paths ids = {.count = 0};
     CLEANUP_JSON struct json_object *all = json_object_new_array();
-    if (!record_list(&token_records, &ids, why))
+    STORE(store);
+    if (!record_list(&token_records, &ids, why) || !store_open(&store, why))
         return status_of(why);
     for (size_t i = 0; i < ids.count; i++) {
         RECORD(record);
         TOKEN(token);
         TEXT(problem, STORE_WHY_BYTES);
-        if (!record_find(&record, &token_records, ids.each[i], &problem) && !record.is_damaged) {
+        if (!record_find_in(&record, &store, &token_records, ids.each[i], &problem) &&
+            !record.is_damaged) {
             text_fail(why, problem.code, "%s", problem.bytes);
             return status_of(why);
         }

@@ -19,9 +19,9 @@ enum { JOBS_AT_ONCE = 4, RETRY_S = 60, CACHE_INTERVAL_S = 10 };
 
 struct json_object *schedule_describe(struct json_object *record)
 {
-    static const char *const shown[] = {"directory", "role",  "target",  "interval_seconds",
-                                        "keep",      "state", "error",   "bandwidth",
-                                        "forced",    "id",    "handover"};
+    static const char *const shown[] = {"directory", "role",  "target",   "interval_seconds",
+                                        "keep",      "state", "error",    "bandwidth",
+                                        "forced",    "id",    "handover", "ssh_config"};
     struct json_object *status = tool_result_text("role", ROLE_NONE), *member;
     const char *state = json_text(record, "state");
     for (size_t i = 0; i < sizeof(shown) / sizeof(shown[0]); i++) {

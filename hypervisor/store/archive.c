@@ -13,14 +13,14 @@
 #include "base/json.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/store/home.h"
+#include "hypervisor/store/host_copy.h"
 #include "hypervisor/store/record_file.h"
 #include "hypervisor/store/record_volume.h"
 #include "hypervisor/store/store.h"
 
-#define FORMAT         "lunvm settings"
-#define BEFORE_RESTORE "before-restore.json"
+#define FORMAT "lunvm settings"
 
-enum { LINE_BYTES_MAX = 64 * 1024, FILE_BYTES_MAX = 64 << 20, DEPTH_MAX = 16 };
+enum { LINE_BYTES_MAX = 64 * 1024 };
 
 // Settings of one volume that are a line of text, which every user may read.
 static const struct line_kind {
@@ -46,6 +46,7 @@ struct archive {
     uint64_t version, saved_ms;
     char store[PERSISTENT_ID_BYTES];
     struct layout_list settings;
+    struct json_object *others;
     bool omits_damaged; // while it is filled
 };
 
@@ -61,7 +62,8 @@ static const struct layout archive_layout =
            LAYOUT_MEMBER(struct archive, saved_ms, LAYOUT_NUMBER),
            LAYOUT_MEMBER(struct archive, store, LAYOUT_TEXT),
            LAYOUT_MEMBER(struct archive, settings, LAYOUT_LIST, .is_required = true,
-                         .item = &setting_layout));
+                         .item = &setting_layout),
+           LAYOUT_NAMED(ARCHIVE_OTHERS, struct archive, others, LAYOUT_JSON));
 
 static void archive_release(struct archive *archive)
 {
@@ -112,14 +114,15 @@ static bool add_records(struct archive *archive, const char *mount, const struct
                         struct text *why)
 {
     CLEANUP_PATHS struct paths names = {.count = 0};
+    STORE(store);
     if (!(mount != NULL ? record_list_on(mount, kind, &names, why)
-                        : record_list(kind, &names, why)))
+                        : record_list(kind, &names, why) && store_open(&store, why)))
         return false;
     for (size_t i = 0; i < names.count; i++) {
         RECORD(record);
         TEXT(problem, STORE_WHY_BYTES);
         if (!(mount != NULL ? record_find_on(&record, mount, kind, names.each[i], &problem)
-                            : record_find(&record, kind, names.each[i], &problem)) &&
+                            : record_find_in(&record, &store, kind, names.each[i], &problem)) &&
             !(record.is_damaged && archive->omits_damaged))
             return fail_with(&problem, why);
         if (record.value != NULL)
@@ -185,13 +188,16 @@ static bool write_archive(struct archive *archive, const char *store_id, int fol
     return draft_replace(folder, name, &content) == 0;
 }
 
+// Under a new name each time, so that a command that is repeated keeps the first state.
 static bool write_on_volume(struct archive *archive, const char *store_id, const char *mount,
-                            const char *name, struct text *why)
+                            const char *stem, struct text *why)
 {
     JSON_FOLDER(folder);
+    TEXT(name, NAME_MAX + 1);
+    text_add(&name, "%s-%llu.json", stem, (unsigned long long)clock_now_ms(CLOCK_REALTIME));
     return json_folder_open_private(&folder, mount, SIGN_FOLDER, true, why) &&
-           (write_archive(archive, store_id, folder.descriptor, name) ||
-            json_folder_fail(&folder, name, why));
+           (write_archive(archive, store_id, folder.descriptor, name.bytes) ||
+            json_folder_fail(&folder, name.bytes, why));
 }
 
 // A rename would replace a device, such as /dev/stdout, and not write to it.
@@ -204,7 +210,7 @@ static bool check_replaceable(int folder, const char *name, const char *path, st
     return false;
 }
 
-bool archive_save(const char *path, size_t *count, struct text *why)
+bool archive_save(const char *path, struct json_object *others, size_t *count, struct text *why)
 {
     STORE(store);
     ARCHIVE(archive);
@@ -218,6 +224,7 @@ bool archive_save(const char *path, size_t *count, struct text *why)
         !add_all(&archive, &store, why))
         return false;
     *count = archive.settings.count;
+    archive.others = json_object_get(others);
     return write_archive(&archive, store.sign.store, folder, name) || fail_on(path, why);
 }
 
@@ -232,15 +239,13 @@ bool archive_set_aside(const char *mount, enum archive_choice choice, struct tex
 {
     ARCHIVE(archive);
     SIGN(sign);
-    TEXT(name, NAME_MAX + 1);
-    text_add(&name, "set-aside-%llu.json", (unsigned long long)clock_now_ms(CLOCK_REALTIME));
     for (const struct record_kind *const *kind = record_kinds; *kind != NULL; kind++) {
         if (is_chosen(*kind, choice) && !add_records(&archive, mount, *kind, why))
             return false;
     }
     if (archive.settings.count > 0 &&
         (!sign_read(mount, &sign, why) ||
-         !write_on_volume(&archive, sign.store, mount, name.bytes, why)))
+         !write_on_volume(&archive, sign.store, mount, "set-aside", why)))
         return false;
     for (size_t i = 0; i < archive.settings.count; i++) {
         const struct setting *setting = setting_at(&archive, i);
@@ -264,8 +269,10 @@ static const struct line_kind *line_kind_of(const struct setting *setting)
     return NULL;
 }
 
-static bool check_setting(const struct setting *setting, struct text *problem)
+static bool check_setting(const struct setting *setting, archive_checker *check_record,
+                          struct text *problem)
 {
+    TEXT(fault, STORE_PROBLEM_BYTES);
     const struct record_kind *kind = record_kind_of_folder(setting->kind);
     uint64_t version = json_number(setting->value, "version");
     if (line_kind_of(setting) != NULL && json_object_is_type(setting->value, json_type_string))
@@ -276,45 +283,30 @@ static bool check_setting(const struct setting *setting, struct text *problem)
     }
     if (!record_check_name(kind, setting->name, problem))
         return false;
-    if (json_object_is_type(setting->value, json_type_object) &&
-        (version == RECORD_VERSION || (version == 0 && kind->is_unversioned)))
-        return true;
-    text_add(problem, "its %s %s is damaged, or was saved by a newer lunvm", kind->noun,
-             setting->name);
-    return false;
+    if (!json_object_is_type(setting->value, json_type_object) ||
+        (version != RECORD_VERSION && (version != 0 || !kind->is_unversioned)))
+        text_add(problem, "its %s %s is damaged, or was saved by a newer lunvm", kind->noun,
+                 setting->name);
+    else if (!check_record(kind, setting->value, &fault))
+        text_add(problem, "in its %s%s%s, %s", kind->noun, kind->only_name != NULL ? "" : " ",
+                 kind->only_name != NULL ? "" : setting->name, fault.bytes);
+    return problem->length == 0;
 }
 
-static bool parse(const char *bytes, size_t length, struct archive *archive, struct text *problem)
+bool archive_check(struct json_object *file, archive_checker *check_record, struct text *problem)
 {
-    const struct json_parsed parsed = json_parse(bytes, length, DEPTH_MAX, 0);
-    CLEANUP_JSON struct json_object *value = parsed.value;
-    if (value == NULL)
-        text_add(problem, "it is cut off or is not JSON, in line %u", parsed.line);
-    else if (strcmp(json_text(value, "format"), FORMAT) != 0)
+    ARCHIVE(archive);
+    if (strcmp(json_text(file, "format"), FORMAT) != 0)
         text_add(problem, "`lunvm settings save` has not written it");
-    else if (json_number(value, "version") != RECORD_VERSION)
+    else if (json_number(file, "version") != RECORD_VERSION)
         text_add(problem, "a newer lunvm has saved it");
-    if (problem->length > 0 || !layout_read(&archive_layout, value, archive, problem))
+    if (problem->length > 0 || !layout_read(&archive_layout, file, &archive, problem))
         return false;
-    for (size_t i = 0; i < archive->settings.count; i++) {
-        if (!check_setting(setting_at(archive, i), problem))
+    for (size_t i = 0; i < archive.settings.count; i++) {
+        if (!check_setting(setting_at(&archive, i), check_record, problem))
             return false;
     }
     return true;
-}
-
-static bool read_archive(const char *path, struct archive *archive, struct text *why)
-{
-    CLEANUP_CLOSE int file = path_named_open(path, O_RDONLY, 0);
-    TEXT(problem, STORE_PROBLEM_BYTES);
-    size_t length;
-    if (file < 0)
-        return fail_on(path, why);
-    CLEANUP_FREE char *bytes = child_read(file, FILE_BYTES_MAX, &length);
-    if (parse(bytes, length, archive, &problem))
-        return true;
-    text_fail(why, CODE_SETTINGS, "cannot restore %s: %s", path, problem.bytes);
-    return false;
 }
 
 // --- restoring -----------------------------------------------------------------------------------
@@ -350,9 +342,11 @@ static bool restore_line(const struct setting *setting, const struct line_kind *
 // To the hosts' copies, restored users must be a later state of the present ones.
 static void follow_revision(const struct record *present, struct json_object *value)
 {
-    json_add_number(value, "revision",
-                    MAX(json_number(present->value, "revision"), json_number(value, "revision")) +
-                        1);
+    HOST_COPY(copy); // it is the latest if the record is damaged
+    host_copy_read(present->kind, &copy);
+    uint64_t known =
+        MAX(json_number(present->value, "revision"), json_number(copy.value, "revision"));
+    json_add_number(value, "revision", MAX(known, json_number(value, "revision")) + 1);
     if (present->value != NULL)
         json_add_text(value, "id", json_text(present->value, "id"));
 }
@@ -414,19 +408,21 @@ static bool check_origin(const char *path, const struct archive *archive, const 
     return false;
 }
 
-bool archive_restore(const char *path, const struct archive_restoring *how, struct text *why)
+bool archive_restore(const char *path, struct json_object *file, struct json_object *present_others,
+                     const struct archive_restoring *how, struct text *why)
 {
     STORE(store);
     ARCHIVE(archive);
     ARCHIVE(before);
     TEXT(ignored, 1);
-    if (!read_archive(path, &archive, why) || !store_open(&store, why) ||
+    if (!layout_read(&archive_layout, file, &archive, why) || !store_open(&store, why) ||
         !check_origin(path, &archive, &store, how, why))
         return false;
     store_tend(&ignored);
+    before.others = json_object_get(present_others);
     before.omits_damaged = true; // they may be what is to be restored
     if (!store_open(&store, why) || !add_all(&before, &store, why) ||
-        !write_on_volume(&before, store.sign.store, store.home->mount, BEFORE_RESTORE, why))
+        !write_on_volume(&before, store.sign.store, store.home->mount, "before-restore", why))
         return false;
     for (size_t i = 0; i < archive.settings.count; i++) {
         if (!restore_setting(&store, setting_at(&archive, i), how, why))

@@ -7,10 +7,20 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+struct json_object;
+struct record_kind;
 struct text;
 
+// The member for settings that lie outside the store, which a higher layer fills and restores.
+#define ARCHIVE_OTHERS "others"
+
 // Replaces the file atomically, with mode 0600. `*count` gets the number of settings.
-bool archive_save(const char *path, size_t *count, struct text *why);
+bool archive_save(const char *path, struct json_object *others, size_t *count, struct text *why);
+
+// Both give a phrase in `problem` with false.
+typedef bool archive_checker(const struct record_kind *kind, struct json_object *value,
+                             struct text *problem);
+bool archive_check(struct json_object *file, archive_checker *check_record, struct text *problem);
 
 struct archive_restoring {
     bool replaces_users;               // also if they have been changed since
@@ -18,9 +28,10 @@ struct archive_restoring {
     void (*say)(const char *sentence); // each setting that is changed, or left out
 };
 
-// Adds or replaces the file's settings, and removes none. The file is checked as a whole first, and
-// what it replaces is kept in the home's .lunvm/store/before-restore.json.
-bool archive_restore(const char *path, const struct archive_restoring *how, struct text *why);
+// Adds or replaces the settings of a file that has been checked, and removes none. The present ones
+// and `present_others` are kept in the home's .lunvm/store/before-restore-TIME.json.
+bool archive_restore(const char *path, struct json_object *file, struct json_object *present_others,
+                     const struct archive_restoring *how, struct text *why);
 
 enum archive_choice {
     ARCHIVE_OF_HOME, // the kinds that lie in the home

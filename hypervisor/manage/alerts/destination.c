@@ -21,7 +21,7 @@ enum { VALUE_BYTES = 4096, PROBLEM_BYTES = 200 };
 
 #define MEMBER(field, type) LAYOUT_MEMBER(struct destination, field, type)
 
-static const struct layout destination_layout =
+const struct layout destination_layout =
     LAYOUT(struct destination, MEMBER(name, LAYOUT_TEXT), MEMBER(type, LAYOUT_TEXT),
            MEMBER(level, LAYOUT_TEXT),
            LAYOUT_MEMBER(struct destination, verify, LAYOUT_FLAG, .is_required = true),

@@ -9,6 +9,7 @@
 #include "base/host/paths.h"
 
 struct json_object;
+struct layout;
 struct text;
 
 enum { DESTINATION_SECRET_BYTES = 2048, DESTINATION_RECIPIENTS_MAX = 32 };
@@ -33,6 +34,8 @@ struct destination {
     // Of a webhook:
     char url[DESTINATION_SECRET_BYTES + 1];
 };
+
+extern const struct layout destination_layout;
 
 void destination_release(struct destination *destination);
 #define DESTINATION(name)                                                                          \

@@ -23,7 +23,7 @@ enum { ANSWER_S = 10, MS_PER_S = 1000 };
 
 const char *const place_kind_names[PLACE_KINDS] = {"backup", "datastore", "vmfs", "site"};
 
-static const struct layout place_layout = LAYOUT(
+const struct layout place_layout = LAYOUT(
     struct place, LAYOUT_MEMBER(struct place, kind, LAYOUT_TEXT, .is_required = true),
     LAYOUT_MEMBER(struct place, path, LAYOUT_TEXT), LAYOUT_MEMBER(struct place, id, LAYOUT_TEXT),
     LAYOUT_MEMBER(struct place, hosts, LAYOUT_TEXTS),

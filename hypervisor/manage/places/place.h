@@ -26,6 +26,8 @@ struct place {
     char user[NAME_MAX + 1], ssh_config[PATH_MAX];
 };
 
+extern const struct layout place_layout;
+
 void place_release(struct place *place);
 #define PLACE(name) __attribute__((cleanup(place_release))) struct place name = {.stored = NULL}
 

@@ -14,17 +14,19 @@
 
 #define UTF8_MARK "\xef\xbb\xbf"
 
+enum { BYTES_PER_MB = 1000000 };
+
 static bool begins_with(const struct user_text *text, const char *mark)
 {
     return strncmp(text->bytes, mark, strlen(mark)) == 0;
 }
 
 // False with errno.
-static bool read_all(struct user_text *text, int input)
+static bool read_all(struct user_text *text, int input, size_t bytes_max)
 {
     ssize_t got = 1;
-    while (got > 0 && text->length <= USER_TEXT_BYTES_MAX) {
-        got = read(input, text->bytes + text->length, USER_TEXT_BYTES_MAX + 1 - text->length);
+    while (got > 0 && text->length <= bytes_max) {
+        got = read(input, text->bytes + text->length, bytes_max + 1 - text->length);
         text->length += got > 0 ? (size_t)got : 0;
     }
     if (got > 0)
@@ -58,18 +60,22 @@ static void normalize(struct user_text *text)
     text->bytes[text->length] = '\0';
 }
 
-bool user_text_read(struct user_text *text, const char *file, struct text *why)
+bool user_text_read_up_to(struct user_text *text, const char *file, size_t bytes_max,
+                          struct text *why)
 {
     CLEANUP_CLOSE int input = vm_open_input(file, why);
     if (input < 0)
         return false;
-    *text = (struct user_text){.bytes = memory_new(USER_TEXT_BYTES_MAX + 2)};
-    bool is_read = read_all(text, input);
+    *text = (struct user_text){.bytes = memory_new(bytes_max + 2)};
+    bool is_read = read_all(text, input, bytes_max);
     if (is_read && (begins_with(text, "\xff\xfe") || begins_with(text, "\xfe\xff")))
         is_read = convert_utf16(text);
     if (!is_read) {
-        text_fail(why, code_of_errno(errno), "%s: %s", file,
-                  errno == EFBIG ? "the file is larger than 1 MB" : strerror(errno));
+        if (errno == EFBIG)
+            text_fail(why, code_of_errno(errno), "%s: the file is larger than %zu MB", file,
+                      bytes_max / BYTES_PER_MB);
+        else
+            text_fail(why, code_of_errno(errno), "%s: %s", file, strerror(errno));
         free(text->bytes);
         return false;
     }
@@ -77,4 +83,9 @@ bool user_text_read(struct user_text *text, const char *file, struct text *why)
     if (!text->is_binary)
         normalize(text);
     return true;
+}
+
+bool user_text_read(struct user_text *text, const char *file, struct text *why)
+{
+    return user_text_read_up_to(text, file, USER_TEXT_BYTES_MAX, why);
 }

@@ -18,3 +18,6 @@ struct user_text {
 // UTF-16 with a byte order mark becomes UTF-8, the mark is removed, and CRLF becomes LF. `file` may
 // be a pipe. False with one sentence in `why`, and nothing to free.
 bool user_text_read(struct user_text *text, const char *file, struct text *why);
+// The same with another limit.
+bool user_text_read_up_to(struct user_text *text, const char *file, size_t bytes_max,
+                          struct text *why);

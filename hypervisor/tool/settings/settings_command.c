@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include "hypervisor/manage/settings/adoption.h"
-#include "hypervisor/store/archive.h"
+#include "hypervisor/manage/settings/settings_file.h"
 #include "hypervisor/store/home.h"
 #include "hypervisor/store/recovery.h"
 #include "hypervisor/store/store.h"
@@ -23,7 +23,7 @@ static bool move(const struct cli_call *call, struct text *why)
 static bool save(const struct cli_call *call, struct text *why)
 {
     size_t count;
-    if (!archive_save(call->operands[0], &count, why))
+    if (!settings_file_save(call->operands[0], cli_has(call, "no-ha"), &count, why))
         return false;
     tool_say("Saved %zu setting%s in %s. Keep it secret: it has passwords and keys.", count,
              count == 1 ? "" : "s", call->operands[0]);
@@ -40,7 +40,7 @@ static bool restore(const struct cli_call *call, struct text *why)
     const struct archive_restoring how = {.replaces_users = cli_has(call, "users"),
                                           .accepts_foreign = cli_has(call, "force"),
                                           .say = say};
-    return archive_restore(call->operands[0], &how, why);
+    return settings_file_restore(call->operands[0], &how, cli_has(call, "no-ha"), why);
 }
 
 static bool adopt(const struct cli_call *call, struct text *why)
@@ -110,13 +110,18 @@ static const struct cli_command move_command = {
     .run = run,
 };
 
+static const struct cli_option no_ha_options[] = {
+    {.name = "no-ha", .help = "Leave out the settings of high availability"},
+    {0},
+};
+
 static const struct cli_command save_command = {
     .name = "save",
     .operands = "FILE",
     .summary = "Save all settings in a file",
     .notes = "The file has passwords and keys, and only root can read it. Keep it off the volumes.",
     .examples = "lunvm settings save /backup/settings.json\n",
-    .options = {tool_outcome_options},
+    .options = {no_ha_options, tool_outcome_options},
     .id = SAVE,
     .run = run,
 };
@@ -126,7 +131,8 @@ static const struct cli_command restore_command = {
     .operands = "FILE",
     .summary = "Restore the settings of a file",
     .notes = "It adds and replaces settings, and removes none. Tokens that were revoked since are "
-             "valid again.",
+             "valid again. VMs are found by their IDs, and an HA rule that does not hold causes "
+             "live migrations.",
     .examples = "lunvm settings restore /backup/settings.json\n",
     .options = {CLI_OPTIONS(
                     {.name = "users",
@@ -134,7 +140,7 @@ static const struct cli_command restore_command = {
                              "file's (default: only if the cluster has none)"},
                     {.name = "force",
                      .help = "Accept the file of another cluster, which this one replaces"}),
-                tool_outcome_options},
+                no_ha_options, tool_outcome_options},
     .id = RESTORE,
     .run = run,
 };

@@ -26,19 +26,7 @@
 
 enum { LOOKUP_MS = 2000, PATIENT_LOOKUP_MS = 10000, RESERVE_MS = 20000 };
 
-const struct layout grant_layout =
-    LAYOUT(struct grant, LAYOUT_MEMBER(struct grant, folder, LAYOUT_TEXT),
-           LAYOUT_MEMBER(struct grant, tag, LAYOUT_TEXT),
-           LAYOUT_MEMBER(struct grant, role, LAYOUT_TEXT, .is_required = true));
-
-const struct layout user_layout = LAYOUT(
-    struct user, LAYOUT_MEMBER(struct user, name, LAYOUT_TEXT),
-    LAYOUT_MEMBER(struct user, id, LAYOUT_TEXT), LAYOUT_MEMBER(struct user, password, LAYOUT_TEXT),
-    LAYOUT_MEMBER(struct user, stamp, LAYOUT_TEXT), LAYOUT_MEMBER(struct user, totp, LAYOUT_TEXT),
-    LAYOUT_MEMBER(struct user, totp_step, LAYOUT_NUMBER),
-    LAYOUT_MEMBER(struct user, disabled, LAYOUT_FLAG),
-    LAYOUT_MEMBER(struct user, deleted, LAYOUT_FLAG),
-    LAYOUT_MEMBER(struct user, permissions, LAYOUT_LIST, .item = &grant_layout));
+_Static_assert(USER_ID_BYTES == ID_LENGTH + 1, "an ID fits");
 
 static const struct layout people_layout = LAYOUT(
     struct people, LAYOUT_MEMBER(struct people, id, LAYOUT_TEXT),

@@ -6,30 +6,10 @@
 // factor off (rule 103).
 #pragma once
 
+#include "hypervisor/manage/settings/user_layout.h"
 #include "hypervisor/store/record.h"
 #include "hypervisor/web/broker/request.h"
 #include "hypervisor/web/broker/state.h"
-
-enum { PEOPLE_WORD_BYTES = 65, PEOPLE_HASH_BYTES = 384 };
-
-// On a folder, on a tag, or with neither in the whole cluster.
-struct grant {
-    struct json_object *stored;
-    char folder[VM_FOLDER_BYTES], tag[VM_TAG_BYTES];
-    char role[PEOPLE_WORD_BYTES];
-};
-
-struct user {
-    struct json_object *stored;
-    char name[USER_NAME_BYTES];
-    char id[ID_LENGTH + 1], password[PEOPLE_HASH_BYTES]; // empty for an account of the hosts
-    char stamp[ID_LENGTH + 1];                           // renewed to end the user's sessions
-    char totp[PEOPLE_WORD_BYTES];                        // the key in base 32, or empty
-    uint64_t totp_step;                                  // of the last code that was used
-    bool disabled;
-    bool deleted; // only the stamp and `disabled` are left, so that no session counts again
-    struct layout_list permissions; // struct grant
-};
 
 enum people_source {
     PEOPLE_CURRENT,
@@ -46,8 +26,6 @@ struct people {
     enum people_source source;
     char doubt[CALLER_DOUBT_BYTES]; // why it is not current, or this node's copy is not renewed
 };
-
-extern const struct layout grant_layout, user_layout;
 
 void people_release(struct people *people);
 #define PEOPLE(name) __attribute__((cleanup(people_release))) struct people name = {.revision = 0}

@@ -7,13 +7,14 @@
 #include <stdint.h>
 
 #include "fs/protocol/event_post.h"
+#include "hypervisor/manage/settings/user_layout.h"
 #include "hypervisor/vm/vm_labels.h"
 #include "hypervisor/web/api/limits.h"
 #include "hypervisor/web/api/route.h"
 
 struct json_object;
 
-enum { USER_NAME_BYTES = 96, CALLER_DOUBT_BYTES = 600 };
+enum { CALLER_DOUBT_BYTES = 600 };
 
 // A role on the VMs of a folder and its subfolders, or on those with a tag.
 struct permission {

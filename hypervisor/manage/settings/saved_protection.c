@@ -1,0 +1,298 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/settings/saved_protection.h"
+
+#include <string.h>
+
+#include "base/text.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/ha/policy.h"
+#include "hypervisor/manage/pacemaker/resources.h"
+#include "hypervisor/manage/plan/child.h"
+#include "hypervisor/store/store.h"
+#include "hypervisor/vm/catalog/vm_id.h"
+#include "hypervisor/vm/catalog/vm_names.h"
+#include "hypervisor/vm/status/run_record.h"
+#include "hypervisor/vm/vm.h"
+
+#define SUBJECT "high availability"
+
+enum { RULE_KINDS = 3, OTHER_MEMBERS = 4, OPTION_BYTES = 40 };
+
+static const char *const rule_names[RULE_KINDS] = {
+    [MODEL_AFTER] = "after", [MODEL_WITH] = "with", [MODEL_APART] = "apart"};
+
+struct members {
+    struct saved_member each[OTHER_MEMBERS + RULE_KINDS + POLICIES + 1];
+};
+
+static struct members list_members(void)
+{
+    struct members members = {{{"never", .type = json_type_boolean},
+                               {"priority", .type = json_type_string, "priority"},
+                               {"at_boot", .type = json_type_boolean, "at-boot"},
+                               {"hosts", .type = json_type_array, "hosts"}}};
+    struct saved_member *next = members.each + OTHER_MEMBERS;
+    for (int kind = 0; kind < RULE_KINDS; kind++)
+        *next++ =
+            (struct saved_member){rule_names[kind], .type = json_type_array, rule_names[kind]};
+    for (int name = 0; name < POLICIES; name++)
+        *next++ = (struct saved_member){policy_parameter(name), .type = json_type_string,
+                                        policy_option(name)};
+    return members;
+}
+
+static struct json_object *find_row(struct json_object *all, const char *member, const char *text)
+{
+    for (unsigned i = 0; i < json_count(all, "vms") && *text != '\0'; i++) {
+        if (strcasecmp(json_text(json_element(all, "vms", i), member), text) == 0)
+            return json_element(all, "vms", i);
+    }
+    return NULL;
+}
+
+// --- as it is now --------------------------------------------------------------------------------
+
+static void add_rule(struct json_object *row, enum model_rule_kind kind, struct json_object *other)
+{
+    json_append_text(json_object_object_get(row, rule_names[kind]), json_text(other, "id"));
+}
+
+// The status names the other VM, but two volumes can each have a VM of that name.
+static void name_rules_by_id(struct json_object *status, const struct cib *cib)
+{
+    for (unsigned i = 0; i < json_count(status, "vms"); i++) {
+        struct json_object *row = json_element(status, "vms", i);
+        for (int kind = 0; kind < RULE_KINDS && json_flag(row, "protected"); kind++)
+            json_add_array(row, rule_names[kind]);
+    }
+    for (const struct xml *rule = cib->constraints->first; rule != NULL; rule = rule->next) {
+        enum model_rule_kind kind;
+        const char *one, *other;
+        if (!resources_read_rule(rule, &kind, &one, &other))
+            continue;
+        struct json_object *first = find_row(status, "resource", one);
+        struct json_object *second = first != NULL ? find_row(status, "resource", other) : NULL;
+        if (*json_text(first, "id") == '\0' || *json_text(second, "id") == '\0')
+            continue;
+        add_rule(first, kind, second);
+        if (kind != MODEL_AFTER)
+            add_rule(second, kind, first);
+    }
+}
+
+static bool check_none_protected(const struct text *cause, struct text *why)
+{
+    static struct vm vm;
+    CLEANUP_PATHS struct paths directories = {.count = 0};
+    if (!vm_names_list(NULL, &directories, why))
+        return false;
+    for (size_t i = 0; i < directories.count; i++) {
+        TEXT(ignored, 1); // it has just been deleted
+        if (!vm_find(&vm, directories.each[i], &ignored) || !run_record_is_protected(&vm))
+            continue;
+        text_fail(why, cause->code,
+                  "%s is protected by high availability, but %s; use another host, or --no-ha",
+                  vm.name, cause->bytes);
+        return false;
+    }
+    return true;
+}
+
+// Without its hosts and VMs, the status has the cause as its last problem.
+static bool check_whole(struct json_object *status, struct text *why)
+{
+    if (json_object_object_get(status, "tolerate") != NULL)
+        return true;
+    struct json_object *last = json_element(status, "problems", json_count(status, "problems") - 1);
+    text_fail(why, CODE_HA, "cannot read the settings of " SUBJECT ": %s",
+              last != NULL ? json_object_get_string(last) : "see `lunvm ha status`");
+    return false;
+}
+
+// A VM that exists but cannot be loaded has no ID in the status.
+static void complete_id(struct json_object *row)
+{
+    struct persistent_id id;
+    if (*json_text(row, "id") == '\0' &&
+        persistent_id_read_path(json_text(row, "directory"), &id) == 0)
+        json_add_text(row, "id", id.text);
+}
+
+bool saved_protection_collect(struct json_object *saved, struct text *why)
+{
+    const struct members members = list_members();
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    TEXT(cause, STORE_PROBLEM_BYTES);
+    if (!cib_read(&cib, &cause))
+        return check_none_protected(&cause, why);
+    if (!resources_are_enabled(&cib))
+        return true;
+    CLEANUP_JSON struct json_object *status =
+        plan_child_ask(CHILD_ARGUMENTS("lunvm", "ha", "status", "--json"), why);
+    if (status == NULL || !check_whole(status, why))
+        return false;
+    for (unsigned i = 0; i < json_count(status, "vms"); i++)
+        complete_id(json_element(status, "vms", i));
+    name_rules_by_id(status, &cib);
+    struct json_object *all = json_add_object(saved, "ha");
+    json_add_number(all, "tolerate", json_number(status, "tolerate"));
+    struct json_object *entries = json_add_array(all, "vms");
+    for (unsigned i = 0; i < json_count(status, "vms"); i++) {
+        struct json_object *row = json_element(status, "vms", i);
+        if (*json_text(row, "id") != '\0' &&
+            (json_flag(row, "protected") || json_flag(row, "never")))
+            json_object_array_add(entries,
+                                  saved_entry_make(row, json_text(row, "id"), members.each));
+    }
+    return true;
+}
+
+bool saved_protection_check(struct json_object *saved, struct text *problem)
+{
+    const struct members members = list_members();
+    struct json_object *all = json_object_object_get(saved, "ha");
+    if (all != NULL &&
+        !json_object_is_type(json_object_object_get(all, "tolerate"), json_type_int)) {
+        text_add(problem, "its \"ha\" needs \"tolerate\" as a JSON int");
+        return false;
+    }
+    return saved_entries_check(json_object_object_get(all, "vms"), "HA setting", members.each,
+                               problem);
+}
+
+// --- restoring -----------------------------------------------------------------------------------
+
+static void name_subject(struct json_object *entry, struct text *subject)
+{
+    text_add(subject, "the HA settings of %s", json_text(entry, "directory"));
+}
+
+static void drop_rules_with_missing(struct json_object *entry, const struct restoring *restoring)
+{
+    for (int kind = 0; kind < RULE_KINDS; kind++) {
+        struct json_object *ids = json_object_object_get(entry, rule_names[kind]);
+        for (size_t i = json_length(ids); i-- > 0;) {
+            const char *id = json_object_get_string(json_at(ids, i));
+            char directory[PATH_MAX];
+            TEXT(why, 1); // `ha set` reports any other cause
+            if (vm_id_find(id, NULL, directory, &why) || why.code != CODE_NO_VM)
+                continue;
+            restoring_say(restoring, "left out the rule '%s' of %s: no VM has the ID %.40s now",
+                          rule_names[kind], json_text(entry, "directory"), id);
+            json_object_array_del_idx(ids, i, 1);
+        }
+    }
+}
+
+// By value, because `ha set` spells 1h as 3600s. A VM that is not protected has the defaults.
+static void drop_equal_policies(struct json_object *entry, struct json_object *present)
+{
+    for (int name = 0; name < POLICIES; name++) {
+        const char *member = policy_parameter(name);
+        uint64_t wanted, found;
+        TEXT(ignored, 1); // `ha set` reports it
+        if (policy_parse(name, json_text(entry, member), &wanted, &ignored) &&
+            policy_parse(name, json_text(present, member), &found, &ignored) && wanted == found)
+            json_object_object_del(entry, member);
+    }
+}
+
+// The entries that differ from the present ones, each with its VM's directory of now; the caller's.
+static struct json_object *list_changes(struct json_object *all, struct json_object *present,
+                                        struct restoring *restoring)
+{
+    const struct members members = list_members();
+    struct json_object *changes = json_object_new_array();
+    for (unsigned i = 0; i < json_count(all, "vms"); i++) {
+        struct json_object *entry = json_element(all, "vms", i);
+        char directory[PATH_MAX];
+        TEXT(subject, 2 * PATH_MAX);
+        name_subject(entry, &subject);
+        if (!restoring_locate(restoring, entry, subject.bytes, directory))
+            continue;
+        json_add_text(entry, "directory", directory);
+        drop_rules_with_missing(entry, restoring);
+        struct json_object *found = find_row(present, "id", json_text(entry, "id"));
+        drop_equal_policies(entry, found);
+        if (!saved_entry_is_same(entry, found, members.each))
+            json_object_array_add(changes, json_object_get(entry));
+    }
+    return changes;
+}
+
+static bool set(struct json_object *entry, struct restoring *restoring, struct text *why)
+{
+    const struct members members = list_members();
+    CLEANUP_PATHS struct paths arguments = {.count = 0};
+    if (json_flag(entry, "never"))
+        paths_add(&arguments, "--never");
+    else
+        saved_entry_add_options(entry, members.each, &arguments);
+    paths_add(&arguments, "--");
+    paths_add(&arguments, json_text(entry, "id"));
+    return restoring_run(restoring, CHILD_ARGUMENTS("lunvm", "ha", "set"), &arguments, why);
+}
+
+// A rule can contradict one that a later entry replaces, or name a VM that is still excluded. So
+// those that fail are tried again for as long as another has succeeded.
+static void set_all(struct json_object *changes, struct restoring *restoring)
+{
+    for (bool has_progress = true, is_last = false; !is_last;) {
+        is_last = !has_progress;
+        has_progress = false;
+        for (size_t i = 0; i < json_length(changes);) {
+            struct json_object *entry = json_at(changes, i);
+            TEXT(subject, 2 * PATH_MAX);
+            TEXT(why, STORE_WHY_BYTES);
+            name_subject(entry, &subject);
+            if (set(entry, restoring, &why)) {
+                restoring_say(restoring, "restored %s", subject.bytes);
+                json_object_array_del_idx(changes, i, 1);
+                has_progress = true;
+                continue;
+            }
+            if (is_last)
+                restoring_fail(restoring, subject.bytes, &why);
+            i++;
+        }
+    }
+}
+
+// `now` gets the present settings.
+static bool enable(struct json_object *now, struct restoring *restoring, struct text *why)
+{
+    if (!saved_protection_collect(now, why))
+        return false;
+    if (json_object_object_get(now, "ha") != NULL)
+        return true;
+    if (!restoring_run(restoring, CHILD_ARGUMENTS("lunvm", "ha", "enable"), NULL, why))
+        return false;
+    restoring_say(restoring, "enabled " SUBJECT);
+    return saved_protection_collect(now, why);
+}
+
+// Admission control comes last, because it counts the VMs that are to be excluded.
+void saved_protection_restore(struct json_object *saved, struct restoring *restoring)
+{
+    struct json_object *all = json_object_object_get(saved, "ha");
+    CLEANUP_JSON struct json_object *now = json_object_new_object();
+    TEXT(option, OPTION_BYTES);
+    TEXT(why, STORE_WHY_BYTES);
+    if (all == NULL)
+        return;
+    if (!enable(now, restoring, &why)) {
+        restoring_fail(restoring, SUBJECT, &why);
+        return;
+    }
+    struct json_object *present = json_object_object_get(now, "ha");
+    CLEANUP_JSON struct json_object *changes = list_changes(all, present, restoring);
+    set_all(changes, restoring);
+    if (json_signed(all, "tolerate") == json_signed(present, "tolerate"))
+        return;
+    text_add(&option, "--tolerate=%s", json_text(all, "tolerate"));
+    if (restoring_run(restoring, CHILD_ARGUMENTS("lunvm", "ha", "enable", option.bytes), NULL,
+                      &why))
+        restoring_say(restoring, "restored admission control (%s)", option.bytes);
+    else
+        restoring_fail(restoring, "admission control", &why);
+}

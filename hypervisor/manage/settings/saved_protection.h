@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+// What `lunvm ha enable` and `lunvm ha set` have put into Pacemaker, as the member "ha" of `saved`:
+// {"tolerate": N, "vms": [...]}. Rules name VMs by their IDs. It is missing while HA is off.
+#pragma once
+
+#include "hypervisor/manage/settings/saved_entry.h"
+
+// False with a sentence in `why`, also if Pacemaker cannot be asked although a VM is protected.
+bool saved_protection_collect(struct json_object *saved, struct text *why);
+// False with a phrase in `problem`.
+bool saved_protection_check(struct json_object *saved, struct text *problem);
+// Enables HA if it is off. A rule that does not hold causes live migrations.
+void saved_protection_restore(struct json_object *saved, struct restoring *restoring);

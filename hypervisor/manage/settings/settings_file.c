@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/settings/settings_file.h"
+
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/plural.h"
+#include "base/text.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/alerts/destination.h"
+#include "hypervisor/manage/backup/job.h"
+#include "hypervisor/manage/places/place.h"
+#include "hypervisor/manage/settings/saved_jobs.h"
+#include "hypervisor/manage/settings/saved_protection.h"
+#include "hypervisor/manage/settings/user_layout.h"
+#include "hypervisor/storage/cloud_init/user_text.h"
+#include "hypervisor/store/store.h"
+
+enum { FILE_BYTES_MAX = 64000000, DEPTH_MAX = 16 };
+
+// Before the commands, which would wait for a volume that is not usable.
+static bool check_reachable(struct text *why)
+{
+    STORE(store);
+    bool is_usable = store_open(&store, why);
+    for (size_t i = 0; i < store.count && is_usable; i++)
+        is_usable = store_check_usable(&store.volumes[i], why);
+    return is_usable;
+}
+
+bool settings_file_save(const char *path, bool skips_ha, size_t *count, struct text *why)
+{
+    CLEANUP_JSON struct json_object *others = json_object_new_object();
+    if (!check_reachable(why) || !saved_jobs_collect(others, why) ||
+        (!skips_ha && !saved_protection_collect(others, why)) ||
+        !archive_save(path, others, count, why))
+        return false;
+    struct json_object *protection = json_object_object_get(others, "ha");
+    *count += json_count(others, "schedules") + json_count(others, "replication") +
+              (protection != NULL) + json_count(protection, "vms");
+    return true;
+}
+
+// --- checking ------------------------------------------------------------------------------------
+
+static bool fits(const struct layout *layout, struct json_object *value, struct text *problem)
+{
+    CLEANUP_FREE void *object = memory_new(layout->size);
+    bool is_read = layout_read(layout, value, object, problem);
+    layout_release(layout, object);
+    return is_read;
+}
+
+static bool are_destinations(struct json_object *value, struct text *problem)
+{
+    struct json_object *all = json_object_object_get(value, alert_records.entries);
+    if (!json_object_is_type(all, json_type_array)) {
+        text_add(problem, "\"%s\" is not an array", alert_records.entries);
+        return false;
+    }
+    for (size_t i = 0; i < json_length(all); i++) {
+        if (!fits(&destination_layout, json_at(all, i), problem))
+            return false;
+    }
+    return true;
+}
+
+// A record that has been edited wrongly would replace a good one, and stop a job or every login.
+static bool check_record(const struct record_kind *kind, struct json_object *value,
+                         struct text *problem)
+{
+    if (kind == &alert_records)
+        return are_destinations(value, problem);
+    const struct layout *layout = kind == &place_records        ? &place_layout
+                                  : kind == &backup_job_records ? &job_settings_layout
+                                  : kind == &people_records     ? &user_list_layout
+                                                                : NULL;
+    return layout == NULL || fits(layout, value, problem);
+}
+
+// `*file` is the caller's.
+static bool parse(const struct user_text *text, struct json_object **file, struct text *problem)
+{
+    const struct json_parsed parsed = json_parse(text->bytes, text->length, DEPTH_MAX, 0);
+    const char *rest = text->bytes + parsed.end;
+    *file = parsed.value;
+    if (*file == NULL || rest + strspn(rest, " \t\r\n") != text->bytes + text->length) {
+        text_add(problem, "it is cut off or is not JSON, in line %u", parsed.line);
+        return false;
+    }
+    struct json_object *others = json_object_object_get(*file, ARCHIVE_OTHERS);
+    return archive_check(*file, check_record, problem) && saved_jobs_check(others, problem) &&
+           saved_protection_check(others, problem);
+}
+
+static bool read_file(const char *path, struct json_object **file, struct text *why)
+{
+    struct user_text text;
+    TEXT(problem, STORE_PROBLEM_BYTES);
+    if (!user_text_read_up_to(&text, path, FILE_BYTES_MAX, why))
+        return false;
+    bool is_valid = parse(&text, file, &problem);
+    free(text.bytes);
+    if (!is_valid)
+        text_fail(why, CODE_SETTINGS, "cannot restore %s: %s", path, problem.bytes);
+    return is_valid;
+}
+
+// --- restoring -----------------------------------------------------------------------------------
+
+bool settings_file_restore(const char *path, const struct archive_restoring *how, bool skips_ha,
+                           struct text *why)
+{
+    CLEANUP_JSON struct json_object *file = NULL;
+    CLEANUP_JSON struct json_object *present = json_object_new_object();
+    struct restoring restoring = {.say = how->say};
+    TEXT(ignored, 1); // what cannot be read is not changed, and is reported then
+    if (!read_file(path, &file, why) || !check_reachable(why))
+        return false;
+    saved_jobs_collect(present, &ignored);
+    if (!skips_ha)
+        saved_protection_collect(present, &ignored);
+    if (!archive_restore(path, file, present, how, why))
+        return false;
+    struct json_object *others = json_object_object_get(file, ARCHIVE_OTHERS);
+    saved_jobs_restore(others, &restoring);
+    if (!skips_ha)
+        saved_protection_restore(others, &restoring);
+    paths_deinit(&restoring.warnings);
+    if (restoring.failed_count > 0)
+        text_fail(why, CODE_SETTINGS,
+                  "%u setting%s could not be restored; remove the cause, and repeat this command",
+                  restoring.failed_count, plural_s(restoring.failed_count));
+    return restoring.failed_count == 0;
+}

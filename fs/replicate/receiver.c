@@ -349,6 +349,7 @@ static bool receive_states(struct receiver *receiver)
     struct wire_frame frame;
     receiver->wire.goes_on = goes_on;
     receiver->wire.context = receiver;
+    receiver->wire.sends_busy = json_flag(receiver->hello, "takes_busy");
     while (wire_receive(&receiver->wire, &frame)) {
         if (frame.type != WIRE_BEGIN)
             return frame.type == WIRE_END ||

@@ -99,6 +99,7 @@ static bool greet(struct ssh_session *session, void *context, struct text *why)
     }
     remote->wire.why = greeting->source->why;
     remote->wire.silence_s = SILENCE_S;
+    remote->wire.takes_busy = true;
     return true;
 }
 
@@ -116,6 +117,7 @@ bool remote_open(struct remote *remote, const struct replicated *source, const c
     json_add_text(hello, "directory", address->directory);
     json_add_text(hello, "family", json_text(source->record, "family"));
     json_add_text(hello, "id", source->id.text);
+    json_add_flag(hello, "takes_busy", true);
     for (unsigned i = 0; i < address->host_count; i++)
         hosts[i] = address->hosts[i];
     const struct ssh_call call = {

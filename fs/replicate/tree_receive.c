@@ -94,6 +94,20 @@ static bool finish(struct tree_receiver *receiver, const struct entry *entry, in
 
 // --- files ---------------------------------------------------------------------------------------
 
+static bool keep_alive(void *wire)
+{
+    return wire_keep_alive(wire);
+}
+
+// It can take hours, in which the sender waits and a forced promotion may want the lock.
+static bool copy_base(struct tree_receiver *receiver, const struct entry *entry, int old)
+{
+    struct copier copier = {.continues = keep_alive, .context = receiver->wire};
+    errno = -file_copy(&copier, -1, old, receiver->file);
+    return errno == 0 ||
+           (errno != ECANCELED && fail(receiver, entry, "cannot copy its previous state"));
+}
+
 static bool clone_base(struct tree_receiver *receiver, const struct entry *entry, int base)
 {
     const char *from = json_text(entry->fields, "from");
@@ -108,8 +122,7 @@ static bool clone_base(struct tree_receiver *receiver, const struct entry *entry
         return strcmp(from, "seed") == 0 || fail(receiver, entry, "cannot open its previous state");
     // This site was the source, and had the file on another volume.
     if (annex_is_link(folder, path))
-        return (errno = -file_copy(&(struct copier){.stop = NULL}, -1, old, receiver->file)) == 0 ||
-               fail(receiver, entry, "cannot copy its previous state");
+        return copy_base(receiver, entry, old);
     return (ioctl(old, LUNFS_IOC_CLONE_SOURCE, &token) == 0 &&
             ioctl(receiver->file, LUNFS_IOC_CLONE, &token) == 0) ||
            fail(receiver, entry, "cannot clone its previous state");

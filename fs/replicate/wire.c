@@ -61,16 +61,24 @@ static uint32_t checksum(uint32_t previous, const struct header_wire *header, co
     return header->length == 0 ? crc : crc32c(crc, payload, le32toh(header->length));
 }
 
-static bool wait_for(struct wire *wire, int fd, short events)
+static bool is_call_due(const struct wire *wire)
+{
+    return clock_now_us(CLOCK_MONOTONIC) >= wire->next_call_us;
+}
+
+static bool call(struct wire *wire)
+{
+    bool goes_on = wire->goes_on == NULL || wire->goes_on(wire->context);
+    wire->next_call_us = clock_now_us(CLOCK_MONOTONIC) + SECOND_US;
+    return goes_on;
+}
+
+static bool wait_for(struct wire *wire, struct pollfd *wishes, nfds_t count)
 {
     for (unsigned seconds = 0; seconds < wire->silence_s; seconds++) {
-        if (wire->goes_on != NULL && events == POLLIN &&
-            clock_now_us(CLOCK_MONOTONIC) >= wire->next_call_us) {
-            if (!wire->goes_on(wire->context))
-                return false;
-            wire->next_call_us = clock_now_us(CLOCK_MONOTONIC) + SECOND_US;
-        }
-        if (poll(&(struct pollfd){fd, events, 0}, 1, 1000) > 0)
+        if (wishes->events == POLLIN && is_call_due(wire) && !call(wire))
+            return false;
+        if (poll(wishes, count, 1000) > 0)
             return true;
     }
     text_add(wire->why, "the other site has not answered for %u s", wire->silence_s);
@@ -80,7 +88,7 @@ static bool wait_for(struct wire *wire, int fd, short events)
 static bool read_all(struct wire *wire, void *bytes, size_t length)
 {
     for (size_t done = 0; done < length;) {
-        if (!wait_for(wire, wire->in, POLLIN))
+        if (!wait_for(wire, &(struct pollfd){wire->in, POLLIN, 0}, 1))
             return false;
         ssize_t count = read(wire->in, (char *)bytes + done, length - done);
         if (count > 0)
@@ -91,14 +99,14 @@ static bool read_all(struct wire *wire, void *bytes, size_t length)
     return true;
 }
 
-bool wire_receive(struct wire *wire, struct wire_frame *frame)
+static bool receive_any(struct wire *wire, struct wire_frame *frame)
 {
     struct header_wire header;
     if (!read_all(wire, &header, sizeof(header)))
         return false;
     *frame = (struct wire_frame){le32toh(header.type), le32toh(header.length),
                                  le64toh(header.number), wire->payload};
-    if (frame->type < WIRE_HELLO || frame->type > WIRE_ERROR)
+    if (frame->type < WIRE_HELLO || frame->type > (wire->takes_busy ? WIRE_BUSY : WIRE_ERROR))
         return wire_refuse(wire, wire->has_heard
                                      ? "unknown frame"
                                      : "unknown first frame; does a login script print text?");
@@ -115,6 +123,32 @@ bool wire_receive(struct wire *wire, struct wire_frame *frame)
     if (frame->type == WIRE_ERROR)
         text_add(wire->why, "the other site reports: %.2000s", (const char *)wire->payload);
     return frame->type != WIRE_ERROR;
+}
+
+bool wire_receive(struct wire *wire, struct wire_frame *frame)
+{
+    while (receive_any(wire, frame)) {
+        if (frame->type != WIRE_BUSY)
+            return true;
+    }
+    return false;
+}
+
+// A receiver answers only when it is asked, so what arrives meanwhile is BUSY or an ERROR.
+static bool wait_to_write(struct wire *wire)
+{
+    struct wire_frame frame;
+    for (;;) {
+        struct pollfd wishes[] = {{wire->out, POLLOUT, 0}, {wire->in, POLLIN, 0}};
+        if (!wait_for(wire, wishes, wire->takes_busy ? 2 : 1))
+            return false;
+        if (wishes[0].revents != 0)
+            return true;
+        if (!receive_any(wire, &frame))
+            return false;
+        if (frame.type != WIRE_BUSY)
+            return wire_refuse(wire, "a frame is out of place");
+    }
 }
 
 static void pace(struct wire *wire, size_t length)
@@ -142,7 +176,7 @@ static bool write_all(struct wire *wire, const void *bytes, size_t length)
         size_t part = length - done;
         if (wire->bytes_per_s != 0 && part > PACED_BYTES)
             part = PACED_BYTES;
-        if (!wait_for(wire, wire->out, POLLOUT))
+        if (!wait_to_write(wire))
             return false;
         ssize_t count = write(wire->out, (const char *)bytes + done, part);
         if (count < 0 && (errno == EINTR || errno == EAGAIN))
@@ -165,6 +199,12 @@ bool wire_send(struct wire *wire, uint32_t type, uint64_t number, const void *pa
     wire->out_crc = checksum(wire->out_crc, &header, payload);
     header.crc = htole32(wire->out_crc);
     return write_all(wire, &header, sizeof(header)) && write_all(wire, payload, length);
+}
+
+bool wire_keep_alive(struct wire *wire)
+{
+    return !is_call_due(wire) ||
+           (call(wire) && (!wire->sends_busy || wire_send(wire, WIRE_BUSY, 0, NULL, 0)));
 }
 
 bool wire_send_json(struct wire *wire, uint32_t type, struct json_object *message)

@@ -36,6 +36,7 @@ enum wire_type {
     WIRE_COMMIT,    // answered when the state is durable
     WIRE_ANSWER,    // JSON
     WIRE_ERROR,     // a sentence; the last frame
+    WIRE_BUSY,      // empty: the receiver is at work and does not read; only if HELLO has asked
 };
 
 struct wire_frame {
@@ -52,6 +53,7 @@ struct wire {
     // NULL, or called about once a second while reading. False ends the conversation.
     bool (*goes_on)(void *context);
     void *context;
+    bool sends_busy, takes_busy; // only a receiver does the first, and only a sender the second
     uint64_t sent_bytes;
     bool has_heard, has_heard_error; // a valid frame has arrived; an ERROR has
     // Private.
@@ -69,7 +71,9 @@ bool wire_send(struct wire *wire, uint32_t type, uint64_t number, const void *pa
                size_t length);
 // Releases `message`.
 bool wire_send_json(struct wire *wire, uint32_t type, struct json_object *message);
-// An ERROR frame is a failure.
+// To be called often during long work: calls `goes_on`, and keeps the peer from giving up.
+bool wire_keep_alive(struct wire *wire);
+// An ERROR frame is a failure, and BUSY frames are skipped.
 bool wire_receive(struct wire *wire, struct wire_frame *frame);
 bool wire_expect(struct wire *wire, uint32_t type, struct wire_frame *frame);
 // The payload as a JSON object, for the caller to release; or NULL.

@@ -95,7 +95,8 @@ static int copy_change(void *context, enum change change, uint64_t offset, uint6
         copying->done_bytes += length;
         progress_update(&copier->progress, clock_now_ns(CLOCK_MONOTONIC), copying->done_bytes,
                         copying->total_bytes);
-        if (stop_request_has_come(copier->stop))
+        if (stop_request_has_come(copier->stop) ||
+            (copier->continues != NULL && !copier->continues(copier->context)))
             return -ECANCELED;
     }
     return 0;

@@ -3,6 +3,7 @@
 // or -errno.
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/host/progress.h"
@@ -13,6 +14,9 @@ struct stop_request;
 struct copier {
     struct progress progress;
     struct stop_request *stop; // makes a copy fail with -ECANCELED
+    // NULL, or called after each step of a copy. False has the same effect.
+    bool (*continues)(void *context);
+    void *context;
     uint64_t copied_bytes;
 };
 

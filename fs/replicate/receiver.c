@@ -20,6 +20,7 @@
 #include "fs/replicate/states.h"
 #include "fs/replicate/tree_stream.h"
 #include "fs/trees/tool_clone_tree.h"
+#include "fs/trees/tool_locate.h"
 #include "fs/trees/tool_path.h"
 
 #define TREE REPLICATED_TREE
@@ -156,13 +157,21 @@ static bool admit(struct receiver *receiver)
     return replicated_save(target);
 }
 
+// Rule 99. The replica then keeps an ID of its own.
+static bool may_claim(const struct receiver *receiver, const char *id)
+{
+    char below[PATH_MAX];
+    return receiver->below == NULL ||
+           (realpath(receiver->below, below) != NULL && !tool_locate_is_outside(id, below));
+}
+
 // So a VM keeps its ID through a fail-over.
 static bool adopt_id(struct receiver *receiver)
 {
     struct replicated *target = receiver->target;
     struct persistent_id id = target->id;
     if (*id.text == '\0' || !persistent_id_parse(json_text(receiver->hello, "id"), id.text) ||
-        strcmp(id.text, target->id.text) == 0)
+        strcmp(id.text, target->id.text) == 0 || !may_claim(receiver, id.text))
         return true;
     errno = -persistent_id_give(target->directory.fd, &id);
     if (errno != 0)

@@ -37,8 +37,19 @@ static int is_candidate(const struct dirent *entry)
     return entry->d_name[0] != '.' && entry->d_type == DT_DIR;
 }
 
+struct wanted {
+    const struct persistent_id *id; // any `first` will do if this has none
+    const char *skipped;            // NULL, or a folder
+};
+
+static bool is_wanted(const struct wanted *wanted, const struct persistent_id *id)
+{
+    return *wanted->id->first != '\0' ? tool_locate_is_same(id, wanted->id)
+                                      : strcmp(id->text, wanted->id->text) == 0;
+}
+
 // Looks at the subdirectories of `folder`. Those that have some of their own go to `pending`.
-static bool find_in(const char *folder, const struct persistent_id *id, struct paths *pending,
+static bool find_in(const char *folder, const struct wanted *wanted, struct paths *pending,
                     char path[PATH_MAX])
 {
     struct dirent **entries = NULL;
@@ -51,10 +62,12 @@ static bool find_in(const char *folder, const struct persistent_id *id, struct p
         TEXT(below, PATH_MAX);
         text_add(&below, "%s/%s", folder, entries[i]->d_name);
         free(entries[i]);
-        if (is_found || below.truncated || lstat(below.bytes, &status) != 0 ||
-            status.st_dev != top.st_dev || persistent_id_read_path(below.bytes, &each) != 0)
+        if (is_found || below.truncated ||
+            (wanted->skipped != NULL && path_is_below(below.bytes, wanted->skipped)) ||
+            lstat(below.bytes, &status) != 0 || status.st_dev != top.st_dev ||
+            persistent_id_read_path(below.bytes, &each) != 0)
             continue;
-        is_found = tool_locate_is_same(&each, id);
+        is_found = is_wanted(wanted, &each);
         if (is_found)
             text_copy(path, PATH_MAX, below.bytes);
         else if (pending != NULL && status.st_nlink != 2)
@@ -64,19 +77,38 @@ static bool find_in(const char *folder, const struct persistent_id *id, struct p
     return is_found;
 }
 
+static bool find_anywhere(const struct wanted *wanted, char path[PATH_MAX])
+{
+    CLEANUP_PATHS struct paths pending = {.count = 0};
+    mount_type_list_volumes(&pending);
+    for (size_t i = 0; i < pending.count; i++) {
+        if (find_in(pending.each[i], wanted, &pending, path))
+            return true;
+    }
+    return false;
+}
+
 bool tool_locate(const struct persistent_id *id, const char *former, char path[PATH_MAX],
                  struct text *why)
 {
-    CLEANUP_PATHS struct paths pending = {.count = 0};
+    const struct wanted wanted = {.id = id};
     char folder[PATH_MAX];
     text_copy(folder, sizeof(folder), former);
-    if (find_in(dirname(folder), id, NULL, path))
+    if (find_in(dirname(folder), &wanted, NULL, path) || find_anywhere(&wanted, path))
         return true;
-    mount_type_list_volumes(&pending);
-    for (size_t i = 0; i < pending.count; i++) {
-        if (find_in(pending.each[i], id, &pending, path))
-            return true;
-    }
     text_add(why, "%s: it was deleted, or moved to a volume that is not mounted here", former);
     return false;
+}
+
+// One search misses a directory that is renamed or moved meanwhile.
+bool tool_locate_is_outside(const char *id, const char *folder)
+{
+    enum { SEARCHES = 2 };
+    struct persistent_id any = {.first = ""};
+    char path[PATH_MAX];
+    bool is_found = false;
+    text_copy(any.text, sizeof(any.text), id);
+    for (int i = 0; i < SEARCHES && !is_found; i++)
+        is_found = find_anywhere(&(struct wanted){&any, folder}, path);
+    return is_found;
 }

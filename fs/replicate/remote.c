@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/replicate/remote.h"
 
+#include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/json.h"
 #include "base/text.h"
 
@@ -103,6 +107,17 @@ static bool greet(struct ssh_session *session, void *context, struct text *why)
     return true;
 }
 
+static void fill_hello(struct json_object *hello, const struct replicated *source,
+                       const char *request, const char *directory)
+{
+    json_add_number(hello, "version", WIRE_VERSION);
+    json_add_text(hello, "request", request);
+    json_add_text(hello, "directory", directory);
+    json_add_text(hello, "family", json_text(source->record, "family"));
+    json_add_text(hello, "id", source->id.text);
+    json_add_flag(hello, "takes_busy", true);
+}
+
 bool remote_open(struct remote *remote, const struct replicated *source, const char *request,
                  struct json_object *hello)
 {
@@ -112,12 +127,7 @@ bool remote_open(struct remote *remote, const struct replicated *source, const c
     remote->answer = NULL;
     if (!remote_address_parse(json_text(source->record, "target"), &remote->address, source->why))
         return false;
-    json_add_number(hello, "version", WIRE_VERSION);
-    json_add_text(hello, "request", request);
-    json_add_text(hello, "directory", address->directory);
-    json_add_text(hello, "family", json_text(source->record, "family"));
-    json_add_text(hello, "id", source->id.text);
-    json_add_flag(hello, "takes_busy", true);
+    fill_hello(hello, source, request, address->directory);
     for (unsigned i = 0; i < address->host_count; i++)
         hosts[i] = address->hosts[i];
     const struct ssh_call call = {
@@ -130,4 +140,37 @@ bool remote_open(struct remote *remote, const struct replicated *source, const c
     };
     struct greeting greeting = {remote, source, owned};
     return ssh_call(&call, &remote->session, greet, &greeting, source->why);
+}
+
+static int start_receiver(struct ssh_session *session)
+{
+    int to[2] = {-1, -1}, from[2] = {-1, -1};
+    int result = pipe2(to, O_CLOEXEC) == 0 && pipe2(from, O_CLOEXEC) == 0 ? 0 : -errno;
+    *session = (struct ssh_session){.to = to[1], .from = from[0], .stop_signal = SIGKILL};
+    const struct child_options options = {
+        .input = to[0], .output = from[1], .errors = CHILD_CAPTURED, .death_signal = SIGKILL};
+    if (result == 0)
+        result = child_start(&session->ssh, CHILD_ARGUMENTS(CHILD_SELF, "replicate", "receive"),
+                             &options);
+    cleanup_close_descriptor(&to[0]);
+    cleanup_close_descriptor(&from[1]);
+    return result;
+}
+
+bool remote_open_local(struct remote *remote, const struct replicated *source,
+                       const char *directory)
+{
+    CLEANUP_JSON struct json_object *hello = json_object_new_object();
+    int result = start_receiver(&remote->session);
+    if (result != 0) {
+        ssh_end(&remote->session, true);
+        child_release(&remote->session.ssh);
+        return replicated_refuse(source, "cannot start a receiver: %s", strerror(-result));
+    }
+    remote->answer = NULL;
+    fill_hello(hello, source, "send", directory);
+    if (!greet(&remote->session, &(struct greeting){remote, source, hello}, source->why))
+        return false;
+    remote->wire.bytes_per_s = 0;
+    return true;
 }

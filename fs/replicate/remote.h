@@ -31,6 +31,9 @@ struct remote {
 // `hello`. False with the reasons in `source->why`; there is nothing to close then.
 bool remote_open(struct remote *remote, const struct replicated *source, const char *request,
                  struct json_object *hello);
+// The same with a receiver on this host, to send to `directory`.
+bool remote_open_local(struct remote *remote, const struct replicated *source,
+                       const char *directory);
 // Replaces `answer` with the next one.
 bool remote_read_answer(struct remote *remote);
 // After a failure, adds what ssh has printed to the reason.

@@ -43,7 +43,8 @@ static bool send_state(struct replicated *source, struct remote *remote, struct 
     TOOL_DIRECTORY(base);
     text_copy(transfer->state.bytes, sizeof(transfer->state.bytes), json_text(plan, "state"));
     text_copy(transfer->base.bytes, sizeof(transfer->base.bytes), json_text(plan, "base"));
-    json_add_number(plan, "keep", json_number(source->record, "keep"));
+    json_add_number(plan, "keep",
+                    transfer->is_local ? REPLICATED_KEEP_MAX : json_number(source->record, "keep"));
     json_add_number(plan, "interval", json_number(source->record, "interval_seconds"));
     bool is_sent = tool_tree_enter(&source->snapshots, state_name, &state, source->why) &&
                    (base_name[0] == '\0' ||
@@ -56,7 +57,7 @@ static bool send_state(struct replicated *source, struct remote *remote, struct 
                    (names_contain(remote_states(remote), state_name) ||
                     wire_refuse(&remote->wire, "the target has not stored the state"));
     transfer->read_bytes += tree.read_bytes;
-    if (is_sent)
+    if (is_sent && !transfer->is_local)
         replicated_set(source, "state", state_name);
     return is_sent;
 }
@@ -102,31 +103,50 @@ static bool drop_unsent(struct replicated *source, const struct remote *remote,
            states_run(source, "delete", unsent);
 }
 
+static bool send_named(struct replicated *source, struct remote *remote, struct json_object *states,
+                       const char *name, struct transfer *transfer)
+{
+    CLEANUP_JSON struct json_object *plan = json_object_new_object();
+    const char *base = newest_common(states, remote_states(remote));
+    json_add_text(plan, "state", name);
+    json_add_text(plan, "base", base);
+    json_add_flag(plan, "compares",
+                  base[0] == '\0' && (json_flag(remote->answer, "has_seed") ||
+                                      names_last(remote_states(remote))[0] != '\0'));
+    return send_state(source, remote, plan, transfer);
+}
+
 static bool send_new(struct replicated *source, struct remote *remote, struct transfer *transfer)
 {
     CLEANUP_JSON struct json_object *states = states_list(source);
-    CLEANUP_JSON struct json_object *plan = json_object_new_object();
-    if (states == NULL || !drop_unsent(source, remote, states))
+    if (states == NULL || !(transfer->is_local || drop_unsent(source, remote, states)))
         return false;
     if (!transfer->allows_empty &&
         tool_is_emptied(source->directory.fd, newest_common(states, remote_states(remote))))
         return replicated_refuse(source, "the directory has become empty, so the target keeps its "
                                          "states; `lunfs replicate run --allow-empty` sends it");
     struct state_name name = state_name_next(states, remote_states(remote));
-    const char *base = newest_common(states, remote_states(remote));
-    json_add_text(plan, "state", name.bytes);
-    json_add_text(plan, "base", base);
-    json_add_flag(plan, "compares",
-                  base[0] == '\0' && (json_flag(remote->answer, "has_seed") ||
-                                      names_last(remote_states(remote))[0] != '\0'));
     if (!state_name_is_valid(name.bytes))
         return replicated_refuse(source, "the numbers of its states are used up");
     replicated_set(source, "unsent", name.bytes);
     if (!replicated_save(source) || !states_run(source, "create", name.bytes) ||
-        !send_state(source, remote, plan, transfer))
+        !send_named(source, remote, states, name.bytes, transfer))
         return false;
     replicated_set(source, "unsent", NULL);
     return true;
+}
+
+static bool end(struct remote *remote, bool is_sent, struct transfer *transfer)
+{
+    struct text *why = remote->wire.why;
+    TEXT(ignored, 1); // the target has stored the state
+    transfer->sent_bytes = remote->wire.sent_bytes;
+    remote->wire.why = &ignored;
+    if (is_sent)
+        wire_send(&remote->wire, WIRE_END, 0, NULL, 0);
+    remote->wire.why = why;
+    remote_close(remote, !is_sent);
+    return is_sent;
 }
 
 static bool send_all(struct replicated *source, struct transfer *transfer)
@@ -145,15 +165,30 @@ static bool send_all(struct replicated *source, struct transfer *transfer)
          replicated_refuse(source, "the replica must have no files; move %.255s away at the target",
                            stray)) &&
         resume(source, &remote, transfer) && send_new(source, &remote, transfer);
-    transfer->sent_bytes = remote.wire.sent_bytes;
-    if (is_sent) {
-        TEXT(ignored, 1);
-        remote.wire.why = &ignored;
-        wire_send(&remote.wire, WIRE_END, 0, NULL, 0);
-        remote.wire.why = source->why;
-    }
-    remote_close(&remote, !is_sent);
+    return end(&remote, is_sent, transfer);
+}
+
+// In their order, so that each shares its blocks with the one before.
+static bool send_existing(struct replicated *source, struct remote *remote,
+                          struct transfer *transfer)
+{
+    CLEANUP_JSON struct json_object *states = states_list(source);
+    bool is_sent = states != NULL;
+    for (size_t i = 0; is_sent && i < json_length(states); i++)
+        is_sent = strcmp(names_at(states, i), names_last(remote_states(remote))) <= 0 ||
+                  send_named(source, remote, states, names_at(states, i), transfer);
     return is_sent;
+}
+
+bool sender_copy(struct replicated *source, const char *path, struct transfer *transfer)
+{
+    struct remote remote;
+    transfer->is_local = transfer->allows_empty = true;
+    return remote_open_local(&remote, source, path) &&
+           end(&remote,
+               resume(source, &remote, transfer) && send_existing(source, &remote, transfer) &&
+                   (!replicated_is(source, ROLE_PRIMARY) || send_new(source, &remote, transfer)),
+               transfer);
 }
 
 // Only a change is an event: a job may run, or fail, every minute.

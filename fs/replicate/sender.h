@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// The source's side. Both functions need the lock, note their outcome in the record, and return
-// false with the reason in `source->why`.
+// The source's side. All functions need the lock, and return false with the reason in
+// `source->why`. The first two note their outcome in the record.
 #pragma once
 
 #include "fs/replicate/states.h"
 
 struct transfer {
     bool seeds, overwrites, ignores_vms, allows_empty; // the administrator's word
-    bool precedes_handover;
+    bool precedes_handover, is_local;
     // Results.
     struct state_name state, base;
     uint64_t read_bytes, sent_bytes;
@@ -18,3 +18,6 @@ struct transfer {
 bool sender_run(struct replicated *source, struct transfer *transfer);
 // Sends a last state, demotes the source and promotes the target; or does what is left of that.
 bool sender_hand_over(struct replicated *source, struct transfer *transfer);
+// Gives the directory `path` of this site the states that it lacks, as a replica of the same
+// family. A primary adds a new one, which is `transfer->state`.
+bool sender_copy(struct replicated *source, const char *path, struct transfer *transfer);

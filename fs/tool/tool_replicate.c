@@ -17,6 +17,7 @@
 #include "fs/client/tool.h"
 #include "fs/replicate/follow.h"
 #include "fs/replicate/receiver.h"
+#include "fs/replicate/relocation.h"
 #include "fs/replicate/remote.h"
 #include "fs/replicate/roles.h"
 #include "fs/replicate/schedule.h"
@@ -249,6 +250,19 @@ static int run_follow(const struct cli_call *call)
                                                                           : fail(&why);
 }
 
+static int run_relocate(const struct cli_call *call)
+{
+    const char *path = call->operands[1];
+    TEXT(why, TOOL_TREE_WHY_BYTES);
+    REPLICATED(old, &why);
+    if (path[0] != '/')
+        return cli_refuse(call, "invalid directory '%s': give an absolute path", path);
+    if (!open_known(&old, call->operands[0], TRANSFER_WAIT_S) || !replicated_check_own(&old) ||
+        !relocation_move(&old, path, cli_has(call, "keep")))
+        return fail(&why);
+    return tool_report(call, tool_result_text("directory", path), "%s is now %s", old.path, path);
+}
+
 // --- transfers and roles -------------------------------------------------------------------------
 
 enum { RUN, HANDOVER };
@@ -476,6 +490,17 @@ static const struct cli_command follow_command = {
     .run = run_follow,
 };
 
+static const struct cli_command relocate_command = {
+    .name = "relocate",
+    .operands = "OLD NEW",
+    .summary = "Move a replica or a replicated directory to another volume",
+    .notes = "Its states come along, so the sites still exchange only changes. Give the other "
+             "site's job the new path. The command can be repeated.",
+    .examples = "lunfs replicate relocate /old/guest1 /new/guest1\n",
+    .options = {CLI_OPTIONS({.name = "keep", .help = "Leave OLD as a replica"}), cli_json_options},
+    .run = run_relocate,
+};
+
 static const struct cli_option ignore_vms_options[] = {
     {.name = "ignore-vms",
      .help = "Continue even if a VM that is not replicated would lose a file"},
@@ -567,7 +592,8 @@ const struct cli_command tool_replicate_command = {
     .name = "replicate",
     .summary = "Keep a copy of a directory at another site",
     .notes = "Snapshots are sent over ssh to a volume of another cluster. Only changes travel.",
-    .subcommands = CLI_COMMANDS(&add_command, &remove_command, &move_command, &follow_command,
-                                &run_command, &due_command, &status_command, &list_command,
-                                &handover_command, &promote_command, &receive_command),
+    .subcommands =
+        CLI_COMMANDS(&add_command, &remove_command, &move_command, &follow_command,
+                     &relocate_command, &run_command, &due_command, &status_command, &list_command,
+                     &handover_command, &promote_command, &receive_command),
 };

@@ -19,6 +19,7 @@ const struct command_event_row lunfs_command_rows[] = {
     {"replicate add", "replicate.add", "set up", "set up", "replication of %1 to %2", 0, NULL},
     {"replicate remove", "replicate.remove", "end", "ended", "replication of %1", 0, NULL},
     {"replicate move", "replicate.move", "move", "moved", "replication of %1 to %2", 0, "!dry-run"},
+    {"replicate relocate", "replicate.move", "move", "moved", "%1 to %2", 0, NULL},
     {"replicate run", "replicate.run", "replicate", "replicated", "%1", 0, NULL},
     {"replicate handover", "replicate.handover", "hand over", "handed over", "%1", 0, NULL},
     {"replicate promote", "replicate.force", "promote", "promoted", "%1", 0, NULL},

@@ -11,9 +11,11 @@
 #include "base/text.h"
 #include "fs/protocol/annex/annex.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/plan/child.h"
 #include "hypervisor/operations/jobs.h"
 #include "hypervisor/operations/relocate.h"
 #include "hypervisor/store/home.h"
+#include "hypervisor/store/record_volume.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_names.h"
@@ -137,6 +139,33 @@ static bool move_all(struct emptying *emptying, bool *has_moved, struct text *wh
     return true;
 }
 
+// --- the rest ------------------------------------------------------------------------------------
+
+// Each is moved by the helper of `lunvm plan`, once no VM is left.
+static bool move_plans(struct emptying *emptying, struct text *why)
+{
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    if (emptying->failures.count == 0 &&
+        !record_list_on(emptying->mount, &plan_records, &names, why))
+        return false;
+    for (size_t i = 0; i < names.count; i++) {
+        TEXT(plan, PATH_MAX);
+        TEXT(problem, WHY_BYTES);
+        TEXT(sentence, WHY_BYTES + PATH_MAX);
+        text_add(&plan, "the plan %s", names.each[i]);
+        if (emptying->is_dry_run ||
+            plan_child_run(CHILD_ARGUMENTS("lunvm", "plan", "relocate", names.each[i],
+                                           emptying->mount, emptying->successor),
+                           &problem)) {
+            emptying->report(plan.bytes, emptying->successor, "");
+            continue;
+        }
+        text_add(&sentence, "%s: %s", plan.bytes, problem.bytes);
+        paths_add(&emptying->failures, sentence.bytes);
+    }
+    return true;
+}
+
 // Hidden entries of the top folder are the volume's own.
 static void list_others(struct emptying *emptying)
 {
@@ -172,6 +201,9 @@ bool empty_run(struct emptying *emptying, struct text *why)
         if (!move_all(emptying, &has_moved, why))
             return false;
     } while (has_moved && !emptying->is_dry_run);
+    if (!move_plans(emptying, why))
+        return false;
     list_others(emptying);
-    return emptying->is_dry_run || store_leave(emptying->mount, emptying->successor, home, why);
+    return emptying->is_dry_run || emptying->failures.count > 0 ||
+           store_leave(emptying->mount, emptying->successor, home, why);
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Takes all that lunvm keeps off a volume, so that its LUN can be given up: each VM with
-// relocate_run, the disks that other VMs have there, and the cluster's settings. It can be
-// repeated.
+// relocate_run, the disks that other VMs have there, the recovery plans, and the cluster's
+// settings. It can be repeated.
 #pragma once
 
 #include <stdbool.h>
@@ -17,9 +17,9 @@ struct emptying {
     bool is_forced, skips_ha;      // as for one VM
     bool is_dry_run;
     struct stop_request *stop;
-    // For each VM, when it has moved or would. `warning` may be empty.
+    // For each VM and plan, when it has moved or would. `warning` may be empty.
     void (*report)(const char *from, const char *to, const char *warning);
-    struct paths failures; // a sentence for each VM that stays
+    struct paths failures; // a sentence for each VM or plan that stays
     struct paths others;   // files and replicas there that belong to no VM; at most a hundred
 };
 

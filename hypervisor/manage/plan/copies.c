@@ -199,6 +199,45 @@ static bool ensure_job(const struct site *site, const struct plan_member *member
     return is_right || copy_add_job(site, member, why);
 }
 
+// A replica that was primary before has kept its job, which a forced fail-over would use.
+bool copies_redirect(const struct site *site, struct text *why)
+{
+    CLEANUP_JSON struct json_object *report = copies_report(site, why);
+    for (size_t i = 0; i < json_length(report); i++) {
+        struct json_object *copy = json_at(report, i);
+        if (*target_of(copy) != '\0' && !ensure_job(site, &site->plan->members[i], copy, why))
+            return false;
+    }
+    return report != NULL;
+}
+
+bool copies_check_arriving(const struct site *site, struct json_object *other, struct text *why)
+{
+    for (size_t i = 0; i < site->plan->member_count; i++) {
+        const char *target = target_of(json_at(other, i));
+        char path[PATH_MAX];
+        site_path(site, &site->plan->members[i], path);
+        if (copy_has_role(json_at(other, i), "primary") && *target != '\0' &&
+            strcmp(target, path) != 0) {
+            text_fail(why, CODE_OTHER_RELEASE,
+                      "the other site still sends %s to %s; run `lunvm plan show %s | lunvm plan "
+                      "define %s -` there",
+                      site->plan->members[i].name, target, site->name, site->name);
+            return false;
+        }
+    }
+    return true;
+}
+
+bool copy_relocate(const struct site *site, const struct plan_member *member, const char *path,
+                   bool keeps, struct text *why)
+{
+    char old[PATH_MAX];
+    site_path(site, member, old);
+    return plan_child_run(
+        CHILD_ARGUMENTS("lunfs", "replicate", "relocate", old, path, keeps ? "--keep" : NULL), why);
+}
+
 bool copies_send(const struct site *site, bool overwrites, struct text *why)
 {
     CLEANUP_JSON struct json_object *report = copies_report(site, why);

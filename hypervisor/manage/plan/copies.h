@@ -18,6 +18,13 @@ bool copy_find_state(const struct site *site, const struct plan_member *member,
 
 // Creates or updates the job that replicates the member to the other site.
 bool copy_add_job(const struct site *site, const struct plan_member *member, struct text *why);
+// Gives each job that this site has the member's `peer` as its target.
+bool copies_redirect(const struct site *site, struct text *why);
+// Whether each primary in the other site's report is sent to where the member is here.
+bool copies_check_arriving(const struct site *site, struct json_object *other, struct text *why);
+// Takes the member to `path` on another volume. With `keeps`, a replica stays in its place.
+bool copy_relocate(const struct site *site, const struct plan_member *member, const char *path,
+                   bool keeps, struct text *why);
 // Transfers each member that is primary here. With `overwrites`, also over a primary there.
 bool copies_send(const struct site *site, bool overwrites, struct text *why);
 // Before copies_hand_over: no VM outside the plan uses a file of a member (rule 75).

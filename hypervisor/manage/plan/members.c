@@ -198,7 +198,7 @@ void members_note_peers(const struct site *site, struct json_object *report)
         const char *moved = json_string(json_at(report, i), "moved_to");
         TEXT(named, PATH_MAX);
         text_add(&named, "%s/%s", volume, member->path);
-        if (member->id[0] != '\0')
+        if (member->id[0] != '\0' || !member->is_vm)
             layout_string_set(&member->peer, moved != NULL && *moved == '/' ? moved : named.bytes);
     }
 }

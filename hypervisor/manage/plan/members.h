@@ -18,5 +18,5 @@ void members_inherit(struct plan *later, const struct plan *earlier, bool by_nam
 void members_identify(const struct site *site);
 // Whether the path, which has no links, is a member or lies in one. `volume` is the plan's.
 bool members_hold(const struct plan *plan, const char *volume, const char *path);
-// Takes each VM's `peer` from the other site's report.
+// Takes each member's `peer` from the other site's report.
 void members_note_peers(const struct site *site, struct json_object *report);

@@ -129,6 +129,16 @@ static bool check_report(const struct site *site, struct json_object *report, st
     return false;
 }
 
+// Release 0.3.0 stores the plan, and leaves its jobs as they are.
+bool remote_redirect(const struct site *site, struct text *why)
+{
+    CLEANUP_JSON struct json_object *own = copies_report(site, why);
+    CLEANUP_JSON struct json_object *result =
+        own != NULL ? call(site, REMOTE_DEFINE, own, why) : NULL;
+    CLEANUP_JSON struct json_object *other = result != NULL ? remote_report(site, own, why) : NULL;
+    return other != NULL && copies_check_arriving(site, other, why);
+}
+
 struct json_object *remote_report(const struct site *site, struct json_object *own,
                                   struct text *why)
 {
@@ -180,6 +190,15 @@ static bool serve_define(struct site *site, struct plan *plan, enum plan_side si
     return false;
 }
 
+// `other` is the report of a site whose members have moved, or NULL.
+static bool serve_redirect(const struct site *site, struct json_object *other, struct text *why)
+{
+    if (other == NULL || !check_report(site, other, why))
+        return other == NULL;
+    members_note_peers(site, other);
+    return copies_redirect(site, why);
+}
+
 static bool serve_delete(struct site *site, enum plan_side side, struct text *why)
 {
     return !site_exists(site->name) || (site_take(site, why) && check_side(site, side, why) &&
@@ -218,7 +237,8 @@ static struct json_object *serve_step(struct json_object *request, enum remote_s
         plan_free(plan);
     switch (step) {
     case REMOTE_DEFINE:
-        is_done = serve_define(&site, plan, side, why);
+        is_done = serve_define(&site, plan, side, why) &&
+                  serve_redirect(&site, json_object_object_get(request, "report"), why);
         break;
     case REMOTE_DELETE:
         is_done = serve_delete(&site, side, why);

@@ -25,6 +25,8 @@ enum remote_step {
 
 // For any step but REMOTE_REPORT.
 bool remote_call(const struct site *site, enum remote_step step, struct text *why);
+// REMOTE_DEFINE, after which the other site's jobs send to where the members are now.
+bool remote_redirect(const struct site *site, struct text *why);
 // The other site's copies_report, which the caller releases. In both reports, members that have
 // diverged are measured (divergence.h).
 struct json_object *remote_report(const struct site *site, struct json_object *own,

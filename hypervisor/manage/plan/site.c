@@ -72,7 +72,9 @@ bool site_list(struct paths *names, struct text *why)
 
 static bool find(struct site *site, struct record *record, struct text *why)
 {
-    if (!plan_check_name(site->name, why) || !record_find(record, &plan_records, site->name, why))
+    if (!plan_check_name(site->name, why) || !record_find(record, &plan_records, site->name, why) ||
+        (site->volume != NULL &&
+         !record_find_on(record, site->volume, &plan_records, site->name, why)))
         return false;
     if (record->value == NULL)
         text_fail(why, CODE_NO_PLAN,
@@ -201,6 +203,12 @@ bool site_take(struct site *site, struct text *why)
     if (is_taken)
         site_follow(site);
     return is_taken;
+}
+
+bool site_take_on(struct site *site, const char *volume, struct text *why)
+{
+    site->volume = volume;
+    return site_take(site, why);
 }
 
 bool site_check_volume(const struct plan *plan, enum plan_side side, struct text *why)

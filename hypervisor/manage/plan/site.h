@@ -25,6 +25,7 @@ struct site {
     const char *name; // of the plan
     struct plan *plan;
     enum plan_side side;
+    const char *volume; // of site_take_on, or NULL
     char folder[PATH_MAX];
     int lock; // -1: not held
     site_printer *print;
@@ -44,6 +45,8 @@ bool site_read(struct site *site, struct text *why);
 bool site_load(struct site *site, struct text *why);
 // Waits up to a minute for another command, and loads the plan. Refused on a copy of a volume.
 bool site_take(struct site *site, struct text *why);
+// The same for the plan that this volume has, whatever the others have.
+bool site_take_on(struct site *site, const char *volume, struct text *why);
 // Stores `plan`, which it takes over in any case, and locks it. An existing plan has been taken.
 bool site_store(struct site *site, struct plan *plan, enum plan_side side, struct text *why);
 // Looks for the VMs again, and stores what is new, if it can. The plan has been taken.

@@ -92,7 +92,8 @@ const struct cli_command tool_volume_empty_command = {
     .name = "empty",
     .operands = "MOUNT TARGET",
     .summary = "Move all VMs and the cluster's settings to another volume",
-    .notes = "Running VMs keep running. Files that are no part of a VM stay, and are listed. The "
+    .notes = "Running VMs keep running, and recovery plans follow. Files that are no part of "
+             "either stay, and are listed. The "
              "command can be repeated.",
     .examples = "lunvm volume empty /old /new\n",
     .options = {CLI_OPTIONS({.name = "dry-run", .help = "Only list the VMs that would move"},

@@ -12,6 +12,7 @@
 #include "hypervisor/manage/plan/power.h"
 #include "hypervisor/manage/plan/registered.h"
 #include "hypervisor/manage/plan/rehearsal.h"
+#include "hypervisor/manage/plan/relocation.h"
 #include "hypervisor/manage/plan/remote.h"
 #include "hypervisor/tool/plan/plan_command.h"
 #include "hypervisor/tool/plan/plan_status.h"
@@ -119,7 +120,9 @@ static int change(const struct cli_call *call)
             "--dry-run checks a planned move; rehearse a forced one with `lunvm plan test`");
     bool is_done = id == PLAN_DEFINE   ? define(&site, call, &why)
                    : id == PLAN_DELETE ? definition_delete(&site, cli_has(call, "local"), &why)
-                                       : site_take(&site, &why) && work_on_plan(&site, call, &why);
+                   : id == PLAN_RELOCATE
+                       ? plan_relocate(&site, call->operands[1], call->operands[2], &why)
+                       : site_take(&site, &why) && work_on_plan(&site, call, &why);
     if (is_done && (id == PLAN_FAILOVER || id == PLAN_FAILBACK))
         site_follow(&site); // its transfer may have been the first that gave a replica its ID
     return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_PLAN, &why);

@@ -77,6 +77,9 @@ const struct cli_command tool_plan_command = {
                    tool_outcome_options),
         SUBCOMMAND("stop", PLAN_STOP, "PLAN", "Shut this site's VMs down in reverse order",
                    stop_options, tool_outcome_options),
+        CLI_COMMAND(.name = "relocate", .id = PLAN_RELOCATE, .operands = "PLAN MOUNT TARGET",
+                    .summary = "Do a step of 'lunvm volume empty'", .run = hand_over,
+                    .is_hidden = true),
         CLI_COMMAND(.name = "serve", .id = PLAN_SERVE, .summary = "Do a step for the other site",
                     .run = hand_over, .is_hidden = true)),
 };

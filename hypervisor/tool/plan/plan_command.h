@@ -19,6 +19,7 @@ enum plan_command_id {
     PLAN_START,
     PLAN_STOP,
     PLAN_SERVE,
+    PLAN_RELOCATE,
 };
 
 extern const struct cli_command tool_plan_command;

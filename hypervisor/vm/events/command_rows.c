@@ -68,6 +68,7 @@ const struct command_event_row lunvm_command_rows[] = {
     {"replicate", "replicate.add", "set up", "set up", "replication of %1 to %2", VM, NULL},
     {"plan define", "plan.define", "define", "defined", "the plan %1", HOST, NULL},
     {"plan delete", "plan.delete", "delete", "deleted", "the plan %1", HOST, NULL},
+    {"plan relocate", "plan.define", "move", "moved", "the plan %1 to %3", HOST, NULL},
     {"plan sync", "plan.sync", "replicate", "replicated", "the plan %1", HOST, NULL},
     {"plan test", "plan.test", "test", "tested", "the plan %1", HOST | SECRET, NULL},
     {"plan cleanup", "plan.test", "clean up", "cleaned up", "the test of %1", HOST, NULL},

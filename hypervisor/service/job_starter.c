@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/host/child.h"
@@ -41,17 +42,19 @@ struct turn {
     struct vm_log_once obstacle, failure;
 };
 
+// systemd.unit(5): the file is empty, or a link to /dev/null. One in /etc hides that in /run.
 static bool is_masked(const struct kind *kind, struct text *why)
 {
     static const char *const folders[] = {"/etc", "/run"};
     for (size_t i = 0; i < sizeof(folders) / sizeof(folders[0]); i++) {
-        char target[PATH_MAX];
+        struct stat unit;
         TEXT(path, PATH_MAX);
         text_add(&path, "%s/systemd/system/%s.timer", folders[i], kind->unit);
-        if (realpath(path.bytes, target) != NULL && strcmp(target, "/dev/null") == 0) {
+        if (stat(path.bytes, &unit) != 0)
+            continue;
+        if (unit.st_size == 0)
             text_add(why, "%s.timer is masked", kind->unit);
-            return true;
-        }
+        return unit.st_size == 0;
     }
     return false;
 }

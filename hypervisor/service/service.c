@@ -7,11 +7,11 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
+#include "base/host/child.h"
 #include "base/host/clock.h"
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
@@ -33,11 +33,14 @@
 #define SERVICE_LOCK RECORD_RUN "/service.lock"
 
 enum { AT_ONCE_MAX = 16 * STREAMS_MAX }; // connections, with those of strangers
+enum { HELPER_FILE = STDERR_FILENO + 1 };
 enum {
     LOOK_EVERY_MS = 3000,
     VOLUMES_EVERY_MS = 60000,
+    ACCEPT_AGAIN_MS = 100,
     MONITOR_AGAIN_S = 30,
     TEND_S = 30,
+    SETTLED_S = 600, // a worker that ends after so long has a new failure
     WHY_BYTES = 600
 };
 
@@ -45,7 +48,8 @@ struct worker {
     const char *name;
     void (*run)(const struct service_config *config);
     unsigned first_s, again_s; // waits, so that one that fails at once does not spin
-    pid_t pid;                 // 0: it has to be started
+    struct child child;
+    uint64_t started_s;
     struct vm_log_once failure;
 };
 
@@ -55,36 +59,33 @@ struct service {
     const struct service_config *config;
     struct worker workers[WORKERS];
     size_t worker_count;
-    unsigned child_count;  // besides the workers
+    struct child helpers[AT_ONCE_MAX]; // they outlive the service
+    size_t helper_count;
     int listener, listens; // the socket and its ability, or -1
     char address[NODE_TEXT_BYTES];
-    struct vm_log_once silence;
+    struct vm_log_once silence, refusal;
     struct paths volumes; // on which this host's CPU is recorded
 };
 
-static pid_t fork_child(const struct service *service)
-{
-    pid_t child = fork();
-    if (child == 0 && service->listener >= 0)
-        close(service->listener);
-    if (child == 0)
-        signal(SIGCHLD, SIG_DFL);
-    return child;
-}
-
 // --- workers -------------------------------------------------------------------------------------
+
+static void publish(const char *ability)
+{
+    if (ability_hold(ability) < 0)
+        vm_log("cannot publish the ability %s: %s", ability, strerror(errno));
+}
 
 static void run_watcher(const struct service_config *config)
 {
     (void)config;
-    ability_hold(ABILITY_HA);
+    publish(ABILITY_HA);
     watcher_run();
 }
 
 static void run_standbys(const struct service_config *config)
 {
     (void)config;
-    ability_hold(ABILITY_STANDBYS);
+    publish(ABILITY_STANDBYS);
     standby_service_run();
 }
 
@@ -118,45 +119,65 @@ static void run_settings(const struct service_config *config)
     }
 }
 
-static void start_worker(struct service *service, struct worker *worker)
+static void start_worker(const struct service *service, struct worker *worker)
 {
-    pid_t parent = getpid(), child = fork_child(service);
-    if (child < 0)
-        vm_log_once(&worker->failure, "cannot start %s: %s", worker->name, strerror(errno));
-    worker->pid = child > 0 ? child : 0;
-    if (child != 0)
-        return;
-    if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent) {
+    const struct child_options options = {.death_signal = SIGKILL, .closes_files = true};
+    int result = child_fork(&worker->child, &options);
+    worker->started_s = clock_now_s(CLOCK_MONOTONIC);
+    if (result != 0) {
+        vm_log_once(&worker->failure, "cannot start %s: %s", worker->name, strerror(-result));
+    } else if (worker->child.pid == 0) {
         sleep(worker->first_s);
         worker->run(service->config);
+        _exit(EXIT_FAILURE);
     }
-    _exit(EXIT_FAILURE);
 }
 
-static void note_end(struct service *service, pid_t child, int status)
+static void tend_worker(const struct service *service, struct worker *worker)
 {
-    for (size_t i = 0; i < service->worker_count; i++) {
-        struct worker *worker = &service->workers[i];
-        if (worker->pid != child)
-            continue;
-        vm_log_once(&worker->failure, "%s has ended with %s %d, and is started again", worker->name,
-                    WIFSIGNALED(status) ? "signal" : "status",
-                    WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
-        worker->pid = 0;
-        worker->first_s = worker->again_s;
+    struct child *child = &worker->child;
+    bool was_running = child->pid != 0;
+    if (!child_wait(child, 0))
         return;
+    if (was_running) {
+        if (clock_now_s(CLOCK_MONOTONIC) >= worker->started_s + SETTLED_S)
+            worker->failure = (struct vm_log_once){0};
+        vm_log_once(&worker->failure, "%s has ended with %s %d, and is started again", worker->name,
+                    child->signal != 0 ? "signal" : "status",
+                    child->signal != 0 ? child->signal : child->status);
+        worker->first_s = worker->again_s;
+        child_release(child);
     }
-    service->child_count -= service->child_count > 0;
+    start_worker(service, worker);
 }
 
-static void tend_children(struct service *service)
+// --- helpers -------------------------------------------------------------------------------------
+
+// Like fork(2), but with -errno. Of our descriptors the child has only `file`, if that is positive,
+// as HELPER_FILE.
+static pid_t fork_helper(struct service *service, int file)
 {
-    int status;
-    for (pid_t child; (child = waitpid(-1, &status, WNOHANG)) > 0;)
-        note_end(service, child, status);
-    for (size_t i = 0; i < service->worker_count; i++) {
-        if (service->workers[i].pid == 0)
-            start_worker(service, &service->workers[i]);
+    struct child *child = &service->helpers[service->helper_count];
+    const struct child_options options = {.files = {file}, .closes_files = true};
+    int result = service->helper_count < AT_ONCE_MAX ? child_fork(child, &options) : -EAGAIN;
+    if (result != 0)
+        return result;
+    if (child->pid == 0 && file > 0)
+        fcntl(HELPER_FILE, F_SETFD, FD_CLOEXEC);
+    service->helper_count++;
+    return child->pid;
+}
+
+static void collect_helpers(struct service *service)
+{
+    for (size_t i = service->helper_count; i-- > 0;) {
+        struct child *child = &service->helpers[i];
+        if (!child_wait(child, 0))
+            continue;
+        if (child->signal != 0 && child->signal != SIGPIPE)
+            vm_log("a process of the service was ended by signal %d", child->signal);
+        child_release(child);
+        *child = service->helpers[--service->helper_count];
     }
 }
 
@@ -169,12 +190,15 @@ static void record_cpu_on_new_volumes(struct service *service)
     mount_type_list_volumes(&service->volumes);
     for (size_t i = 0; i < service->volumes.count; i++)
         has_new = has_new || !paths_have(&before, service->volumes.each[i]);
-    pid_t child = has_new ? fork_child(service) : -1;
+    if (!has_new)
+        return;
+    pid_t child = fork_helper(service, 0);
     if (child == 0) {
         cpu_volumes_record();
         _exit(EXIT_SUCCESS);
     }
-    service->child_count += child > 0;
+    if (child < 0)
+        paths_deinit(&service->volumes); // so that it is tried again
 }
 
 // --- listening -----------------------------------------------------------------------------------
@@ -228,14 +252,20 @@ static void accept_one(struct service *service)
 {
     struct sockaddr_storage address;
     socklen_t length = sizeof(address);
-    int socket = accept4(service->listener, (struct sockaddr *)&address, &length, SOCK_CLOEXEC);
-    if (socket < 0)
+    CLEANUP_CLOSE int socket =
+        accept4(service->listener, (struct sockaddr *)&address, &length, SOCK_CLOEXEC);
+    if (socket < 0 && (errno == EAGAIN || errno == ECONNABORTED))
         return;
-    pid_t child = fork_child(service);
+    pid_t child = socket >= 0 ? fork_helper(service, socket) : -errno;
     if (child == 0)
-        _exit(incoming_serve(socket, (struct sockaddr *)&address, length, service->config->launch));
-    close(socket);
-    service->child_count += child > 0;
+        _exit(incoming_serve(HELPER_FILE, (struct sockaddr *)&address, length,
+                             service->config->launch));
+    if (child > 0) {
+        service->refusal = (struct vm_log_once){0};
+        return;
+    }
+    vm_log_once(&service->refusal, "cannot serve another host: %s", strerror(-child));
+    poll(NULL, 0, ACCEPT_AGAIN_MS); // the connection may still be waiting
 }
 
 // --- the main process ----------------------------------------------------------------------------
@@ -254,9 +284,19 @@ static bool lock_service(struct text *why)
     return false;
 }
 
-static void on_child(int number)
+// Also ends when a child does. True if a connection is waiting.
+static bool wait_for_work(const struct service *service)
 {
-    (void)number; // interrupts poll
+    struct pollfd all[1 + WORKERS + AT_ONCE_MAX] = {
+        {service->helper_count < AT_ONCE_MAX ? service->listener : -1, POLLIN, 0}};
+    nfds_t count = 1;
+    for (size_t i = 0; i < service->worker_count; i++) {
+        if (service->workers[i].child.pid != 0)
+            all[count++] = (struct pollfd){service->workers[i].child.ended, POLLIN, 0};
+    }
+    for (size_t i = 0; i < service->helper_count; i++)
+        all[count++] = (struct pollfd){service->helpers[i].ended, POLLIN, 0};
+    return poll(all, count, LOOK_EVERY_MS) > 0 && all[0].revents != 0;
 }
 
 void service_run(const struct service_config *config, struct text *why)
@@ -274,13 +314,15 @@ void service_run(const struct service_config *config, struct text *why)
     if (config->is_listener_only ? !open_listener(&service, why) : !lock_service(why))
         return;
     vm_log_begin();
-    sigaction(SIGCHLD, &(struct sigaction){.sa_handler = on_child}, NULL);
+    (void)signal(SIGCHLD, SIG_DFL); // if it is ignored, no child has a status
     if (config->is_listener_only) {
         record_cpu_on_new_volumes(&service);
         announce(&service);
     }
     for (uint64_t look_ms = 0, volumes_ms = 0;;) {
-        tend_children(&service);
+        collect_helpers(&service);
+        for (size_t i = 0; i < service.worker_count; i++)
+            tend_worker(&service, &service.workers[i]);
         if (!config->is_listener_only && clock_now_ms(CLOCK_MONOTONIC) >= volumes_ms) {
             record_cpu_on_new_volumes(&service);
             volumes_ms = clock_now_ms(CLOCK_MONOTONIC) + VOLUMES_EVERY_MS;
@@ -289,9 +331,7 @@ void service_run(const struct service_config *config, struct text *why)
             follow_cluster(&service);
             look_ms = clock_now_ms(CLOCK_MONOTONIC) + LOOK_EVERY_MS;
         }
-        struct pollfd waiting = {service.child_count < AT_ONCE_MAX ? service.listener : -1, POLLIN,
-                                 0};
-        if (poll(&waiting, 1, LOOK_EVERY_MS) > 0)
+        if (wait_for_work(&service))
             accept_one(&service);
     }
 }

@@ -6,6 +6,7 @@
 //         ├─ the watcher of high availability        ┐
 //         ├─ the maker of standbys                   │ end with the main process, and
 //         ├─ the monitor, for graphs and alerts      │ are started again if they end
+//         ├─ the care of the settings                │
 //         └─ the starter of jobs (job_starter.h)     ┘
 #pragma once
 

@@ -263,6 +263,7 @@ static void report_failure(const struct run *run)
     struct stat lock;
     const struct timespec times[] = {{.tv_nsec = UTIME_OMIT},
                                      {.tv_sec = (time_t)run->now + EVENT_EVERY_S}};
+    const char *id = json_string(run->record, "id");
     TEXT(sentence, PATH_MAX + MESSAGE_BYTES);
     text_add(&sentence, "snapshot schedule %s of %s has failed: %s", json_text(run->record, "name"),
              run->path, run->message->bytes);
@@ -271,12 +272,14 @@ static void report_failure(const struct run *run)
         lock.st_mtime <= times[1].tv_sec + RETRY_S)
         return;
     futimens(run->schedule->lock, times);
-    command_event_step(run->schedule->store->mount,
-                       &(struct event_post){.kind = "schedule.failed",
-                                            .message = sentence.bytes,
-                                            .vm = run->is_vm ? basename(run->path) : NULL,
-                                            .user = "",
-                                            .level = EVENT_ERROR});
+    command_event_step(
+        run->schedule->store->mount,
+        &(struct event_post){.kind = "schedule.failed",
+                             .message = sentence.bytes,
+                             .vm = run->is_vm || id != NULL ? basename(run->path) : NULL,
+                             .vm_id = id,
+                             .user = "",
+                             .level = EVENT_ERROR});
 }
 
 static bool run_locked(struct schedule *schedule, uint64_t now)

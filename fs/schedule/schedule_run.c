@@ -21,6 +21,7 @@
 #include "fs/client/tool.h"
 #include "fs/protocol/command_event.h"
 #include "fs/protocol/persistent_id.h"
+#include "fs/schedule/revert_locks.h"
 #include "fs/schedule/schedule_cache.h"
 #include "fs/schedule/schedule_follow.h"
 #include "fs/trees/tool_emptied.h"
@@ -165,6 +166,12 @@ static void choose_name(const struct run *run, struct text *name)
     text_add(name, "%s-%s-%04x", json_text(run->record, "name"), stamp, random);
 }
 
+static bool create_with_lunfs(const struct run *run, const char *name)
+{
+    REVERT_LOCKS(locks);
+    return revert_locks_take(&locks, run->path, run->message) && ask_lunfs(run, "create", name);
+}
+
 static bool create(const struct run *run)
 {
     TEXT(name, NAME_MAX + 1);
@@ -180,7 +187,7 @@ static bool create(const struct run *run)
     if (outcome == NOT_INSTALLED && run->is_vm)
         text_add(run->message, ", so the snapshot is crash-consistent");
     bool is_made =
-        outcome == NOT_INSTALLED ? ask_lunfs(run, "create", name.bytes) : outcome == SUCCEEDED;
+        outcome == NOT_INSTALLED ? create_with_lunfs(run, name.bytes) : outcome == SUCCEEDED;
     return settle_pending(run) && is_made;
 }
 

@@ -127,6 +127,25 @@ bool schedule_find(struct schedule *schedule, struct schedule_store *store, cons
                       why);
 }
 
+bool schedule_find_by_id(struct schedule *schedule, struct schedule_store *store, const char *id,
+                         const char *name, struct text *why)
+{
+    CLEANUP_PATHS struct paths keys = {.count = 0};
+    TEXT(ignored, 1); // `list` reports a damaged schedule
+    schedule_init(schedule, store, "");
+    if (!schedule_store_list(store, &keys, why))
+        return false;
+    for (size_t i = 0; i < keys.count; i++) {
+        schedule_init(schedule, store, keys.each[i]);
+        if (schedule_load(schedule, &ignored) &&
+            strcmp(json_text(schedule->record, "name"), name) == 0 &&
+            strcmp(json_text(schedule->record, "id"), id) == 0)
+            break;
+        schedule_deinit(schedule);
+    }
+    return true;
+}
+
 // --- moving --------------------------------------------------------------------------------------
 
 static bool copy_record(const struct schedule *schedule, struct schedule_store *store,

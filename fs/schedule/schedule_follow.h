@@ -22,6 +22,10 @@ void schedule_tie(struct schedule *schedule);
 bool schedule_find(struct schedule *schedule, struct schedule_store *store, const char *directory,
                    const char *name, bool takes_astray, struct text *why);
 
+// The same for the VM with this ID, wherever it has gone. If there is none, the record is NULL.
+bool schedule_find_by_id(struct schedule *schedule, struct schedule_store *store, const char *id,
+                         const char *name, struct text *why);
+
 // Gives a loaded schedule to the directory `path`, on any volume, in the place of one of its name
 // there. If it is interrupted, both schedules exist until it is repeated.
 bool schedule_move(struct schedule *schedule, const char *path, struct text *why);

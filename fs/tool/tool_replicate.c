@@ -36,8 +36,24 @@ static void prepare_process(void)
     descriptors_reserve(1); // raises the limit: each level of the tree takes descriptors
 }
 
-static bool open_known(struct replicated *replicated, const char *path, unsigned timeout_s)
+static bool is_meant(const struct cli_call *call, struct json_object *record)
 {
+    const char *id = cli_value(call, "by-id");
+    return id == NULL || strcasecmp(id, json_text(record, "id")) == 0;
+}
+
+static bool check_meant(const struct cli_call *call, const struct replicated *replicated)
+{
+    return is_meant(call, replicated->record) ||
+           replicated_refuse(replicated,
+                             "its job does not have the ID %s; see `lunfs replicate list --json`",
+                             cli_value(call, "by-id"));
+}
+
+static bool open_known(struct replicated *replicated, const struct cli_call *call,
+                       unsigned timeout_s)
+{
+    const char *path = call->operands[0];
     TEXT(ignored, 1); // then the job is not found
     prepare_process();
     if (!replicated_open(replicated, path))
@@ -51,7 +67,8 @@ static bool open_known(struct replicated *replicated, const char *path, unsigned
     }
     return (!replicated_is(replicated, ROLE_NONE) ||
             replicated_refuse(replicated, "it is not replicated; see `lunfs replicate add`")) &&
-           replicated_lock(replicated, timeout_s) && roles_recover(replicated);
+           replicated_lock(replicated, timeout_s) && check_meant(call, replicated) &&
+           roles_recover(replicated);
 }
 
 // --- jobs ----------------------------------------------------------------------------------------
@@ -147,18 +164,20 @@ static bool open_any(struct replicated *replicated, const char *path)
 }
 
 // The job of a directory that has left this path, if there is one.
-static bool open_astray(struct replicated *replicated, const char *path, bool *is_astray)
+static bool open_astray(struct replicated *replicated, const struct cli_call *call, bool *is_astray)
 {
     REPLICATED(present, replicated->why);
     *is_astray = false;
-    if (!open_any(&present, path))
+    if (!open_any(&present, call->operands[0]))
         return false;
-    if (present.directory.fd >= 0 && !replicated_is(&present, ROLE_NONE))
+    if (present.directory.fd >= 0 && !replicated_is(&present, ROLE_NONE) &&
+        is_meant(call, present.record))
         return true;
     CLEANUP_JSON struct json_object *records = replicated_list(present.volume.name, present.why);
     for (size_t i = 0; i < json_length(records) && !*is_astray; i++) {
         struct json_object *record = json_at(records, i);
-        *is_astray = strcmp(json_text(record, "directory"), present.path) == 0;
+        *is_astray =
+            strcmp(json_text(record, "directory"), present.path) == 0 && is_meant(call, record);
         if (*is_astray && !replicated_open_listed(replicated, present.volume.name, record))
             return false;
     }
@@ -168,13 +187,13 @@ static bool open_astray(struct replicated *replicated, const char *path, bool *i
 
 static int run_remove(const struct cli_call *call)
 {
-    const char *path = call->operands[0];
     bool is_astray;
     TEXT(why, TOOL_TREE_WHY_BYTES);
     REPLICATED(replicated, &why);
-    bool is_locked = open_astray(&replicated, path, &is_astray) &&
-                     (is_astray ? replicated_lock(&replicated, REPLICATED_LOCK_WAIT_S)
-                                : open_known(&replicated, path, REPLICATED_LOCK_WAIT_S));
+    bool is_locked = open_astray(&replicated, call, &is_astray) &&
+                     (is_astray ? replicated_lock(&replicated, REPLICATED_LOCK_WAIT_S) &&
+                                      check_meant(call, &replicated)
+                                : open_known(&replicated, call, REPLICATED_LOCK_WAIT_S));
     if (!is_locked || !replicated_forget(&replicated) ||
         (!is_astray && !tool_tree_remove(&replicated.snapshots, REPLICATED_INCOMING, true, &why)))
         return fail(&why);
@@ -257,7 +276,7 @@ static int run_relocate(const struct cli_call *call)
     REPLICATED(old, &why);
     if (path[0] != '/')
         return cli_refuse(call, "invalid directory '%s': give an absolute path", path);
-    if (!open_known(&old, call->operands[0], TRANSFER_WAIT_S) || !replicated_check_own(&old) ||
+    if (!open_known(&old, call, TRANSFER_WAIT_S) || !replicated_check_own(&old) ||
         !relocation_move(&old, path, cli_has(call, "keep")))
         return fail(&why);
     return tool_report(call, tool_result_text("directory", path), "%s is now %s", old.path, path);
@@ -284,7 +303,7 @@ static int run_transfer(const struct cli_call *call)
                               &(struct value_rule){.name = "timeout", .max = 7 * 86400000ULL},
                               &timeout_ms, &why))
         return cli_refuse(call, "%s", why.bytes);
-    if (!open_known(&source, call->operands[0], (unsigned)((timeout_ms + 999) / 1000)) ||
+    if (!open_known(&source, call, (unsigned)((timeout_ms + 999) / 1000)) ||
         !replicated_check_own(&source) ||
         !(hands_over ? sender_hand_over : sender_run)(&source, &transfer))
         return fail(&why);
@@ -315,7 +334,7 @@ static int run_promote(const struct cli_call *call)
     if (!cli_has(call, "force"))
         return cli_refuse(call, "changes since the last transfer would be missing: run `lunfs "
                                 "replicate handover` at the source, or use --force");
-    if (!open_known(&replica, call->operands[0], REPLICATED_LOCK_WAIT_S))
+    if (!open_known(&replica, call, REPLICATED_LOCK_WAIT_S))
         return fail(&why);
     CLEANUP_JSON struct json_object *states = states_list(&replica);
     if (states == NULL)
@@ -439,6 +458,11 @@ static const struct cli_option wait_options[] = {
     {0},
 };
 
+static const struct cli_option id_options[] = {
+    {.name = "by-id", .value = "ID", .help = "Act only on the job of the directory with this ID"},
+    {0},
+};
+
 static const struct cli_command add_command = {
     .name = "add",
     .operands = "DIRECTORY DESTINATION",
@@ -465,7 +489,7 @@ static const struct cli_command remove_command = {
     .operands = "DIRECTORY",
     .summary = "Forget the job and the role of a directory",
     .examples = "lunfs replicate remove /vm/guest1\n",
-    .options = {cli_json_options},
+    .options = {id_options, cli_json_options},
     .run = run_remove,
 };
 
@@ -519,7 +543,7 @@ static const struct cli_command run_command = {
                      .details = "Its files are kept there as a snapshot."},
                     {.name = "allow-empty",
                      .help = "Send the directory even if all its files have been deleted"}),
-                ignore_vms_options, wait_options, cli_json_options},
+                ignore_vms_options, wait_options, id_options, cli_json_options},
     .run = run_transfer,
     .id = RUN,
 };
@@ -557,7 +581,7 @@ static const struct cli_command handover_command = {
     .notes = "Run it at the source, after stopping what uses the directory. After a failure, "
              "repeat it.",
     .examples = "lunfs replicate handover /vm/guest1\n",
-    .options = {ignore_vms_options, wait_options, cli_json_options},
+    .options = {ignore_vms_options, wait_options, id_options, cli_json_options},
     .run = run_transfer,
     .id = HANDOVER,
 };
@@ -571,7 +595,7 @@ static const struct cli_command promote_command = {
         {CLI_OPTIONS(
              {.name = "force", .help = "Accept that changes since the last transfer are missing"},
              {.name = "state", .value = "STATE", .help = "Use this state (default: the newest)"}),
-         cli_json_options},
+         id_options, cli_json_options},
     .run = run_promote,
 };
 

@@ -15,6 +15,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
+#include "fs/protocol/persistent_id.h"
 #include "fs/schedule/schedule_follow.h"
 #include "fs/schedule/schedule_run.h"
 #include "fs/schedule/schedule_store.h"
@@ -30,6 +31,7 @@ struct change {
     const struct cli_call *call;
     const char *name, *directory; // relative to the mount point
     uint64_t interval_ms, keep;   // 0: not given
+    char id[PERSISTENT_ID_BYTES]; // "": not given
     struct schedule schedule;
     struct text *why;
 };
@@ -84,11 +86,16 @@ static bool remove_one(struct change *change)
 {
     if (change->schedule.record == NULL) {
         text_add(change->why, "%s has no schedule %s; `lunfs schedule list` shows the schedules",
-                 change->call->operands[0], change->name);
+                 *change->id != '\0' ? change->id : change->call->operands[0], change->name);
         return false;
     }
-    return schedule_lock(&change->schedule, change->why) &&
-           schedule_remove(&change->schedule, change->why);
+    if (!schedule_lock(&change->schedule, change->why) ||
+        !schedule_load(&change->schedule, change->why))
+        return false;
+    if (*change->id == '\0' || strcmp(json_text(change->schedule.record, "id"), change->id) == 0)
+        return schedule_remove(&change->schedule, change->why);
+    text_add(change->why, "another command has just changed the schedule; try again");
+    return false;
 }
 
 struct location {
@@ -129,10 +136,13 @@ static bool apply(struct change *change, bool adds)
         return false;
     change->directory = location.directory;
     schedule_init(&change->schedule, &store, "");
-    bool is_done = schedule_store_open(&store, location.mount, adds, change->why) &&
-                   schedule_find(&change->schedule, &store, change->directory, change->name, !adds,
-                                 change->why) &&
-                   (adds ? add(change) : remove_one(change));
+    bool is_done =
+        schedule_store_open(&store, location.mount, adds, change->why) &&
+        (*change->id != '\0'
+             ? schedule_find_by_id(&change->schedule, &store, change->id, change->name, change->why)
+             : schedule_find(&change->schedule, &store, change->directory, change->name, !adds,
+                             change->why)) &&
+        (adds ? add(change) : remove_one(change));
     schedule_deinit(&change->schedule);
     schedule_store_close(&store);
     if (is_done && adds)
@@ -149,6 +159,11 @@ static bool parse(struct change *change)
     const char *interval = cli_value(change->call, "interval");
     const char *keep = cli_value(change->call, "keep");
     const char *name = cli_value(change->call, "name");
+    const char *id = cli_value(change->call, "by-id");
+    if (id != NULL && !persistent_id_parse(id, change->id)) {
+        text_add(change->why, "invalid ID '%s'; `lunfs schedule list --json` shows the IDs", id);
+        return false;
+    }
     change->name = name = name != NULL ? name : "auto";
     if (*name == '\0' || *name == '-' || name[strspn(name, NAME_CHARACTERS)] != '\0' ||
         strlen(name) > NAME_LENGTH_MAX) {
@@ -411,7 +426,12 @@ static const struct cli_command remove_command = {
     .operands = "DIRECTORY",
     .summary = "Remove a schedule and keep its snapshots",
     .examples = "lunfs schedule remove /vm/vms/web --name daily\n",
-    .options = {name_options, tool_no_result_options},
+    .options = {name_options,
+                CLI_OPTIONS({.name = "by-id",
+                             .value = "ID",
+                             .help = "Take the schedule of the VM with this ID on that volume, "
+                                     "whichever VM is in DIRECTORY now"}),
+                tool_no_result_options},
     .run = run_change,
     .id = REMOVE,
 };

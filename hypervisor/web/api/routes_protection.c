@@ -32,6 +32,12 @@ static const struct field fields_directory[] = {
     {0},
 };
 
+static const struct field fields_id[] = {
+    {FIELD("id", TEXT, "The ID that the list shows, so that no later VM of the same name is meant"),
+     .option = "by-id"},
+    {0},
+};
+
 static const struct field fields_local[] = {
     {FIELD("local", FLAG, "Do not contact the other site")},
     {0},
@@ -105,7 +111,7 @@ const struct route routes_protection[] = {
     {ROUTE("DELETE", "/schedules", "removeSchedule", OPERATOR, TASK),
      .summary = "Remove a snapshot schedule, also of a directory that is gone",
      .command = "lunfs schedule remove {directory}", .title = "Remove a schedule of {directory}",
-     .fields = {fields_directory, fields_schedule}},
+     .fields = {fields_directory, fields_schedule, fields_id}},
     {ROUTE("GET", "/vms/{vm}/schedules", "listSchedulesOfVm", VIEWER, QUERY),
      .summary = "List a VM's snapshot schedules", .command = "lunfs schedule list --json {vm}",
      .schema = "Schedules"},
@@ -136,20 +142,20 @@ const struct route routes_protection[] = {
          {FIELD("bandwidth", TEXT, "Send at most this fast (0: no limit)")})}},
     {ROUTE("POST", "/vms/{vm}/replication/run", "runReplication", OPERATOR, TASK),
      .summary = "Send a new state now", .command = "lunfs replicate run --json {vm}",
-     .title = "Replicate {vm}", .is_cancellable = true},
+     .title = "Replicate {vm}", .is_cancellable = true, .fields = {fields_id}},
     {ROUTE("DELETE", "/replication", "removeReplication", ADMINISTRATOR, TASK),
      .summary = "Forget the job and the role of a directory, and keep its snapshots",
      .command = "lunfs replicate remove {directory}", .title = "End the replication of {directory}",
-     .fields = {fields_directory}},
+     .fields = {fields_directory, fields_id}},
     {ROUTE("POST", "/replication/handover", "handOverReplica", ADMINISTRATOR, TASK),
      .summary = "Make the other site primary, losing nothing",
      .command = "lunfs replicate handover --json {directory}", .title = "Hand over {directory}",
-     .fields = {fields_directory}},
+     .fields = {fields_directory, fields_id}},
     {ROUTE("POST", "/replication/promote", "promoteReplica", ADMINISTRATOR, TASK),
      .summary = "Make a replica primary without its source; later changes are lost",
      .command = "lunfs replicate promote --json --force {directory}",
      .title = "Promote {directory}",
-     .fields = {fields_directory,
+     .fields = {fields_directory, fields_id,
                 ROUTE_FIELDS({FIELD("state", TEXT, "Use this state (default: the newest)")})}},
 
     {ROUTE("GET", "/plans", "listPlans", VIEWER, QUERY), .summary = "List the recovery plans",

@@ -22,7 +22,8 @@ await testCase("a VM is replicated, handed over and promoted", async () => {
     const job = await paris.get(route);
     assert.deepEqual([job.target, job.interval_seconds, job.age_seconds < 60], [`n2:${directory}`, 600, true]);
     assert.deepEqual((await lyon.get("/replication")).map((copy: Json) => [copy.directory, copy.role]), [[directory, "replica"]]);
-    await paris.run("POST", "/replication/handover", { directory });
+    await paris.fails(/does not have the ID/, "POST", "/replication/handover", { directory, id: "another" });
+    await paris.run("POST", "/replication/handover", { directory, id: job.id });
     assert.deepEqual([await roleAt("n1", "mail"), await roleAt("n2", "mail")], ["replica", "primary"]);
     await paris.run("POST", "/replication/promote", { directory });
     assert.equal(await roleAt("n1", "mail"), "primary");

@@ -92,8 +92,13 @@ await browserCase("snapshots are scheduled on a VM's page, and the schedule is r
     await user.submit("Save", { "Snapshots to keep": "6" });
     assert.deepEqual((await lunfs("schedule", "list")).map((row) => [row.interval_seconds, row.keep]), [[7200, 6]]);
     await user.choose("Remove", "Actions for hourly of db");
+    await lunvm("rename", "db", "former");
+    await makeVm("db");
+    await lunfs("schedule", "add", `${MOUNT}/vms/db`, "--name=hourly", "--interval=1h", "--keep=1");
     await user.submit("Remove");
-    assert.deepEqual(await lunfs("schedule", "list"), []);
+    assert.deepEqual((await lunfs("schedule", "list")).map((row) => row.directory), [`${MOUNT}/vms/db`], "the namesake's");
+    await lunvm("delete", "db", "--yes");
+    await lunvm("rename", "former", "db");
 }, { user: "operator" });
 
 await browserCase("the volume is scrubbed, trimmed and grown", async (user) => {

@@ -72,6 +72,7 @@ export interface Backup {
 
 export interface Schedule {
     directory: string;
+    vm_id?: string | null;
     name: string;
     interval_seconds: number;
     keep: number;
@@ -83,6 +84,7 @@ export interface Schedule {
 
 export interface Replication {
     directory: string;
+    id?: string;
     role: string;
     target?: string;
     interval_seconds?: number;

@@ -87,16 +87,12 @@ function ReplicationDialog({ vm, job, sites }: { vm?: Target; job?: Replication;
     );
 }
 
-function actionsOf(
-    store: Store,
-    job: Replication,
-    sites: Place[],
-    vm: Target = { directory: job.directory },
-): Action[] {
-    const { directory, role, target } = job;
+/** No route finds a replica, or a directory that is no VM, by its ID. So the command compares that. */
+function actionsOf(store: Store, job: Replication, sites: Place[], vm?: Target): Action[] {
+    const { directory, id, role, target } = job;
     const name = baseName(directory);
     const unlessSending = (role !== "primary" || !target) && "This site does not send it";
-    const dangerous = { method: "POST", body: { directory }, isDangerous: true } as const;
+    const dangerous = { method: "POST", body: { directory, id }, isDangerous: true } as const;
     const handover = confirmed(
         store,
         { ...dangerous, label: "Hand over", title: `Hand ${name} over`, route: "/replication/handover" },
@@ -114,14 +110,14 @@ function actionsOf(
         store,
         {
             ...{ label: "End replication", title: `End the replication of ${name}`, isDangerous: true },
-            ...{ method: "DELETE", route: path`/replication?directory=${directory}` },
+            ...{ method: "DELETE", route: path`/replication?directory=${directory}` + (id ? path`&id=${id}` : "") },
         },
         <p>This site forgets the job and the role. Its files and snapshots stay, and so do those of the other site.</p>,
     );
     return [
         {
             ...{ label: "Replicate now", role: "operator", unless: unlessSending },
-            run: () => store.perform("POST", path`/vms/${keyOf(vm)}/replication/run`),
+            run: () => store.perform("POST", path`/vms/${vm ? keyOf(vm) : directory}/replication/run`, { id }),
         },
         {
             ...{ label: "Edit", role: "administrator" },
@@ -129,7 +125,7 @@ function actionsOf(
                 role !== "primary"
                     ? "It is a replica"
                     : !!target && !siteOf(sites, job) && "Its site is not registered",
-            run: () => store.show(<ReplicationDialog vm={vm} job={job} sites={sites} />),
+            run: () => store.show(<ReplicationDialog vm={vm ?? job} job={job} sites={sites} />),
         },
         { ...handover, unless: !job.handover && unlessSending },
         { ...promotion, unless: role === "primary" && "It is primary" },
@@ -180,7 +176,7 @@ export function ReplicationCard({ vm }: { vm?: Vm }) {
                             label="Replication"
                             columns={columns.slice(vm === undefined ? 0 : 1)}
                             rows={rows}
-                            keyOf={({ directory }) => directory}
+                            keyOf={({ directory, id }) => `${id}/${directory}`}
                             empty={vm === undefined ? "Nothing is replicated." : "No other site has a copy of this VM."}
                         />
                     )

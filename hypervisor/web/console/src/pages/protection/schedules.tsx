@@ -64,9 +64,12 @@ export function SchedulesCard({ vm }: { vm?: Vm }) {
     const route = vm === undefined ? "/schedules" : path`/vms/${keyOf(vm)}/schedules`;
     const schedules = useQuery<Schedule[]>(route, { needs: vm?.directory });
     function menu(schedule: Schedule) {
-        const { directory, name } = schedule;
-        const query = vm === undefined ? path`?name=${name}&directory=${directory}` : path`?name=${name}`;
-        const editing = <ScheduleDialog vm={keyOf(vm ?? { directory })} schedule={schedule} />;
+        const { directory, name, vm_id: id } = schedule;
+        const owner = path`&directory=${directory}` + (id ? path`&id=${id}` : "");
+        const query = path`?name=${name}` + (vm === undefined ? owner : "");
+        // On a copy of a volume, the ID is that of the original's VM.
+        const target = vm ?? { directory, id: schedule.state === "copy" ? null : id };
+        const editing = <ScheduleDialog vm={keyOf(target)} schedule={schedule} />;
         const removal = confirmed(
             store,
             {
@@ -104,7 +107,7 @@ export function SchedulesCard({ vm }: { vm?: Vm }) {
                         label="Schedules"
                         columns={columns.slice(vm === undefined ? 0 : 1)}
                         rows={rows}
-                        keyOf={({ directory, name }) => `${name}/${directory}`}
+                        keyOf={({ directory, name, vm_id }) => `${name}/${vm_id}/${directory}`}
                         empty="No schedules. Snapshots undo mistakes, but are lost with the volume."
                     />
                 )}

@@ -7,14 +7,15 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
+#include "base/crc32c.h"
 #include "base/host/cached_result.h"
 #include "base/host/clock.h"
-#include "base/host/mount_type.h"
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/manage/health/checks.h"
+#include "hypervisor/manage/health/stalled_volumes.h"
 
 #define FOLDER "/run/lunvm-health"
 
@@ -32,17 +33,17 @@ static const struct part parts[] = {
     {"metrics", "its volumes", check_metrics, .is_of_cluster = false},
     {"supervisors", "its VMs", check_supervisors, .is_of_cluster = false},
     {"setup", "its set-up", check_setup, .rest_factor = 50, .has_lasting_notes = true},
-    {"store", "the settings", check_store, .touches_volumes = true},
-    {"schedules", "the schedules", check_schedules, .touches_volumes = true},
-    {"replicas", "the replicas", check_replicas, .touches_volumes = true},
-    {"vms", "the VMs", check_vms, .is_of_cluster = true, .touches_volumes = true},
+    {"store", "the settings", check_store, .reach = PART_ALL_VOLUMES},
+    {"schedules", "the schedules", check_schedules, .reach = PART_EACH_VOLUME},
+    {"replicas", "the replicas", check_replicas, .reach = PART_EACH_VOLUME},
+    {"vms", "the VMs", check_vms, .is_of_cluster = true, .reach = PART_EACH_VOLUME},
     {"ha", "high availability", check_ha, .is_of_cluster = true},
-    {"backups", "the backups", check_backups, .is_of_cluster = true, .touches_volumes = true},
+    {"backups", "the backups", check_backups, .is_of_cluster = true, .reach = PART_SETTINGS},
     {"alerts", "the delivery of alerts", check_alerts, .is_of_cluster = true,
-     .touches_volumes = true},
-    {"owners", "the owners of disks", check_owners, .is_of_cluster = true, .touches_volumes = true,
-     .rest_factor = 200, .is_extra = true},
-    {"files", "the files", check_files, .is_of_cluster = true, .touches_volumes = true,
+     .reach = PART_SETTINGS},
+    {"owners", "the owners of disks", check_owners, .is_of_cluster = true,
+     .reach = PART_ALL_VOLUMES, .rest_factor = 200, .is_extra = true},
+    {"files", "the files", check_files, .is_of_cluster = true, .reach = PART_ALL_VOLUMES,
      .rest_factor = 200, .is_extra = true, .has_lasting_notes = true},
 };
 enum { PARTS = sizeof(parts) / sizeof(parts[0]) };
@@ -90,6 +91,8 @@ void part_deliver(const struct part *part, struct json_object *result, uint64_t 
 struct run {
     const struct part *part; // NULL: it is left out
     const char *host;
+    const struct stalled_volumes *hidden; // or NULL
+    char name[NAME_MAX];                  // of its result
     struct json_object *result;
     bool is_current;
 };
@@ -99,12 +102,33 @@ static uint64_t now_ms(void)
     return clock_now_ms(CLOCK_BOOTTIME);
 }
 
+// What the check has said of the settings may be because their home was hidden. It has not seen
+// all of their VMs either, so it ends no alert.
+static void qualify(const struct run *run, struct json_object *result)
+{
+    json_add_array(result, "sources");
+    for (unsigned i = 0; i < json_count(result, "conditions"); i++) {
+        struct json_object *condition = json_element(result, "conditions", i);
+        TEXT(detail, WHY_BYTES);
+        text_add(&detail, "while %s is left out: %s", run->hidden->mounts.each[0],
+                 json_text(condition, "detail"));
+        if (condition_is(condition, KIND_UNCHECKED))
+            json_add_text(condition, "detail", detail.bytes);
+    }
+}
+
 static struct json_object *produce(const void *context)
 {
     const struct run *run = context;
     struct json_object *result = report_new();
     uint64_t begun_ms = now_ms();
-    run->part->check(result, run->host);
+    TEXT(why, WHY_BYTES);
+    if (run->hidden != NULL && !stalled_volumes_hide(run->hidden, &why))
+        report_add_unchecked(result, run->host, run->part->subject, why.bytes);
+    else
+        run->part->check(result, run->host);
+    if (run->hidden != NULL && run->part->reach == PART_SETTINGS)
+        qualify(run, result);
     json_add_number(result, "begun_ms", begun_ms);
     json_add_number(result, "took_ms", now_ms() - begun_ms);
     return result;
@@ -134,12 +158,12 @@ static bool advance(struct run *run, uint64_t asked_ms, uint64_t wish_ms, bool m
     if (run->part == NULL || run->is_current)
         return true;
     json_object_put(run->result);
-    run->result = parts_read_last(run->part->name, &age_ms);
+    run->result = parts_read_last(run->name, &age_ms);
     run->is_current =
         run->result != NULL &&
         json_number(run->result, "begun_ms") + part_lifetime_ms(run->part, run->result, wish_ms) >=
             asked_ms;
-    const struct cached_result cache = cache_of(run->part->name, run, &path);
+    const struct cached_result cache = cache_of(run->name, run, &path);
     if (!run->is_current && may_start)
         cached_result_renew_if_due(&cache, 0);
     return run->is_current;
@@ -158,21 +182,35 @@ static void await(struct run runs[PARTS], const struct health_wish *wish)
     }
 }
 
-// A dead mount fails at once, and the check then says why.
-static bool can_touch_volumes(struct text *why)
+// A run without some volumes has a result and a lock of its own, because the ordinary one may hang.
+static void plan(struct run *run, const struct part *part, const struct stalled_volumes *stalled)
 {
-    CLEANUP_PATHS struct paths volumes = {.count = 0};
-    mount_type_list_volumes(&volumes);
-    if (volumes.count == 0)
-        text_add(why, "no lunfs volume is mounted there");
-    for (size_t i = 0; i < volumes.count && why->length == 0; i++) {
-        struct mount_health health;
-        mount_health_read(volumes.each[i], &health);
-        if (!health.is_fully_responsive && health.state != MOUNT_DEAD)
-            text_add(why, "%s: %s", volumes.each[i],
-                     *health.reason != '\0' ? health.reason : "a host or the LUN does not respond");
+    struct text name;
+    uint32_t checksum = 0;
+    text_init(&name, run->name, sizeof(run->name));
+    text_add(&name, "%s", part->name);
+    if (part->reach == PART_NO_VOLUME || (stalled->mounts.count == 0 && stalled->others.count > 0))
+        run->part = part;
+    if (run->part != NULL || part->reach == PART_ALL_VOLUMES || stalled->others.count == 0)
+        return;
+    for (size_t i = 0; i < stalled->others.count; i++)
+        checksum = crc32c(checksum, stalled->others.each[i], strlen(stalled->others.each[i]) + 1);
+    text_add(&name, "-%08x", checksum);
+    run->part = part;
+    run->hidden = stalled;
+}
+
+static void add_left_out(struct json_object *report, const char *host,
+                         const struct stalled_volumes *stalled)
+{
+    if (stalled->mounts.count + stalled->others.count == 0)
+        report_add_unchecked(report, host, "VMs, backups, replicas and alerts",
+                             "no lunfs volume is mounted there");
+    for (size_t i = 0; i < stalled->mounts.count; i++) {
+        TEXT(subject, WHY_BYTES);
+        text_add(&subject, "the VMs and jobs of %s", stalled->mounts.each[i]);
+        report_add_unchecked(report, host, subject.bytes, stalled->reasons.each[i]);
     }
-    return why->length == 0;
 }
 
 struct json_object *parts_collect(const char *host, bool is_of_cluster,
@@ -180,17 +218,19 @@ struct json_object *parts_collect(const char *host, bool is_of_cluster,
 {
     struct json_object *report = report_new();
     struct run runs[PARTS] = {{0}};
-    TEXT(obstacle, WHY_BYTES);
+    struct stalled_volumes stalled;
     check_mounts(report, host);
-    bool can_touch = can_touch_volumes(&obstacle);
-    if (!can_touch && is_of_cluster)
-        report_add_unchecked(report, host, "VMs, backups, replicas and alerts", obstacle.bytes);
+    stalled_volumes_find(&stalled);
+    if (is_of_cluster)
+        add_left_out(report, host, &stalled);
     for (size_t i = 0; i < PARTS; i++) {
-        if ((is_of_cluster || !parts[i].is_of_cluster) && (can_touch || !parts[i].touches_volumes))
-            runs[i] = (struct run){.part = &parts[i], .host = host};
+        runs[i].host = host;
+        if (is_of_cluster || !parts[i].is_of_cluster)
+            plan(&runs[i], &parts[i], &stalled);
     }
     mkdir(FOLDER, S_IRWXU);
     await(runs, wish);
+    stalled_volumes_deinit(&stalled);
     for (size_t i = 0; i < PARTS; i++) {
         struct run *run = &runs[i];
         // Who has asked for the present gets no earlier result.

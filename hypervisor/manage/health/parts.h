@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs the checks (checks.h) side by side, each in a detached process, so that one that hangs
 // delays no other, and hangs only once. Their last results are in /run, where all who ask share
-// them. A check runs only when its result is asked for, and none touches a volume while one is
-// waiting for a host or a LUN: reading a file of a stalled host would start the countdown to its
-// fence.
+// them. A check runs only when its result is asked for, and none touches a volume that is waiting
+// for a host or a LUN (stalled_volumes.h).
 #pragma once
 
 #include <stdbool.h>
@@ -30,10 +29,19 @@ struct json_object *parts_read_last(const char *name, uint64_t *age_ms);
 
 // --- the pure part -------------------------------------------------------------------------------
 
+// What a check reads, and so what becomes of it while some volumes are stalled.
+enum part_reach {
+    PART_NO_VOLUME,
+    PART_EACH_VOLUME, // it runs without them, and has a source for each volume
+    PART_SETTINGS,    // it runs without them, but then ends no alert
+    PART_ALL_VOLUMES, // it is left out
+};
+
 struct part {
     const char *name, *subject;
     void (*check)(struct json_object *report, const char *host);
-    bool is_of_cluster, touches_volumes;
+    bool is_of_cluster;
+    enum part_reach reach;
     unsigned rest_factor; // after finding nothing, it rests so many times as long as it took
     // It looks at every file. So it rests for up to an hour, and the list is complete without it.
     bool is_extra;

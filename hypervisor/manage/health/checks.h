@@ -42,6 +42,10 @@ void check_ha(struct json_object *report, const char *host);
 
 void judge_ha(struct json_object *report, struct json_object *warnings);
 
+// --- check_annexes.c -----------------------------------------------------------------------------
+
+void check_annexes(struct json_object *report, const char *host);
+
 // --- check_jobs.c --------------------------------------------------------------------------------
 
 void check_schedules(struct json_object *report, const char *host);

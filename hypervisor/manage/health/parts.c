@@ -43,6 +43,8 @@ static const struct part parts[] = {
      .reach = PART_SETTINGS},
     {"owners", "the owners of disks", check_owners, .is_of_cluster = true,
      .reach = PART_ALL_VOLUMES, .rest_factor = 200, .is_extra = true},
+    {"annexes", "disks on other volumes", check_annexes, .is_of_cluster = true,
+     .reach = PART_ALL_VOLUMES, .rest_factor = 200, .is_extra = true, .has_lasting_notes = true},
     {"files", "the files", check_files, .is_of_cluster = true, .reach = PART_ALL_VOLUMES,
      .rest_factor = 200, .is_extra = true, .has_lasting_notes = true},
 };

@@ -237,17 +237,22 @@ static bool is_for_stored_round(struct json_object *condition)
 }
 
 // Two hosts may both take themselves for the first, as when one's listener is slow.
-static void run_as_sender(struct json_object *settings)
+static void run_as_sender(struct json_object *settings, struct text *why)
 {
     const char *volume = json_text(settings, "volume");
     CLEANUP_CLOSE int folder = record_folder_open(volume, SETTINGS_SENDER_FOLDER, false);
     CLEANUP_CLOSE int lock = folder >= 0 ? path_beneath_open(folder, "lock", O_RDWR, 0) : -1;
-    if (lock < 0 || fcntl(lock, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}) != 0)
+    if (lock < 0 || fcntl(lock, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}) != 0) {
+        if (errno != EAGAIN)
+            text_add(why, "cannot take the sender's lock on %s: %s", volume, strerror(errno));
         return;
+    }
     struct round round;
     CLEANUP_JSON struct json_object *stored = record_read(folder, STORED_LEDGER);
-    if (stored == NULL && errno != ENOENT && errno != EBADMSG)
+    if (stored == NULL && errno != ENOENT && errno != EBADMSG) {
+        text_add(why, "cannot read the waiting alerts on %s: %s", volume, record_error_text(errno));
         return; // a new ledger would send every event again
+    }
     round_init(&round, settings, STORED_LEDGER, stored);
     round.folder = folder;
     if (json_number(round.saved, "serial") > json_number(stored, "serial"))
@@ -263,17 +268,33 @@ static void run_as_sender(struct json_object *settings)
     round_deinit(&round);
 }
 
+// Each round is a process of its own, so the last failure is kept in /run. Health shows it.
+static void note_failure(const struct text *why)
+{
+    CLEANUP_JSON struct json_object *last = record_read_own(HEALTH_SENDER_FAILURE, UINT64_MAX);
+    CLEANUP_JSON struct json_object *record = json_object_new_object();
+    bool is_new = strcmp(json_text(last, "error"), why->bytes) != 0;
+    if (is_new && why->length > 0)
+        vm_log("this host cannot send alerts: %s", why->bytes);
+    json_add_text(record, "error", why->bytes);
+    if (is_new || why->length > 0)
+        record_write_own(HEALTH_SENDER_FAILURE, record);
+}
+
 void sender_run_stored_round(void)
 {
     static struct survey survey;
-    settings_renew_copy();
+    TEXT(of_copy, PATH_MAX);
+    TEXT(why, PATH_MAX);
+    bool is_renewed = settings_renew_copy(&of_copy);
     CLEANUP_JSON struct json_object *settings = settings_read_copy();
-    if (settings == NULL || !record_volume_is_usable(json_text(settings, "volume")))
-        return;
-    survey_init(&survey);
-    if (survey_is_sender(&survey))
-        run_as_sender(settings);
-    survey_deinit(&survey);
+    if (settings != NULL && record_volume_is_usable(json_text(settings, "volume"))) {
+        survey_init(&survey);
+        if (survey_is_sender(&survey))
+            run_as_sender(settings, &why);
+        survey_deinit(&survey);
+    }
+    note_failure(is_renewed ? &why : &of_copy);
 }
 
 // A host that is no longer the first still reports the end of what it has announced.

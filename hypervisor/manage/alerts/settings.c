@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/alerts/settings.h"
 
+#include <errno.h>
 #include <fcntl.h>
+#include <string.h>
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
@@ -96,21 +98,24 @@ static bool find_to_send(struct record *record, const struct host_copy *copy, st
 }
 
 // A volume that is not mounted still has its destinations.
-void settings_renew_copy(void)
+bool settings_renew_copy(struct text *why)
 {
     RECORD(record);
     HOST_COPY(copy);
-    TEXT(why, STORE_WHY_BYTES);
+    TEXT(ignored, 1); // health has the store's failures, and the sender reports a missing lock
     host_copy_read(&alert_records, &copy);
-    if (!find_to_send(&record, &copy, &why) ||
+    if (!find_to_send(&record, &copy, &ignored) ||
         (record.value == NULL && !record.is_on_copy &&
          (copy.value == NULL || !record_volume_is_usable(copy.volume))))
-        return;
+        return true;
     if (record.is_on_copy || json_count(record.value, "destinations") == 0) {
         host_copy_remove(&alert_records);
-        return;
+        return true;
     }
-    prepare_sender(&record, &why); // restored destinations come without it
+    prepare_sender(&record, &ignored); // restored destinations come without it
     host_copy_of(&record, &copy);
-    host_copy_keep(&alert_records, &copy);
+    if (host_copy_keep(&alert_records, &copy))
+        return true;
+    text_add(why, "cannot write %s: %s", alert_records.host_copy, strerror(errno));
+    return false;
 }

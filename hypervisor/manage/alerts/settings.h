@@ -28,6 +28,7 @@ bool settings_check_original(struct text *why);
 
 // Makes this host's copy equal to what is stored, if that can be read. On a copy of a volume it has
 // none, and so no alert is sent, unless it has sent that volume's with release 0.3.0.
-void settings_renew_copy(void);
+// False with a sentence in `why` if the copy cannot be written.
+bool settings_renew_copy(struct text *why);
 // The caller's; NULL if there is no destination. Touches no volume.
 struct json_object *settings_read_copy(void);

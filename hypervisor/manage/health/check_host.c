@@ -11,7 +11,9 @@
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/manage/health/checks.h"
+#include "hypervisor/manage/health/health.h"
 #include "hypervisor/manage/host/local_usage.h"
+#include "hypervisor/manage/records/record_folder.h"
 
 #define MOUNTS      "mounts of %s"
 #define UNAVAILABLE "%s cannot use the volume %s; see `lunfs nodes` there"
@@ -36,6 +38,17 @@ void check_mounts(struct json_object *report, const char *host)
                                            .detail = health.reason},
                        UNAVAILABLE, host, volumes.each[i]);
     }
+}
+
+void check_sender(struct json_object *report, const char *host)
+{
+    CLEANUP_JSON struct json_object *last = record_read_own(HEALTH_SENDER_FAILURE, HEALTH_STALE_MS);
+    const struct condition about = {.kind = KIND_ALERTS_UNDELIVERED,
+                                    .source = report_add_source(report, "sender on %s", host),
+                                    .host = host,
+                                    .detail = json_text(last, "error")};
+    if (*about.detail != '\0')
+        report_add(report, &about, "%s cannot send alerts", host);
 }
 
 // --- the volumes' metrics ------------------------------------------------------------------------

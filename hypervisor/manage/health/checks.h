@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The checks that health consists of. Each adds to a report (condition.h) what it finds now, and
-// remembers nothing. `host` is this one. All but the first may hang, and run as parts (parts.h).
+// remembers nothing. `host` is this one. All but the first two may hang, and run as parts
+// (parts.h).
 //
 // A check_ function gets the facts, and its judge_ function, which does no I/O, draws the
 // conclusions. Facts of lunfs, and those that need a helper's libraries, are what a released
@@ -18,6 +19,8 @@ struct paths;
 
 // Only asks the daemons. Adds "volumes": for each mount point, whether the host can use it.
 void check_mounts(struct json_object *report, const char *host);
+// Only reads /run.
+void check_sender(struct json_object *report, const char *host);
 void check_metrics(struct json_object *report, const char *host);
 void check_supervisors(struct json_object *report, const char *host);
 // `lunfs doctor`. The first adds "passed": the finding of each check that has passed, by its name.

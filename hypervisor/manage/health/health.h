@@ -13,6 +13,10 @@
 #include "hypervisor/manage/health/condition.h"
 #include "hypervisor/manage/health/parts.h"
 
+// A record of this host (record_read_own) with the "error" that has stopped its last round of
+// alerts.
+#define HEALTH_SENDER_FAILURE "sender-failure.json"
+
 // A report, which is the caller's, after at most `wait_ms` and HEALTH_TRAVEL_MS:
 //
 //   conditions  the worst first. One about a VM has its "vm_id", "folder" and "tags"

@@ -222,6 +222,7 @@ struct json_object *parts_collect(const char *host, bool is_of_cluster,
     struct run runs[PARTS] = {{0}};
     struct stalled_volumes stalled;
     check_mounts(report, host);
+    check_sender(report, host);
     stalled_volumes_find(&stalled);
     if (is_of_cluster)
         add_left_out(report, host, &stalled);

@@ -146,11 +146,12 @@ static bool settle_pending(const struct run *run)
 // The run that died may have left the guest's file systems frozen.
 static bool take_over(const struct run *run)
 {
-    TEXT(ignored, 1);
+    TEXT(said, MESSAGE_BYTES);
     if (*json_text(run->record, "pending") == '\0')
         return true;
-    if (run->is_vm)
-        run_program(run, (const char *const[]){"lunvm", "thaw", run->path, NULL}, &ignored);
+    if (run->is_vm &&
+        run_program(run, CHILD_ARGUMENTS("lunvm", "thaw", run->path), &said) == FAILED)
+        tool_warn("cannot thaw %s after an interrupted snapshot: %s", run->path, said.bytes);
     return settle_pending(run);
 }
 

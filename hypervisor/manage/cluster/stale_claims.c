@@ -13,6 +13,7 @@
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/host_request.h"
 #include "hypervisor/manage/host/local_vms.h"
+#include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/status/run_record.h"
 
@@ -75,13 +76,15 @@ static bool is_unserved(const char *disk)
 void stale_claims_release(const char *directory)
 {
     static struct vm vm;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the host that asks loads it too
     if (directory == NULL || directory[0] != '/' || !vm_load(&vm, directory, &ignored))
         return;
     for (unsigned i = 0; i < vm.disk_count && !vm_is_saved(&vm) && !has_instance(&vm); i++) {
-        if (is_unserved(vm.disks[i]))
-            command_run((const char *[]){"lunfs", "export", "delete", vm.disks[i], NULL}, NULL,
-                        NULL, &ignored);
+        TEXT(why, 2 * PATH_MAX);
+        if (is_unserved(vm.disks[i]) &&
+            !command_run((const char *[]){"lunfs", "export", "delete", vm.disks[i], NULL}, NULL,
+                         NULL, &why))
+            vm_log("cannot release %s for another host: %s", vm.disks[i], why.bytes);
     }
     vm_unload(&vm);
 }

@@ -36,22 +36,29 @@ int file_copy_clone(int from, int to)
 
 typedef int change_visitor(void *context, enum change change, uint64_t offset, uint64_t length);
 
-// By windows, so that the memory does not grow with the extents.
+// By windows, so that the memory does not grow with the extents. Neighbours are visited as one
+// range: an aged disk has millions of small extents, and each request waits for the LUN.
 static int visit_changes(int before, int after, change_visitor *visit, void *context)
 {
     struct changes changes = {.after.count = 0};
     struct stat status;
+    enum change pending = CHANGE_NONE;
+    uint64_t begin = 0, offset = 0;
     int result = fstat(after, &status) == 0 ? 0 : -errno;
-    for (uint64_t offset = 0, length; result == 0 && offset < (uint64_t)status.st_size;
-         offset += length) {
+    for (uint64_t length; result == 0 && offset < (uint64_t)status.st_size; offset += length) {
         length = (uint64_t)status.st_size - offset;
         result = changes_move_window(&changes, before, after, offset, &length);
-        enum change change = result == 0 ? changes_find(&changes, offset, &length) : CHANGE_NONE;
-        if (change != CHANGE_NONE)
-            result = visit(context, change, offset, length);
+        enum change change = result == 0 ? changes_find(&changes, offset, &length) : pending;
+        if (change == pending)
+            continue;
+        if (pending != CHANGE_NONE)
+            result = visit(context, pending, begin, offset - begin);
+        pending = change;
+        begin = offset;
     }
     changes_deinit(&changes);
-    return result;
+    return result == 0 && pending != CHANGE_NONE ? visit(context, pending, begin, offset - begin)
+                                                 : result;
 }
 
 static int count_change(void *bytes, enum change change, uint64_t offset, uint64_t length)

@@ -68,8 +68,15 @@ static bool schedule_is_due(struct json_object *record)
 static bool add_described(struct json_object *list, const char *mount, struct text *why)
 {
     CLEANUP_JSON struct json_object *records = replicated_list(mount, why);
-    for (size_t i = 0; i < json_length(records); i++)
-        json_object_array_add(list, schedule_describe(json_object_array_get_idx(records, i)));
+    for (size_t i = 0; i < json_length(records); i++) {
+        struct json_object *record = json_at(records, i);
+        char path[PATH_MAX];
+        // The record learns of a rename only when its job is due.
+        if (!replicated_is_copied(record) && replicated_is_astray(record) &&
+            tool_locate_renamed(record, mount, json_text(record, "directory"), path))
+            json_add_text(record, "directory", path);
+        json_object_array_add(list, schedule_describe(record));
+    }
     return records != NULL;
 }
 

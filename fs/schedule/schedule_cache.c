@@ -14,7 +14,7 @@ static struct json_object *describe(const struct schedule *schedule)
     struct json_object *row = tool_result_text("name", json_text(schedule->record, "name"));
     uint64_t success = json_number(schedule->record, "last_success");
     TEXT(path, 2 * PATH_MAX);
-    schedule_add_path(schedule, &path);
+    schedule_add_present_path(schedule, &path);
     json_add_text(row, "directory", path.bytes);
     json_add_number(row, "interval_seconds", json_number(schedule->record, "interval_seconds"));
     json_add_number(row, "since", success != 0 ? success : json_number(schedule->record, "added"));

@@ -40,6 +40,17 @@ enum schedule_tie schedule_find_tie(const struct schedule *schedule)
                                                                             : SCHEDULE_COPIED;
 }
 
+void schedule_add_present_path(const struct schedule *schedule, struct text *path)
+{
+    char present[PATH_MAX];
+    TEXT(former, 2 * PATH_MAX);
+    schedule_add_path(schedule, &former);
+    bool is_renamed =
+        schedule_find_tie(schedule) == SCHEDULE_ASTRAY &&
+        tool_locate_renamed(schedule->record, schedule->store->mount, former.bytes, present);
+    text_add(path, "%s", is_renamed ? present : former.bytes);
+}
+
 void schedule_tie(struct schedule *schedule)
 {
     struct persistent_id id;

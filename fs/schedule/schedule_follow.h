@@ -14,6 +14,9 @@ enum schedule_tie {
 };
 enum schedule_tie schedule_find_tie(const struct schedule *schedule);
 
+// As schedule_add_path, but a VM that was renamed since the last run is at its present path.
+void schedule_add_present_path(const struct schedule *schedule, struct text *path);
+
 // In memory: from now on the schedule belongs to the directory that is at its path.
 void schedule_tie(struct schedule *schedule);
 

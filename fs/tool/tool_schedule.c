@@ -274,7 +274,7 @@ static struct json_object *describe(const struct schedule *schedule)
 {
     struct json_object *record = schedule->record, *names = json_object_new_array();
     TEXT(path, 2 * PATH_MAX);
-    schedule_add_path(schedule, &path);
+    schedule_add_present_path(schedule, &path);
     struct json_object *row = tool_result_text("directory", path.bytes);
     json_add_text(row, "name", json_text(record, "name"));
     json_add_number(row, "interval_seconds", json_number(record, "interval_seconds"));

@@ -77,15 +77,30 @@ static bool find_in(const char *folder, const struct wanted *wanted, struct path
     return is_found;
 }
 
-static bool find_anywhere(const struct wanted *wanted, char path[PATH_MAX])
+// On the volume `mount`, or on all if that is NULL.
+static bool find_anywhere(const struct wanted *wanted, const char *mount, char path[PATH_MAX])
 {
     CLEANUP_PATHS struct paths pending = {.count = 0};
-    mount_type_list_volumes(&pending);
+    if (mount != NULL)
+        paths_add(&pending, mount);
+    else
+        mount_type_list_volumes(&pending);
     for (size_t i = 0; i < pending.count; i++) {
         if (find_in(pending.each[i], wanted, &pending, path))
             return true;
     }
     return false;
+}
+
+bool tool_locate_renamed(struct json_object *record, const char *mount, const char *former,
+                         char path[PATH_MAX])
+{
+    struct persistent_id id;
+    const struct wanted wanted = {.id = &id};
+    char folder[PATH_MAX];
+    text_copy(folder, sizeof(folder), former);
+    return tool_locate_read(record, &id) &&
+           (find_in(dirname(folder), &wanted, NULL, path) || find_anywhere(&wanted, mount, path));
 }
 
 bool tool_locate(const struct persistent_id *id, const char *former, char path[PATH_MAX],
@@ -94,7 +109,7 @@ bool tool_locate(const struct persistent_id *id, const char *former, char path[P
     const struct wanted wanted = {.id = id};
     char folder[PATH_MAX];
     text_copy(folder, sizeof(folder), former);
-    if (find_in(dirname(folder), &wanted, NULL, path) || find_anywhere(&wanted, path))
+    if (find_in(dirname(folder), &wanted, NULL, path) || find_anywhere(&wanted, NULL, path))
         return true;
     text_add(why, "%s: it was deleted, or moved to a volume that is not mounted here", former);
     return false;
@@ -109,6 +124,6 @@ bool tool_locate_is_outside(const char *id, const char *folder)
     bool is_found = false;
     text_copy(any.text, sizeof(any.text), id);
     for (int i = 0; i < SEARCHES && !is_found; i++)
-        is_found = find_anywhere(&(struct wanted){&any, folder}, path);
+        is_found = find_anywhere(&(struct wanted){&any, folder}, NULL, path);
     return is_found;
 }

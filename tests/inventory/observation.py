@@ -58,7 +58,8 @@ def observe_vms(node, rows, facts):
     for volume in VOLUMES:
         facts[f"{volume}/images"] = os.listdir(seen_by(node, f"{volume}/images"))
         for name in os.listdir(seen_by(node, f"{volume}/vms")):
-            facts[f"{volume}/vms/{name}"] = "left over"
+            if not name.endswith(".lock"):  # empty; the next command for that name removes it
+                facts[f"{volume}/vms/{name}"] = "left over"
     images = [facts[f"{volume}/images"] for volume in VOLUMES]
     for row in rows:
         place = place_of(row["directory"])

@@ -2,7 +2,6 @@
 #include "hypervisor/operations/delete.h"
 
 #include <errno.h>
-#include <fcntl.h>
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
@@ -47,14 +46,16 @@ bool delete_run(struct vm *vm, bool skips_ha, struct text *why)
     return true;
 }
 
-static bool check_idle(const char *path, struct text *why)
+// `lock` is the result of disk_lock_to_delete. A user may delete a file that she cannot write.
+static bool check_idle(const char *path, int lock, struct text *why)
 {
     if (!vm_uses_check_none(&(struct vm_uses_query){.path = path}, why))
         return false;
-    if (disk_exports_find_claim(path) == 0 && !disk_is_written(path))
+    if (disk_exports_find_claim(path) == 0 && lock != -EAGAIN &&
+        (lock >= 0 || !disk_is_written(path)))
         return true;
-    text_fail(why, CODE_FILE_IN_USE, "%s: it is exported, or a program has it open for writing",
-              path);
+    text_fail(why, CODE_FILE_IN_USE,
+              "%s: it is exported or being attached, or a program has it open for writing", path);
     return false;
 }
 
@@ -81,10 +82,8 @@ bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *
     const struct vm_disks_change change = {.released = disk->path};
     if (keeps_file)
         return vm_disks_record(vm->directory, &change, why);
-    // A running VM's attach cannot export it while it is open, and finds it gone afterwards.
-    CLEANUP_CLOSE int writer = path_named_open(disk->path, O_RDWR, 0);
-    (void)writer;
-    if (!check_idle(disk->path, why))
+    CLEANUP_CLOSE int lock = disk_lock_to_delete(disk->path);
+    if (!check_idle(disk->path, lock, why))
         return false;
     if (path_named_unlink(disk->path) != 0) {
         text_fail(why, code_of_errno(errno), "%s: %s", disk->path, path_beneath_error_text(-errno));

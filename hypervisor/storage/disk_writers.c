@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/storage/disk_writers.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stddef.h>
+#include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
@@ -17,6 +19,33 @@ bool disk_is_written(const char *path)
                          .l_len = 1};
     CLEANUP_CLOSE int file = path_named_open(path, O_RDONLY | O_NONBLOCK, 0);
     return file >= 0 && fcntl(file, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
+// The byte behind QEMU's, which no export locks.
+enum { ATTACHES = VHD_LOCK_END };
+
+static int open_locked(const char *path, int flags, int command, struct flock lock)
+{
+    int file = path_named_open(path, flags | O_NONBLOCK, 0);
+    if (file < 0 || fcntl(file, command, &lock) == 0)
+        return file;
+    int error = errno;
+    close(file);
+    return -error;
+}
+
+int disk_lock_to_delete(const char *path)
+{
+    return open_locked(path, O_RDWR, F_OFD_SETLK,
+                       (struct flock){.l_type = F_WRLCK,
+                                      .l_start = VHD_LOCK_DOES,
+                                      .l_len = ATTACHES + 1 - VHD_LOCK_DOES});
+}
+
+int disk_lock_to_attach(const char *path)
+{
+    return open_locked(path, O_RDONLY, F_OFD_SETLKW,
+                       (struct flock){.l_type = F_RDLCK, .l_start = ATTACHES, .l_len = 1});
 }
 
 const char *disk_find_written(const struct vm *vm)

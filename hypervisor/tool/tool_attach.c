@@ -8,11 +8,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/manage/tolerance/standby.h"
+#include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/tool/tool_engine.h"
@@ -235,6 +237,29 @@ static void warn_of_foreign(struct vm *vm)
             foreign, vm->name);
 }
 
+// A file that cannot be opened is refused later, with the reason.
+static int lock_wish(const struct vm *vm, const char *wish)
+{
+    char path[PATH_MAX];
+    uint64_t bytes;
+    TEXT(ignored, 1);
+    return machine_disk_interpret(vm->directory, wish, &bytes, path, &ignored) && *path != '\0'
+               ? disk_lock_to_attach(path)
+               : -1;
+}
+
+static bool attach_locked(struct vm *vm, const struct tool_options *options, struct text *why)
+{
+    int locks[MACHINE_DISKS_MAX];
+    for (unsigned i = 0; i < options->disk_count; i++)
+        locks[i] = lock_wish(vm, options->disks[i]);
+    bool is_done =
+        is_running(vm) ? attach_running(vm, options, why) : attach_resting(vm, options, why);
+    for (unsigned i = 0; i < options->disk_count; i++)
+        cleanup_close_descriptor(&locks[i]);
+    return is_done;
+}
+
 static int attach(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, 2 * PATH_MAX + 300);
@@ -252,8 +277,7 @@ static int attach(struct vm *vm, const struct tool_options *options)
     char directory[PATH_MAX];
     text_copy(directory, sizeof(directory), vm->directory);
     bool is_listed = record_disks(directory, options, (struct vm_disks_change){.has_new = false});
-    bool is_done =
-        is_running(vm) ? attach_running(vm, options, &why) : attach_resting(vm, options, &why);
+    bool is_done = attach_locked(vm, options, &why);
     record_disks(directory, options, (struct vm_disks_change){.has_new = is_listed});
     if (is_done && options->disk_count > 0)
         warn_of_foreign(vm);

@@ -78,7 +78,7 @@ static bool attach_resting(struct vm *vm, const struct tool_options *options, st
 {
     const char *made[MACHINE_DISKS_MAX];
     unsigned made_count = 0;
-    bool is_done = vm_take(vm, why) && attach_all(vm, options, made, &made_count, why);
+    bool is_done = attach_all(vm, options, made, &made_count, why);
     while (!is_done && made_count > 0)
         path_named_unlink(made[--made_count]);
     if (is_done)
@@ -107,7 +107,7 @@ static bool detach_resting(struct vm *vm, const struct tool_options *options, st
 {
     const struct machine_options *wanted = &options->machine;
     struct card_options gone[MACHINE_CARDS_MAX];
-    if (!vm_take(vm, why) || !remove_disks(vm, options, why))
+    if (!remove_disks(vm, options, why))
         return false;
     for (unsigned i = 0; i < wanted->card_count; i++) {
         TEXT(wish, 100);
@@ -218,6 +218,13 @@ static bool detach_running(const struct vm *vm, const struct tool_options *optio
 
 // --- both ----------------------------------------------------------------------------------------
 
+// Before the list of disks is written: a revert that is under way has entries there for files that
+// are yet to come.
+static bool take_unless_running(struct vm *vm, struct text *why)
+{
+    return is_running(vm) || vm_take(vm, why);
+}
+
 // Disks come and go on a full volume too. They then have the IDs that follow from their names.
 static bool record_disks(const char *directory, const struct tool_options *options,
                          struct vm_disks_change change)
@@ -254,7 +261,7 @@ static bool attach_locked(struct vm *vm, const struct tool_options *options, str
     for (unsigned i = 0; i < options->disk_count; i++)
         locks[i] = lock_wish(vm, options->disks[i]);
     bool is_done =
-        is_running(vm) ? attach_running(vm, options, why) : attach_resting(vm, options, why);
+        vm->lock < 0 ? attach_running(vm, options, why) : attach_resting(vm, options, why);
     for (unsigned i = 0; i < options->disk_count; i++)
         cleanup_close_descriptor(&locks[i]);
     return is_done;
@@ -272,7 +279,8 @@ static int attach(struct vm *vm, const struct tool_options *options)
                          "add --disk-bus virtio",
                          vm->name);
     // The supervisor would refuse too, but only after the list of disks has been written.
-    if (options->disk_count > 0 && !standby_check_none(vm, "attach a disk", &why))
+    if ((options->disk_count > 0 && !standby_check_none(vm, "attach a disk", &why)) ||
+        !take_unless_running(vm, &why))
         return tool_fail_why(CODE_CHANGE, &why);
     char directory[PATH_MAX];
     text_copy(directory, sizeof(directory), vm->directory);
@@ -312,9 +320,11 @@ static int detach(struct vm *vm, const struct tool_options *options)
     if (options->disk_count > 0 && options->is_forced && is_running(vm) &&
         tool_engine_require(vm, ENGINE_FORCED_DETACH) != TOOL_EXIT_OK)
         return TOOL_EXIT_FAILURE;
+    if (!take_unless_running(vm, &why))
+        return tool_fail_why(CODE_CHANGE, &why);
     record_disks(vm->directory, options, (struct vm_disks_change){.detaches = true});
     bool is_done =
-        is_running(vm) ? detach_running(vm, options, &why) : detach_resting(vm, options, &why);
+        vm->lock < 0 ? detach_running(vm, options, &why) : detach_resting(vm, options, &why);
     if (is_done && moves)
         tool_say_warning(
             "warning: other devices of %s move to other PCI slots at its next boot, which can "

@@ -270,6 +270,20 @@ def attach_unused(choice):
     return choice.changing(f"lunvm attach {choice.address()} --disk {file_of(choice.vm, chosen)}", change)
 
 
+@command(12)
+def attach_of_other(choice):
+    """An unused disk in images/ changes hands."""
+    owner = choice.of(vm for vm in choice.world.vms.values() if vm.id != choice.vm.id)
+    chosen = choice.of(disk for disk in owner.disks if disk.volume and not disk.attached)
+
+    def effect(world):
+        disk = world.vm(owner.id).disk(chosen.id)
+        world.vm(owner.id).disks.remove(disk)
+        world.vm(choice.vm.id).disks.append(replace(disk, attached=True, id=unknown("id")))
+    return Command(f"lunvm attach {choice.address()} --disk {file_of(owner, chosen)}", effect,
+                   steps=("one", "killed", "full"))
+
+
 @command(6)
 def detach(choice):
     """The guest would not let go of a disk, and needs its first one."""

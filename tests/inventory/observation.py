@@ -48,7 +48,9 @@ def disks_of_vm(node, directory, rows):
 def disks_of_snapshot(node, folder):
     def row(name):
         path = f"{folder}/{name}"
-        return [name, *read_disk(seen_by(node, os.readlink(path)) if os.path.islink(path) else path)]
+        return [name, name in outside, *read_disk(seen_by(node, os.readlink(path)) if os.path.islink(path) else path)]
+    entries = load(f"{folder}/disks.json")["disks"] if os.path.exists(f"{folder}/disks.json") else []
+    outside = [entry["file"] for entry in entries if entry.get("outside")]
     attached = load(f"{folder}/vm.json")["disks"]
     unused = [name for name in glob.glob("*.raw", root_dir=folder) if name not in attached]
     return {"attached": [row(name) for name in attached], "unused": [row(name) for name in unused]}
@@ -91,7 +93,7 @@ def observe_replication(node, rows, facts):
             facts[f"replication of {row['id']}"] = place_of(row["directory"])
         elif states := glob.glob(seen_by(node, f"{row['directory']}/.snapshots/replica-*")):
             disks = disks_of_snapshot(node, max(states))
-            facts[f"replica of {row['id']}"] = {kind: [disk[1:] for disk in disks[kind]] for kind in disks}
+            facts[f"replica of {row['id']}"] = {kind: [disk[2:] for disk in disks[kind]] for kind in disks}
 
 
 def observe(node):

@@ -285,6 +285,9 @@ static bool write_records(const struct moving *moving)
         return false;
     staged->origin = moving->vm->origin;
     vm_disks_gather(moving->vm, &moving->disks, &gathered);
+    // A snapshot of the moved VM copies this list.
+    for (unsigned i = 0; i < json_count(gathered.list, "disks"); i++)
+        json_object_object_del(json_element(gathered.list, "disks", i), "outside");
     bool is_done = vm_write_record(staged, VM_SERIALS, gathered.serials, moving->why) &&
                    vm_write_record(staged, VM_DISK_LIST, gathered.list, moving->why) &&
                    vm_transfer_save(&moving->transfer, moving->why);

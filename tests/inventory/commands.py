@@ -279,7 +279,7 @@ def attach_of_other(choice):
     def effect(world):
         disk = world.vm(owner.id).disk(chosen.id)
         world.vm(owner.id).disks.remove(disk)
-        world.vm(choice.vm.id).disks.append(replace(disk, attached=True, id=unknown("id")))
+        world.vm(choice.vm.id).disks.append(replace(disk, attached=True))
     return Command(f"lunvm attach {choice.address()} --disk {file_of(owner, chosen)}", effect,
                    steps=("one", "killed", "full"))
 

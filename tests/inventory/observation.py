@@ -35,6 +35,10 @@ def contents(node, pattern):
             for path in glob.glob(seen_by(node, pattern))}
 
 
+def attributes_of(path):
+    return {name: os.getxattr(path, name) for name in os.listxattr(path)}
+
+
 def disks_of_vm(node, directory, rows):
     disks = {"attached": [], "unused": []}
     for row in rows:
@@ -62,7 +66,8 @@ def observe_vms(node, rows, facts):
         for name in os.listdir(seen_by(node, f"{volume}/vms")):
             if not name.endswith(".lock"):  # empty; the next command for that name removes it
                 facts[f"{volume}/vms/{name}"] = "left over"
-    images = [facts[f"{volume}/images"] for volume in VOLUMES]
+    images = {os.path.relpath(path, seen_by(node, "")): attributes_of(path)
+              for path in glob.glob(seen_by(node, "*/images/*"))}
     for row in rows:
         place = place_of(row["directory"])
         facts[place] = [row["id"], row["status"], row["node"], row["folder"] or "", sorted(row["tags"])]

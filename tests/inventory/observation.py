@@ -111,7 +111,8 @@ def observe(node):
     observe_replication(node, ask(node, "lunfs replicate list --json", records, records and places), facts)
     records = contents(node, "*/.lunfs-schedules/*.json")
     for row in ask(node, "lunfs schedule list --json", records, records and places):
-        facts[f"schedule of {row['vm_id']}"] = [place_of(row["directory"]), row["state"]]
+        state = "new" if row["state"] == "overdue" else row["state"]  # no timer runs
+        facts[f"schedule of {row['vm_id']}"] = [place_of(row["directory"]), state]
     return facts
 
 

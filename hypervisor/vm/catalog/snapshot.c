@@ -201,7 +201,7 @@ bool snapshot_order_make(struct snapshot_order *order, const struct vm *vm, cons
     if (!vm_disks_read(vm, &disks, why))
         return false;
     *order = (struct snapshot_order){
-        .name = name, .is_plain = vm_disks_are_plain(&disks) && !disks.has_unlisted_id};
+        .name = name, .is_plain = vm_disks_are_plain(&disks) && !disks.is_list_stale};
     for (const char *const *word =
              CHILD_ARGUMENTS("lunfs", "snapshot", "create", vm->directory, name);
          *word != NULL; word++)

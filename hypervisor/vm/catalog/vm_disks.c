@@ -84,11 +84,12 @@ static void choose_id(const struct reading *reading, struct json_object *entry,
     if (persistent_id_parse(json_text(entry, "id"), disk->id)) {
         if (strcmp(json_text(reading->stored, "vm"), owner) != 0)
             persistent_id_derive(owner, json_text(entry, "id"), disk->id);
+        reading->disks->is_list_stale |= json_flag(entry, "outside");
     } else if (disk->place != VM_DISK_FOREIGN &&
                (disk->place == VM_DISK_OUTSIDE || disk->index < 0 || reading->has_new) &&
                disk_owner_read(disk->path, &mark)) {
         text_copy(disk->id, sizeof(disk->id), mark.disk);
-        reading->disks->has_unlisted_id = true;
+        reading->disks->is_list_stale = true;
     } else if (reading->has_new) {
         persistent_id_make(disk->id);
     } else {
@@ -96,7 +97,7 @@ static void choose_id(const struct reading *reading, struct json_object *entry,
     }
     if (has_id(reading->disks, disk->id)) { // the file from which it was moved
         persistent_id_derive(disk->id, name, disk->id);
-        reading->disks->has_unlisted_id = true;
+        reading->disks->is_list_stale = true;
     }
 }
 

@@ -44,7 +44,7 @@ struct vm_disks {
     struct vm_disk *each;            // the attached ones first, in their order
     size_t count;
     struct paths lent;    // files of the directory that are disks of other VMs; relative
-    bool has_unlisted_id; // a copy of the stored list would not tell the ID of each disk
+    bool is_list_stale; // the stored list lacks an ID, or is a snapshot's that says where disks lay
 };
 
 void vm_disks_deinit(struct vm_disks *disks);

@@ -275,6 +275,7 @@ def attach_of_other(choice):
     """An unused disk in images/ changes hands."""
     owner = choice.of(vm for vm in choice.world.vms.values() if vm.id != choice.vm.id)
     chosen = choice.of(disk for disk in owner.disks if disk.volume and not disk.attached)
+    need(all(disk.id != chosen.id for disk in choice.vm.disks))  # a revert has brought back one that it had given away
 
     def effect(world):
         disk = world.vm(owner.id).disk(chosen.id)

@@ -88,15 +88,28 @@ bool local_socket_is_bound(const char *path)
            errno == EPROTOTYPE;
 }
 
-int local_socket_connect(const char *path)
+static int connect_named(const char *path, int flags)
 {
     struct sockaddr_un address;
-    int descriptor = open_named(path, 0, &address);
+    int descriptor = open_named(path, flags, &address);
     if (descriptor < 0 || connect(descriptor, (struct sockaddr *)&address, sizeof(address)) == 0)
         return descriptor;
     int error = -errno;
     close(descriptor);
     return error;
+}
+
+int local_socket_connect(const char *path)
+{
+    return connect_named(path, 0);
+}
+
+int local_socket_connect_at_once(const char *path)
+{
+    int descriptor = connect_named(path, SOCK_NONBLOCK);
+    if (descriptor >= 0)
+        fcntl(descriptor, F_SETFL, 0);
+    return descriptor;
 }
 
 bool local_socket_is_root(int descriptor)

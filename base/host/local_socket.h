@@ -25,5 +25,7 @@ bool local_socket_find_access(const char *path, bool is_bound, struct local_sock
 bool local_socket_is_bound(const char *path);
 // A descriptor, or -errno.
 int local_socket_connect(const char *path);
+// The same, but -EAGAIN instead of a wait if the listener's queue is full.
+int local_socket_connect_at_once(const char *path);
 // Whoever connected had root's rights then.
 bool local_socket_is_root(int descriptor);

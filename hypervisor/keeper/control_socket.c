@@ -227,7 +227,8 @@ static void on_client(int listener, short what, void *context)
 
 int control_socket_open(const struct control_socket_config *config, struct control_socket **out)
 {
-    int listener = local_socket_listen(config->path, CONTROL_SOCKET_CLIENTS_MAX);
+    // A client that has given up on a busy supervisor stays in the queue.
+    int listener = local_socket_listen(config->path, SOMAXCONN);
     if (listener < 0)
         return listener;
     struct control_socket *control = memory_new(sizeof(*control));

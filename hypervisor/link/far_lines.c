@@ -112,14 +112,15 @@ static void type(struct line *line, const char *bytes, size_t count)
     CHECK(evbuffer_add(line->typed, bytes, count) == 0 && event_add(line->writable, NULL) == 0);
 }
 
-// Only a socket of the folder: a name has no slash.
+// Only a socket of the folder: a name has no slash. This process may be its listener, so it
+// must not wait.
 static int connect_to(const struct far_lines *lines, const char *name, size_t length)
 {
     TEXT(path, 200);
     if (length == 0 || length > 20 || memchr(name, '/', length) != NULL)
         return -EINVAL;
     text_add(&path, "%s/%.*s", lines->folder, (int)length, name);
-    return local_socket_connect(path.bytes);
+    return local_socket_connect_at_once(path.bytes);
 }
 
 static void open_line(struct far_lines *lines, uint32_t node, uint32_t pid, const char *name,

@@ -7,11 +7,11 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 
 #include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/host/descriptors.h"
+#include "base/host/local_socket.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -33,13 +33,8 @@ static const char requests[] = "{\"execute\":\"qmp_capabilities\"}\n"
 // Does not block, even if a supervisor hangs and its backlog is full. A socket or -errno.
 static int send_requests(const char *path)
 {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    int peer = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (peer < 0)
-        return -errno;
-    text_copy(address.sun_path, sizeof(address.sun_path), path);
-    if (connect(peer, (struct sockaddr *)&address, sizeof(address)) == 0 &&
-        send(peer, requests, strlen(requests), MSG_NOSIGNAL) > 0)
+    int peer = local_socket_connect_at_once(path);
+    if (peer < 0 || send(peer, requests, strlen(requests), MSG_NOSIGNAL) > 0)
         return peer;
     int error = errno;
     close(peer);
@@ -67,7 +62,7 @@ static void receive(int peer, uint64_t deadline_ms, char answers[ANSWERS_BYTES_M
         uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
         poll(&(struct pollfd){.fd = peer, .events = POLLIN}, 1,
              now_ms < deadline_ms ? (int)(deadline_ms - now_ms) : 0);
-        ssize_t got = recv(peer, answers + length, ANSWERS_BYTES_MAX - 1 - length, 0);
+        ssize_t got = recv(peer, answers + length, ANSWERS_BYTES_MAX - 1 - length, MSG_DONTWAIT);
         if (got <= 0)
             return;
         length += (size_t)got;

@@ -181,7 +181,7 @@ static bool begin_call(struct call *call, const char *folder, struct text *why)
 {
     TEXT(path, PATH_MAX);
     text_add(&path, "%s/control", folder);
-    call->socket = local_socket_connect(path.bytes);
+    call->socket = local_socket_connect_at_once(path.bytes);
     if (call->socket < 0)
         text_fail(why, code_of_errno(call->socket), "%s: %s", path.bytes, strerror(-call->socket));
     else

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/protocol/mount_health.h"
 
+#include <glob.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
@@ -119,4 +122,32 @@ bool mount_health_check_path(const char *path, struct text *why)
         }
     }
     return true;
+}
+
+static uint64_t ns_of(struct timespec time)
+{
+    return (uint64_t)time.tv_sec * 1000000000 + (uint64_t)time.tv_nsec;
+}
+
+// Each worker makes a new control socket. The directory's time is too coarse to skip a look that
+// follows a change closely.
+uint64_t mount_health_stamp(void)
+{
+    static uint64_t stamp, folder_ns;
+    static bool is_settled;
+    struct stat status;
+    glob_t found = {.gl_pathc = 0};
+    uint64_t changed_ns = stat(RUN_DIRECTORY, &status) == 0 ? ns_of(status.st_mtim) : 0;
+    if (changed_ns == folder_ns && is_settled)
+        return stamp;
+    is_settled = changed_ns == folder_ns;
+    folder_ns = changed_ns;
+    stamp = 0;
+    glob(RUN_DIRECTORY "/*" CONTROL_SOCKET_SUFFIX, GLOB_NOSORT, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        if (stat(found.gl_pathv[i], &status) == 0)
+            stamp += status.st_ino + ns_of(status.st_mtim);
+    }
+    globfree(&found);
+    return stamp;
 }

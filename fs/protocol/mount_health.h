@@ -4,6 +4,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct json_object;
 struct text;
@@ -34,3 +35,5 @@ struct json_object *mount_health_ask(const char *directory, const char *verb,
 const char *mount_state_name(enum mount_state state);
 // False with a sentence in `why` if `path` is spelled as below a mount on which it would hang.
 bool mount_health_check_path(const char *path, struct text *why);
+// A number that changes whenever a worker of any volume starts on this host. Cheap.
+uint64_t mount_health_stamp(void);

@@ -37,6 +37,7 @@ struct vm;
 enum order {
     ORDER_BUTTON = 'b',     // press the power button
     ORDER_GENERATION = 'n', // tell the guest that it has been here before
+    ORDER_ANSWER = 'h',     // with REPORT_ALIVE, from the thread that serves the guest's devices
     ORDER_PAUSE = 'p',
     ORDER_RESUME = 'r',
     ORDER_EXPECT_LOSS = 'x', // `number` 1: no REPORT_DISK_GONE until it comes with 0
@@ -63,6 +64,7 @@ enum report {
     // Each comes once its state is there.
     REPORT_RUNS = 'R',
     REPORT_PAUSED = 'P',
+    REPORT_ALIVE = 'H',
     REPORT_PANICKED = 'X',  // the guest's kernel; `number` 1: it writes a crash dump
     REPORT_WATCHDOG = 'W',  // the guest is reset, since it was silent
     REPORT_CLOCK = 'T',     // the guest has set its RTC (struct machine_clock)

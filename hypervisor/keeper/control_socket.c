@@ -100,7 +100,7 @@ static void carry_out(struct client *client, const struct qmp_request *request)
         refuse(client, request, status, why);
     else if (status == 0)
         tell(client, qmp_return(result, request->id));
-    else
+    else if (status != CONTROL_SOCKET_LATER)
         client->id = json_object_get(request->id);
 }
 
@@ -124,6 +124,8 @@ static bool take_request(struct client *client)
     else
         refuse(client, &request, -EINVAL, why);
     qmp_request_deinit(&request);
+    if (client->awaited == CONTROL_SOCKET_LATER)
+        return false;
     client->received -= (size_t)taken;
     memmove(client->bytes, client->bytes + taken, client->received);
     return true;
@@ -163,7 +165,7 @@ static bool answer_waiters(struct control_socket *control, int awaited, int code
     for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++) {
         struct client *client = &control->clients[i];
         if (client->descriptor < 0 || client->awaited == 0 ||
-            (awaited != 0 && client->awaited != awaited))
+            client->awaited == CONTROL_SOCKET_LATER || (awaited != 0 && client->awaited != awaited))
             continue;
         tell(client, why == NULL ? qmp_return(NULL, client->id)
                                  : qmp_error("GenericError", code, why, client->id));
@@ -184,6 +186,17 @@ bool control_socket_settle(struct control_socket *control, int awaited)
 bool control_socket_fail(struct control_socket *control, int awaited, int code, const char *why)
 {
     return answer_waiters(control, awaited, code, why);
+}
+
+void control_socket_resume(struct control_socket *control)
+{
+    for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++) {
+        struct client *client = &control->clients[i];
+        if (client->descriptor < 0 || client->awaited != CONTROL_SOCKET_LATER)
+            continue;
+        client->awaited = 0;
+        go_on(client);
+    }
 }
 
 void control_socket_announce(struct control_socket *control, const char *event,

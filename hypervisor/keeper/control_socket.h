@@ -10,7 +10,7 @@
 
 struct event_base;
 
-enum { CONTROL_SOCKET_CLIENTS_MAX = 8 };
+enum { CONTROL_SOCKET_CLIENTS_MAX = 8, CONTROL_SOCKET_LATER = 1 << 30 };
 
 struct control_socket_config {
     struct event_base *base; // its loop calls us
@@ -18,6 +18,7 @@ struct control_socket_config {
     // 0: done; *result, if it is set, is the answer. Less: refused, with a sentence in *why:
     // -CODE_x, or -errno where no code fits, and -ENOSYS if there is no such command. More: it is
     // answered by control_socket_settle or control_socket_fail with that number.
+    // CONTROL_SOCKET_LATER: the request comes again after control_socket_resume.
     int (*handle)(void *context, const struct qmp_request *request, struct json_object **result,
                   const char **why);
     void *context;
@@ -32,6 +33,7 @@ void control_socket_close(struct control_socket *control); // NULL is ignored
 bool control_socket_settle(struct control_socket *control, int awaited);
 // The same, with an error.
 bool control_socket_fail(struct control_socket *control, int awaited, int code, const char *why);
+void control_socket_resume(struct control_socket *control);
 // Tells everyone; `data` is given away and may be NULL.
 void control_socket_announce(struct control_socket *control, const char *event,
                              struct json_object *data);

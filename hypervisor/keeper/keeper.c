@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "fs/protocol/mount_health.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_clock.h"
 #include "hypervisor/keeper/keeper_devices.h"
@@ -49,6 +50,13 @@ static void meet_other_nodes(int none, short what, void *context)
     keeper->far = far_lines_new(keeper->base, keeper->runner.group, folder);
 }
 
+static void tick(int none, short what, void *keeper)
+{
+    (void)none, (void)what;
+    keeper_lock_tick(keeper);
+    keeper_pulse_tick(keeper);
+}
+
 // --- signals -------------------------------------------------------------------------------------
 
 // SIGPIPE is taken and dropped: the VM must not end because a library writes to a closed socket.
@@ -71,7 +79,8 @@ static void stop_waiting(int none, short what, void *context)
 {
     struct keeper *keeper = context;
     (void)none, (void)what;
-    if ((keeper->is_cut && keeper->begins) || !engine_is_direct(&keeper->life))
+    if ((keeper->is_cut && keeper->begins) || !engine_is_direct(&keeper->life) ||
+        keeper_move_is_receiving(&keeper->move))
         return;
     vm_log("the VM process is killed, and still waits for a disk");
     keeper->life.process = -1;
@@ -92,24 +101,38 @@ void keeper_cut(struct keeper *keeper)
     limit_exit(keeper);
 }
 
+static void reap(struct keeper *keeper)
+{
+    int waited;
+    if (keeper->life.process <= 0 ||
+        waitpid(keeper->life.process, &waited, WNOHANG) != keeper->life.process)
+        return;
+    keeper->waited = waited;
+    if (WIFSIGNALED(waited) && !keeper->is_cut)
+        vm_log("the VM process was killed by a signal: %s", strsignal(WTERMSIG(waited)));
+    keeper->life.process = -1;
+    event_base_loopbreak(keeper->base);
+}
+
+void keeper_hear_received(struct keeper *keeper)
+{
+    CHECK(event_add(keeper->reports, NULL) == 0);
+    reap(keeper);
+    control_socket_resume(keeper->control);
+}
+
 static void on_signal(int signals, short what, void *context)
 {
     struct keeper *keeper = context;
     struct signalfd_siginfo signal;
-    int waited;
     (void)what;
     if (read(signals, &signal, sizeof(signal)) != sizeof(signal))
         return;
     if (signal.ssi_signo == SIGTERM)
         keeper_outcome_crash(keeper, RUN_CRASHED, "its supervisor was terminated");
-    if (keeper->life.process > 0 &&
-        waitpid(keeper->life.process, &waited, WNOHANG) == keeper->life.process) {
-        keeper->waited = waited;
-        if (WIFSIGNALED(waited) && !keeper->is_cut)
-            vm_log("the VM process was killed by a signal: %s", strsignal(WTERMSIG(waited)));
-        keeper->life.process = -1;
-        event_base_loopbreak(keeper->base);
-    }
+    // The receiver writes to that process by its ID, which must not go to another one.
+    if (!keeper_move_is_receiving(&keeper->move))
+        reap(keeper);
     keeper_move_hear_child(keeper);
     keeper_primary_hear_child(keeper);
     keeper_standby_hear_child(keeper);
@@ -176,7 +199,7 @@ static void on_disk_gone(struct keeper *keeper)
 
 static void on_disks_back(struct keeper *keeper)
 {
-    vm_lock_again(keeper->vm, &keeper->runner);
+    keeper_lock_check(keeper);
     if (keeper->is_held) {
         keeper_hold_hear_running(keeper);
         keeper_order(keeper, ORDER_RESUME, 0);
@@ -233,6 +256,8 @@ static void on_report(int channel, short what, void *context)
     while (keeper->life.engine->hear(&keeper->life, &report)) {
         if (report.what == REPORT_PANICKED)
             on_panic(keeper, report.number != 0);
+        else if (report.what == REPORT_ALIVE)
+            keeper_pulse_hear(keeper);
         else if (report.what == REPORT_WATCHDOG)
             on_watchdog(keeper);
         else if (report.what == REPORT_MEMORY && report.index < VIRTIO_MEM_KINDS)
@@ -287,6 +312,8 @@ static void live(struct keeper *keeper)
     keeper->vcpus_before = 0;
     memset(keeper->memory, 0, sizeof(keeper->memory));
     memset(keeper->is_slot_full, 0, sizeof(keeper->is_slot_full));
+    keeper_pulse_hear(keeper);
+    keeper_pulse_publish(keeper);
     find_generation(keeper);
     keeper_devices_begin(keeper);
     keeper_nvram_hear_change(keeper);
@@ -296,16 +323,22 @@ static void live(struct keeper *keeper)
     CHECK(keeper->exit_limit != NULL);
     engine_begin(engine_of(machine), &keeper->life, machine, &files);
     machine->arrives = NULL; // the next one boots
+    keeper->reports =
+        event_new(keeper->base, keeper->life.channel, EV_READ | EV_PERSIST, on_report, keeper);
+    CHECK(keeper->reports != NULL);
     if (keeper_is_standby(keeper))
         keeper_standby_begin(keeper);
     else if (keeper->move.arrival != NULL)
         keeper_move_receive(keeper);
-    struct event *reports = watch(keeper, keeper->life.channel, on_report);
-    while (keeper->life.process > 0)
+    if (!keeper_move_is_receiving(&keeper->move))
+        CHECK(event_add(keeper->reports, NULL) == 0);
+    while (keeper->life.process > 0 || keeper_move_is_receiving(&keeper->move)) {
+        keeper_pulse_publish(keeper);
         event_base_loop(keeper->base, EVLOOP_ONCE);
+    }
     on_report(keeper->life.channel, EV_READ, keeper); // what it said last
     keeper->status = keeper->life.engine->status(&keeper->life, keeper->waited);
-    event_free(reports);
+    event_free(keeper->reports);
     keeper_hold_end(keeper);
     keeper_primary_end(keeper);
     keeper_standby_end(keeper);
@@ -380,6 +413,9 @@ static void keep(struct keeper *keeper)
     struct event *again = event_new(keeper->base, -1, EV_PERSIST, meet_other_nodes, keeper);
     CHECK(again != NULL &&
           (keeper->far == NULL || event_add(again, &(struct timeval){.tv_sec = 2}) == 0));
+    struct event *ticks = event_new(keeper->base, -1, EV_PERSIST, tick, keeper);
+    CHECK(ticks != NULL && event_add(ticks, &(struct timeval){.tv_sec = 1}) == 0);
+    keeper_pulse_publish(keeper);
     if (prepare(keeper, &why)) {
         do {
             live(keeper);
@@ -389,6 +425,8 @@ static void keep(struct keeper *keeper)
         keeper_move_refuse(keeper, &why);
     }
     event_free(again);
+    event_free(ticks);
+    keeper_lock_end(keeper);
     keeper_tpm_end(keeper);
     keeper_nvram_close(keeper);
     keeper_devices_release(keeper);
@@ -406,6 +444,7 @@ _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started)
                              .base = event_base_new(),
                              .started = started,
                              .move = {.arrival = arrival},
+                             .lock = {.daemons = mount_health_stamp()},
                              .primary = {.since_s = time(NULL)},
                              .status = EXIT_FAILURE,
                              .guest_patience_s = KEEPER_GUEST_PATIENCE_S};
@@ -428,6 +467,7 @@ _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started)
     }
     unlink(agent);
     unlinkat(vm->here, VM_RUN_LINK, 0);
+    unlinkat(vm->here, VM_RUN_STATUS, 0);
     run_folder_remove_links(vm);
     exit(keeper.status);
 }

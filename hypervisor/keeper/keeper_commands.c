@@ -35,21 +35,8 @@ static int give(const struct keeper *keeper, enum order order, const char **why)
 
 static int query_status(struct keeper *keeper, struct json_object **result, const char **why)
 {
-    static const char *const names[] = {
-        [KEEPER_STARTS] = "prelaunch", [KEEPER_RUNS] = "running", [KEEPER_PAUSED] = "paused"};
     (void)why;
-    *result = json_object_new_object();
-    const char *name = keeper->is_held ? "io-error" : names[keeper->state];
-    const struct departure *departure = keeper->move.departure;
-    if (departure != NULL && departure->may_be_offered)
-        name = "finish-migrate";
-    if (keeper_is_standby(keeper))
-        name = "standby";
-    json_add_text(*result, "status", name);
-    json_add_flag(*result, "running", name == names[KEEPER_RUNS]);
-    const struct engine *engine = keeper->life.engine;
-    if (engine != NULL && engine->emulates && engine->is_emulated(&keeper->life))
-        json_add_flag(*result, "emulated", true);
+    *result = keeper_pulse_describe(keeper);
     return 0;
 }
 
@@ -377,6 +364,11 @@ static int find_refusal(const struct keeper *keeper, const char *command, const 
     static const char *const with_standby[] = {
         "stop",    "cont",       "system_reset", "system_powerdown", "send-key",       "balloon",
         "ft-stop", "set-action", "nvram-flush",  "ft-failover",      "migrate_cancel", NULL};
+    static const char *const while_loading[] = {"query-status", "query-commands", "query-resources",
+                                                "query-ft",     "migrate_cancel", NULL};
+    if (keeper_move_is_receiving(&keeper->move) && !is_among(command, always) &&
+        !is_among(command, while_loading))
+        return CONTROL_SOCKET_LATER;
     if (strncmp(command, "query-", strlen("query-")) == 0 || is_among(command, always))
         return 0;
     *why = "another command holds the guest's writes for a moment; try again";

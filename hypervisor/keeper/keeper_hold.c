@@ -53,6 +53,12 @@ static void renew_pouch(const struct keeper *keeper)
     sendmsg(keeper->hold.pouch[1], &message, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
+void keeper_hold_renew_lock(const struct keeper *keeper)
+{
+    if (keeper->hold.has_pouch)
+        renew_pouch(keeper);
+}
+
 int keeper_hold_lend_lock(struct keeper *keeper)
 {
     keeper->hold.has_pouch =
@@ -214,8 +220,7 @@ static bool commit(struct keeper *keeper, const struct vm_transfer *transfer, st
         !run_folder_check_free(keeper->vm, transfer->target, transfer->stage, why) ||
         !relocation_commit(keeper->vm, transfer, &keeper->runner, why))
         return false;
-    if (keeper->hold.has_pouch)
-        renew_pouch(keeper);
+    keeper_hold_renew_lock(keeper);
     follow(keeper, folder);
     keeper_nvram_save_again(keeper);
     keeper_cdrom_follow(keeper, dirname(source));

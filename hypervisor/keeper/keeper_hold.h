@@ -42,3 +42,5 @@ void keeper_hold_hear_running(struct keeper *keeper);
 // descriptor waiting in it, which the supervisor can exchange, so that a VM that has moved does not
 // keep its old volume mounted.
 int keeper_hold_lend_lock(struct keeper *keeper);
+// After the VM's lock has got another descriptor.
+void keeper_hold_renew_lock(const struct keeper *keeper);

@@ -5,6 +5,7 @@
 #include <event2/event.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/random.h>
 #include <sys/wait.h>
@@ -183,7 +184,7 @@ static void on_tick(int none, short what, void *context)
     (void)none, (void)what;
     if (keeper->move.departure != NULL)
         announce(keeper, "active");
-    if (keeper->move.mover == 0 && !keeper->is_cut)
+    if (keeper->move.mover == 0 && !keeper->is_cut && !keeper_move_is_receiving(&keeper->move))
         ask_for_disks(keeper);
 }
 
@@ -242,14 +243,40 @@ void keeper_move_end(struct keeper *keeper)
 
 // --- arriving ------------------------------------------------------------------------------------
 
-static bool receive(struct keeper *keeper, struct arrival *arrival)
+// Not NULL if the guest is there.
+static void *receive(void *context)
 {
-    bool is_there = keeper->life.engine->receive(&keeper->life, arrival, keeper->vm);
-    if (is_there && arrival_is_rollback(arrival)) {
+    struct keeper *keeper = context;
+    bool is_there = keeper->life.engine->receive(&keeper->life, keeper->move.arrival, keeper->vm);
+    eventfd_write(event_get_fd(keeper->move.received), 1);
+    return is_there ? keeper : NULL;
+}
+
+// The source can still go on as long as the disks are not taken.
+static void on_received(int done, short what, void *context)
+{
+    struct keeper *keeper = context;
+    struct keeper_move *move = &keeper->move;
+    struct arrival *arrival = move->arrival;
+    void *result;
+    (void)what;
+    pthread_join(move->receiver, &result);
+    event_free(move->received);
+    move->received = NULL;
+    close(done);
+    if (result != NULL && arrival_is_rollback(arrival)) {
         keeper_order(keeper, ORDER_GENERATION, 0);
         keeper_devices_tell_lost(keeper, arrival->manifest.lost_slots);
     }
-    return is_there;
+    if (move->cancelled != NULL) {
+        text_init(&arrival->why, arrival->why_bytes, sizeof(arrival->why_bytes));
+        text_fail(&arrival->why, move->cancel_code, "%s", move->cancelled);
+    }
+    if (result != NULL && !keeper->is_cut && keeper_life_is_alive(keeper))
+        take_disks(keeper, &move->hand_over);
+    else
+        keeper_cut(keeper);
+    keeper_hear_received(keeper);
 }
 
 void keeper_move_expect(struct keeper *keeper)
@@ -262,15 +289,15 @@ void keeper_move_expect(struct keeper *keeper)
                    keeper->move.ticket);
 }
 
-// The source can still go on as long as the disks are not taken.
 void keeper_move_receive(struct keeper *keeper)
 {
+    struct keeper_move *move = &keeper->move;
+    int done = eventfd(0, EFD_CLOEXEC);
     begin(keeper);
     keeper_move_expect(keeper);
-    if (receive(keeper, keeper->move.arrival) && keeper_life_is_alive(keeper))
-        take_disks(keeper, &keeper->move.hand_over);
-    else
-        keeper_cut(keeper);
+    move->received = event_new(keeper->base, done, EV_READ, on_received, keeper);
+    CHECK(done >= 0 && move->received != NULL && event_add(move->received, NULL) == 0 &&
+          pthread_create(&move->receiver, NULL, receive, keeper) == 0);
 }
 
 void keeper_move_refuse(struct keeper *keeper, const struct text *why)
@@ -418,7 +445,14 @@ int keeper_measure(struct keeper *keeper, struct json_object *arguments, const c
 int keeper_cancel(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
-    *why = "no migration, save or snapshot of the VM is in progress";
+    *why = "no migration, save, restore or snapshot of the VM is in progress";
+    // Its state is removed only after it is loaded.
+    if (keeper_move_is_receiving(&keeper->move) && !keeper->move.arrival->is_live) {
+        keeper->move.cancelled = "cancelled; the saved state is kept";
+        keeper->move.cancel_code = CODE_CANCELLED;
+        keeper_cut(keeper);
+        return 0;
+    }
     if (keeper->move.departure == NULL)
         return -CODE_NO_MOVE;
     stop_mover(&keeper->move, CODE_CANCELLED, "cancelled");

@@ -11,6 +11,8 @@
 // Events MIGRATION tell how far it is, and with a "status" other than "active" how it has ended.
 #pragma once
 
+#include <pthread.h>
+
 #include "hypervisor/link/moving/departure.h"
 #include "hypervisor/link/moving/hand_over.h"
 
@@ -24,6 +26,8 @@ struct keeper_move {
     pid_t mover;                 // 0: it has ended
     struct arrival *arrival;     // NULL: it does not arrive
     struct hand_over hand_over;  // of an arrival, which ends it when its guest runs
+    pthread_t receiver;          // loads the arrival, and has it to itself meanwhile
+    struct event *received;      // when it has ended; NULL: there is none
     struct event *timer;
     uint64_t ticket;
     uint64_t began_ns;     // CLOCK_MONOTONIC
@@ -35,6 +39,11 @@ struct keeper_move {
 static inline bool keeper_move_is_under_way(const struct keeper_move *move)
 {
     return move->departure != NULL || move->arrival != NULL;
+}
+
+static inline bool keeper_move_is_receiving(const struct keeper_move *move)
+{
+    return move->received != NULL;
 }
 
 // Commands, as handlers of control_socket_config (docs/reference/control-protocol.md has their
@@ -53,7 +62,7 @@ int keeper_move_fork(struct keeper *keeper, const struct departure_wish *wish,
 
 // Prepares `move.hand_over` for `move.arrival`.
 void keeper_move_expect(struct keeper *keeper);
-// A life has begun for `move.arrival`. Waits until all is received, or nothing more comes.
+// A life has begun for `move.arrival`. A thread loads it, which can take minutes.
 void keeper_move_receive(struct keeper *keeper);
 // In its place, if no VM process can begin: tells the source of a migration why.
 void keeper_move_refuse(struct keeper *keeper, const struct text *why);

@@ -10,6 +10,8 @@
 #include "hypervisor/keeper/console_line.h"
 #include "hypervisor/keeper/control_socket.h"
 #include "hypervisor/keeper/keeper_hold.h"
+#include "hypervisor/keeper/keeper_lock.h"
+#include "hypervisor/keeper/keeper_pulse.h"
 #include "hypervisor/vm/disk_exports.h"
 
 #include "hypervisor/keeper/keeper_cdrom.h"
@@ -43,7 +45,8 @@ struct keeper {
     int started; // whom to tell that the first life has begun; -1: done
     enum keeper_state state;
     struct life life;
-    int waited, status; // of the last one: what waitpid has said, and what that means
+    struct event *reports; // its channel
+    int waited, status;    // of the last one: what waitpid has said, and what that means
     uint64_t memory[VIRTIO_MEM_KINDS];     // what the guest has told of it
     uint8_t card_slots[MACHINE_CARDS_MAX]; // of the PCI bus, for each of vm->machine.cards
     unsigned last_card;                    // of these slots, the one that was taken last
@@ -52,6 +55,8 @@ struct keeper {
     struct keeper_change change;
     unsigned vcpus_before;     // while more are being added; else 0
     struct event *clock_pause; // between two writes of the RTC's offset; NULL: none is kept
+    struct keeper_lock lock;
+    struct keeper_pulse pulse;
     struct keeper_hold hold;
     struct keeper_move move;
     struct keeper_primary primary;
@@ -86,5 +91,7 @@ bool keeper_life_is_alive(const struct keeper *keeper);
 bool keeper_has_next_life(const struct keeper *keeper);
 // Until its guest runs.
 bool keeper_is_standby(const struct keeper *keeper);
+// When keeper_move_is_receiving has become false: takes up what had to wait.
+void keeper_hear_received(struct keeper *keeper);
 // Answers whoever has started the supervisor, once.
 void keeper_tell_started(struct keeper *keeper);

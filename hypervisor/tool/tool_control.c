@@ -65,7 +65,7 @@ static int run_reset(const struct cli_call *call)
 const struct cli_command tool_cancel_command = {
     .name = "cancel",
     .operands = "NAME",
-    .summary = "Cancel the live migration or the save of a VM",
+    .summary = "Cancel the live migration, the save or the restore of a VM",
     .examples = "lunvm cancel web\n",
     .options = {tool_outcome_options},
     .run = run_cancel,

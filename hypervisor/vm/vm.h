@@ -132,6 +132,7 @@ uint64_t vm_demand_bytes(const struct vm *vm);
 #define VM_RUN_IDENTITY  "identity"  // the same, to the `first` of its ID
 #define VM_RUN_ID        "id"        // the same, to the VM's ID
 #define VM_RUN_STANDBY   "standby"   // a file there, while the supervisor is a standby
+#define VM_RUN_STATUS    "status"    // a file there: hypervisor/vm/status/run_status.h
 #define VM_FOLDER        "vms"       // in a volume's root: where a VM is made that is given no path
 #define VM_DESCRIPTION   "vm.json"
 #define VM_STATE         "state"
@@ -219,5 +220,9 @@ int vm_connect(const struct vm *vm, const char *name, struct text *why);
 bool vm_settle_here(struct vm *vm, struct text *why);
 // The volume is back, or a move is over: the lock is held again, and `running` names `runner`.
 void vm_lock_again(struct vm *vm, const struct vm_runner *runner);
+// The same in a new descriptor, which is returned. -1 if another command has the lock, or if
+// `is_rightful` denies that the run still has the VM; it is asked before and under the lock.
+int vm_lock_if(const struct vm *vm, const struct vm_runner *runner,
+               bool (*is_rightful)(const void *context), const void *context);
 // Where the node that runs it has `name`.
 void vm_run_path(const struct vm *vm, const char *name, char path[VM_RUN_PATH_BYTES]);

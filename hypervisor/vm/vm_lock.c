@@ -286,6 +286,17 @@ void vm_lock_again(struct vm *vm, const struct vm_runner *runner)
     vm->lock = file;
 }
 
+// A shared lock would also be granted beside that of a later run on another host.
+int vm_lock_if(const struct vm *vm, const struct vm_runner *runner,
+               bool (*is_rightful)(const void *context), const void *context)
+{
+    int file = is_rightful(context) ? lock(vm, F_OFD_SETLK, shared_whole) : -1;
+    if (file < 0 || (is_rightful(context) && write_runner(file, runner)))
+        return file;
+    close(file);
+    return -1;
+}
+
 bool vm_lock_share(const struct vm *vm, struct text *why)
 {
     struct flock all = {.l_type = F_RDLCK, .l_whence = SEEK_SET};

@@ -204,6 +204,9 @@ static void obey(struct process *process, const struct message *order, int files
         process->is_paused = order->what == ORDER_PAUSE;
         if (!process->is_moving)
             apply_state(process);
+    } else if (order->what == ORDER_ANSWER) {
+        if (driver_command(&process->driver, "query-status", NULL))
+            driver_report(&process->driver, REPORT_ALIVE, 0, 0);
     } else if (order->what == ORDER_MOVE) {
         begin_move(process, order->index, files);
     } else if (order->what == ORDER_STAY) {

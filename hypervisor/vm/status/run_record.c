@@ -113,6 +113,14 @@ void run_record_begin(const struct vm *vm, const struct vm_runner *runner)
     write_run(vm, runner, RUN_OPEN, RUN_BY_UNKNOWN, "");
 }
 
+void run_record_reopen(const struct vm *vm, const struct vm_runner *runner)
+{
+    struct run_record record;
+    run_record_read(vm, &record);
+    if (record.end != RUN_OPEN || strcmp(record.group, runner->group) != 0)
+        run_record_begin(vm, runner);
+}
+
 void run_record_end(const struct vm *vm, const struct vm_runner *runner, enum run_end end,
                     enum run_actor by, const char *reason)
 {

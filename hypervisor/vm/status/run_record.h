@@ -47,6 +47,8 @@ struct run_record {
 void run_record_read(const struct vm *vm, struct run_record *record);
 // The supervisor, which holds the lock, runs the guest from now on.
 void run_record_begin(const struct vm *vm, const struct vm_runner *runner);
+// The same after it has lost the lock for a while. A record that is right stays as it is.
+void run_record_reopen(const struct vm *vm, const struct vm_runner *runner);
 // Does nothing if another run has begun meanwhile, as after a fence.
 void run_record_end(const struct vm *vm, const struct vm_runner *runner, enum run_end end,
                     enum run_actor by, const char *reason);

@@ -136,6 +136,11 @@ void machine_follow_order(struct machine *machine)
     if (!message_receive_files(machine->channel, &order, files))
         return; // the keeper is gone, and we with it
     switch (order.what) {
+    case ORDER_ANSWER: // a vCPU that hangs in a device holds this lock
+        port_bus_lock(&machine->ports);
+        port_bus_unlock(&machine->ports);
+        machine_report(machine, REPORT_ALIVE, 0, 0);
+        break;
     case ORDER_EXPECT_LOSS:
         machine->expects_loss = order.number != 0;
         break;

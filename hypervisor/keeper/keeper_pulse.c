@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/keeper/keeper_pulse.h"
+
+#include <string.h>
+
+#include "base/json.h"
+#include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/vm/events/vm_event.h"
+#include "hypervisor/vm/log/vm_log.h"
+#include "hypervisor/vm/status/run_status.h"
+
+// Seconds are counted in ticks, so a supervisor that was held up does not blame the VM process.
+enum { ASK_EVERY_S = 5, SILENCE_S = 30 };
+
+static bool is_silent(const struct keeper_pulse *pulse)
+{
+    return pulse->is_awaited && pulse->seconds >= SILENCE_S;
+}
+
+static const char *name_status(const struct keeper *keeper)
+{
+    static const char *const names[] = {
+        [KEEPER_STARTS] = "prelaunch", [KEEPER_RUNS] = "running", [KEEPER_PAUSED] = "paused"};
+    const struct departure *departure = keeper->move.departure;
+    if (keeper_is_standby(keeper))
+        return "standby";
+    if (departure != NULL && departure->may_be_offered)
+        return "finish-migrate";
+    return keeper->is_held ? "io-error" : names[keeper->state];
+}
+
+struct json_object *keeper_pulse_describe(const struct keeper *keeper)
+{
+    struct json_object *result = json_object_new_object();
+    const struct engine *engine = keeper->life.engine;
+    const char *name = name_status(keeper);
+    json_add_text(result, "status", name);
+    json_add_flag(result, "running", strcmp(name, "running") == 0);
+    if (engine != NULL && engine->emulates && engine->is_emulated(&keeper->life))
+        json_add_flag(result, "emulated", true);
+    if (is_silent(&keeper->pulse))
+        json_add_number(result, "silent_seconds", keeper->pulse.seconds);
+    return result;
+}
+
+static void write_status(struct keeper *keeper)
+{
+    CLEANUP_JSON struct json_object *status = keeper_pulse_describe(keeper);
+    keeper->pulse.published = name_status(keeper);
+    run_status_write(keeper->vm->here, status);
+}
+
+void keeper_pulse_publish(struct keeper *keeper)
+{
+    if (keeper->pulse.published != name_status(keeper))
+        write_status(keeper);
+}
+
+// A migration has its own time limits, and a guest that waits for a disk is reported as such.
+static bool should_answer(const struct keeper *keeper)
+{
+    return keeper->life.process > 0 && keeper->state != KEEPER_STARTS && !keeper->is_cut &&
+           !keeper->is_held && !keeper_move_is_under_way(&keeper->move);
+}
+
+void keeper_pulse_tick(struct keeper *keeper)
+{
+    struct keeper_pulse *pulse = &keeper->pulse;
+    pulse->seconds += should_answer(keeper);
+    write_status(keeper);
+    if (!should_answer(keeper))
+        return;
+    if (pulse->is_awaited && pulse->seconds == SILENCE_S) {
+        vm_log("the VM process has not responded for %d s", SILENCE_S);
+        vm_event(keeper->vm->directory, keeper->vm->id, EVENT_ERROR, "vm.hang",
+                 "hangs: its process has not responded for %d s", SILENCE_S);
+    } else if (!pulse->is_awaited && pulse->seconds >= ASK_EVERY_S) {
+        pulse->is_awaited = keeper_order(keeper, ORDER_ANSWER, 0);
+        pulse->seconds = 0;
+    }
+}
+
+void keeper_pulse_hear(struct keeper *keeper)
+{
+    if (is_silent(&keeper->pulse) && keeper->state != KEEPER_STARTS)
+        vm_log("the VM process responds again");
+    keeper->pulse.is_awaited = false;
+    keeper->pulse.seconds = 0;
+}

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// Two signs of life. The VM process answers an order every few seconds; one that stops doing so is
+// reported, and left alone. The supervisor itself keeps its status in the run folder current
+// (hypervisor/vm/status/run_status.h).
+#pragma once
+
+#include <stdbool.h>
+
+struct json_object;
+struct keeper;
+
+struct keeper_pulse {
+    bool is_awaited;
+    unsigned seconds;      // since the order if an answer is awaited, else since the answer
+    const char *published; // the status
+};
+
+// Once a second.
+void keeper_pulse_tick(struct keeper *keeper);
+// REPORT_ALIVE, or a new life.
+void keeper_pulse_hear(struct keeper *keeper);
+// Before the supervisor waits. Does nothing unless the status has changed.
+void keeper_pulse_publish(struct keeper *keeper);
+// The answer to query-status; the caller's.
+struct json_object *keeper_pulse_describe(const struct keeper *keeper);

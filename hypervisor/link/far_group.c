@@ -89,3 +89,18 @@ ssize_t far_group_pass_on(const struct far_group *group, const struct far_messag
         return result == CS_ERR_TRY_AGAIN ? -EAGAIN : -ENOTCONN;
     return recv(socket, bytes, (size_t)count, MSG_DONTWAIT);
 }
+
+bool far_group_has_member(const char *name)
+{
+    struct cpg_name group_name;
+    struct cpg_address members[CPG_MEMBERS_MAX];
+    int count = CPG_MEMBERS_MAX;
+    cpg_handle_t handle;
+    group_name.length = (size_t)snprintf(group_name.value, sizeof(group_name.value), "%s", name);
+    if (cpg_initialize(&handle, &(cpg_callbacks_t){.cpg_deliver_fn = NULL}) != CS_OK)
+        return false;
+    bool has_member =
+        cpg_membership_get(handle, &group_name, members, &count) == CS_OK && count > 0;
+    cpg_finalize(handle);
+    return has_member;
+}

@@ -28,3 +28,5 @@ bool far_group_send(const struct far_group *group, const struct far_message *mes
 // while corosync takes nothing: it rests for a moment then, and the bytes stay in the socket.
 ssize_t far_group_pass_on(const struct far_group *group, const struct far_message *message,
                           int socket);
+// Whether any process is in the group. This joins nothing and sends nothing to other nodes.
+bool far_group_has_member(const char *name);

@@ -9,13 +9,14 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/far_line.h"
+#include "hypervisor/link/vm_presence.h"
 #include "hypervisor/vm/vm.h"
 
 int vm_connect(const struct vm *vm, const char *name, struct text *why)
 {
     struct vm_runner runner;
     char path[VM_RUN_PATH_BYTES];
-    vm_find_runner(vm, &runner);
+    vm_presence_find(vm, &runner);
     vm_run_path(vm, name, path);
     if (runner.error != 0) {
         text_fail(why, CODE_VOLUME_UNAVAILABLE,

@@ -82,11 +82,6 @@ extern const struct cli_command tool_screenshot_command, tool_sendkey_command, t
 
 // What its keeper answers, on whichever node; the caller's, or NULL.
 struct json_object *tool_ask(const struct vm *vm, const char *command);
-// Who runs it, and "off", "saved", "unknown", or what its keeper says.
-void tool_find_state(const struct vm *vm, struct vm_runner *runner, struct text *state);
-// The same, with the answer in a survey of query-status (vm_survey.h) if that has one.
-void tool_find_state_in(struct json_object *survey, const struct vm *vm, struct vm_runner *runner,
-                        struct text *state);
 // An array with the capacity of each disk as the guest sees it, null where unknown; the caller's.
 struct json_object *tool_disk_capacities(const struct vm *vm);
 // Grows a disk that no VM uses, as `lunvm resize` does. False with one sentence in `why`.

@@ -13,6 +13,7 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/manage/cluster/vm_state.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/manage/host/default_engine.h"
 #include "hypervisor/tool/tool.h"
@@ -195,8 +196,11 @@ int tool_engine_require(const struct vm *vm, enum engine_ability ability)
 
 bool tool_engine_is_emulated(const struct vm *vm)
 {
+    struct vm_runner runner = {.is_running = false};
+    if (engine_of(&vm->machine)->emulates)
+        vm_find_runner(vm, &runner);
     CLEANUP_JSON struct json_object *status =
-        engine_of(&vm->machine)->emulates ? tool_ask(vm, "query-status") : NULL;
+        runner.is_running ? vm_state_ask(NULL, vm, runner.node, "query-status") : NULL;
     return json_flag(status, "emulated");
 }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/tool/tool_protected.h"
+#include "hypervisor/link/vm_presence.h"
 #include "hypervisor/store/locks.h"
 
 #include <string.h>
@@ -284,7 +285,7 @@ int tool_protected_stop(struct vm *vm, const struct tool_options *options, tool_
         return tool_fail_why(CODE_HA, &why);
     if (protection.resource == NULL)
         return stop(vm, options);
-    vm_find_runner(vm, &runner);
+    vm_presence_find(vm, &runner);
     const char *off = cib_get(protection.resource, CIB_META, RESOURCE_OFF);
     bool cancels_restart = !runner.is_running && runner.error == 0 &&
                            strcmp(options->call->command->name, "stop") == 0 &&
@@ -296,7 +297,7 @@ int tool_protected_stop(struct vm *vm, const struct tool_options *options, tool_
     if (!ha_update_off(resources_get_key(protection.resource), "user", &why))
         return tool_fail(code_or(&why, CODE_HA), "%s may be restarted: %s", vm->name, why.bytes);
     bool has_caught_up = protection_await(protection.resource, NULL, &why);
-    vm_find_runner(vm, &runner);
+    vm_presence_find(vm, &runner);
     if (cancels_restart && runner.is_running) // the restart was under way
         return tool_protected_stop(vm, options, stop);
     if (!has_caught_up)

@@ -7,6 +7,7 @@
 #include "base/escape.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/manage/cluster/vm_state.h"
 #include "hypervisor/manage/ha/vm_status.h"
 #include "hypervisor/manage/tolerance/standby_status.h"
 #include "hypervisor/storage/disk_capacity.h"
@@ -168,7 +169,7 @@ static int show(struct vm *vm, const struct tool_options *options)
     struct vm_labels labels;
     vm_notes_read(vm, &notes, &ignored);
     vm_labels_read(vm, &labels, &ignored);
-    tool_find_state(vm, &runner, &state);
+    vm_state_find(NULL, vm, &runner, &state, &reason);
     const char *status = vm_status_find(&source, vm, state.bytes, &reason);
     bool is_emulated = runner.is_running && tool_engine_is_emulated(vm);
     if (!options->json) {

@@ -15,6 +15,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/agent_shutdown.h"
 #include "hypervisor/link/control_call.h"
+#include "hypervisor/link/vm_presence.h"
 #include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/tolerance/standby.h"
@@ -92,7 +93,7 @@ static bool wait_until_off(struct waiting *waiting, const struct vm_runner *firs
         struct vm_runner runner;
         TEXT(ignored, 1);
         uint64_t waited_ms = clock_now_ms(CLOCK_MONOTONIC) - begun_ms;
-        vm_find_runner(waiting->vm, &runner);
+        vm_presence_find(waiting->vm, &runner);
         if (!runner.is_running || waited_ms >= waiting->timeout_ms)
             return !runner.is_running;
         show(waiting, waited_ms);
@@ -109,7 +110,7 @@ static bool shut_down(const struct vm *vm, uint64_t timeout_ms, struct text *why
 {
     struct waiting waiting = {.vm = vm, .timeout_ms = timeout_ms};
     struct vm_runner runner;
-    vm_find_runner(vm, &runner);
+    vm_presence_find(vm, &runner);
     if (!ask(vm, "system_powerdown", why))
         return false;
     ask_agent(&waiting);
@@ -139,12 +140,15 @@ static int power_off(const struct vm *vm)
     TEXT(ignored, 1);
     CLEANUP_JSON struct json_object *tolerance =
         vm_tolerance_is_enabled(vm) ? standby_query(vm, &ignored) : NULL;
-    vm_find_runner(vm, &runner);
+    bool lacks_lock = vm_presence_find(vm, &runner);
     if (!ask(vm, "quit", &why) && !(runner.is_running && wait_until_off(&waiting, &runner)))
         return tool_fail_why(CODE_FAILED, &why);
     vm_run_path(vm, "", folder);
     host_step_quit_standby(tolerance, folder);
     vm_wait(vm);
+    // The guest is killed by now. Its supervisor ends when its host has the volume again.
+    if (lacks_lock)
+        wait_until_off(&waiting, &runner);
     return TOOL_EXIT_OK;
 }
 

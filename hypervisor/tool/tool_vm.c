@@ -15,7 +15,6 @@
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/moving/saved_state.h"
 #include "hypervisor/manage/cluster/host_records.h"
-#include "hypervisor/manage/cluster/vm_survey.h"
 #include "hypervisor/storage/backup_stage.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_firmware.h"
@@ -80,28 +79,6 @@ struct json_object *tool_ask(const struct vm *vm, const char *command)
     TEXT(ignored, 1024);
     int socket = vm_connect(vm, "control", &ignored);
     return socket >= 0 && control_call(socket, command, NULL, &answer, &ignored) ? answer : NULL;
-}
-
-void tool_find_state(const struct vm *vm, struct vm_runner *runner, struct text *state)
-{
-    tool_find_state_in(NULL, vm, runner, state);
-}
-
-void tool_find_state_in(struct json_object *survey, const struct vm *vm, struct vm_runner *runner,
-                        struct text *state)
-{
-    vm_find_runner(vm, runner);
-    struct json_object *answer =
-        runner->is_running ? vm_survey_find(survey, vm, runner->node) : NULL;
-    if (runner->is_running && answer == NULL)
-        answer = tool_ask(vm, "query-status");
-    struct json_object *status = json_object_object_get(answer, "status");
-    text_add(state, "%s",
-             status != NULL       ? json_object_get_string(status)
-             : runner->is_running ? "unknown"
-             : vm_is_saved(vm)    ? "saved"
-                                  : "off");
-    json_object_put(answer);
 }
 
 void tool_warn_if_hidden(const struct vm *vm)

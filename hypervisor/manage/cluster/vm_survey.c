@@ -2,6 +2,7 @@
 #include "hypervisor/manage/cluster/vm_survey.h"
 
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -19,6 +20,7 @@
 #include "hypervisor/manage/host/local_tolerance.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/vm/program.h"
+#include "hypervisor/vm/status/run_status.h"
 #include "hypervisor/vm/vm.h"
 
 // The answer must leave room in its section for the disks.
@@ -58,19 +60,26 @@ static void add_disks(struct json_object *answers)
 }
 
 // For query-usage each VM would list all exports of the host, so add_disks does that once.
-static struct json_object *ask_vm(const char *folder, const char *command)
+static struct json_object *ask_vm(const char *folder, const char *command, uint64_t deadline_ms)
 {
-    bool is_for_usage = strcmp(command, "query-usage") == 0;
+    deadline_ms = MIN(deadline_ms, clock_now_ms(CLOCK_MONOTONIC) + VM_MS);
     if (strcmp(command, SURVEY_TOLERANCE) == 0)
         return local_tolerance_describe(folder);
-    struct json_object *answer =
-        local_vm_ask(folder, is_for_usage ? "query-resources" : "query-status",
-                     clock_now_ms(CLOCK_MONOTONIC) + VM_MS);
-    if (answer != NULL && is_for_usage) {
+    if (strcmp(command, "query-status") == 0)
+        return local_vm_describe(folder, deadline_ms);
+    struct json_object *answer = local_vm_ask(folder, "query-resources", deadline_ms);
+    if (answer != NULL) {
         json_add_number(answer, "clock_ns", clock_now_ns(CLOCK_MONOTONIC));
         json_add_array(answer, "disks");
     }
     return answer;
+}
+
+// A supervisor of an earlier release may only lack the command, so it is asked directly later.
+static bool is_busy(const char *folder)
+{
+    CLEANUP_JSON struct json_object *last = run_status_read(folder);
+    return last != NULL;
 }
 
 struct json_object *vm_survey_answer(const char *command)
@@ -84,12 +93,12 @@ struct json_object *vm_survey_answer(const char *command)
     uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + HOST_MS;
     size_t bytes = 0;
     local_vms_list(&folders);
-    for (size_t i = 0; i < folders.count && bytes < ANSWER_BYTES_MAX &&
-                       clock_now_ms(CLOCK_MONOTONIC) < deadline_ms;
-         i++) {
+    for (size_t i = 0; i < folders.count && bytes < ANSWER_BYTES_MAX; i++) {
         const char *folder = folders.each[i];
-        struct json_object *answer = ask_vm(folder, command);
-        if (answer == NULL)
+        if (strcmp(command, "query-status") != 0 && clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms)
+            break;
+        struct json_object *answer = ask_vm(folder, command, deadline_ms);
+        if (answer == NULL && !(is_for_usage && is_busy(folder)))
             continue;
         bytes += strlen(folder) + strlen(json_object_to_json_string(answer));
         json_object_object_add(answers, basename(folder), answer);
@@ -155,4 +164,11 @@ struct json_object *vm_survey_find(struct json_object *survey, const struct vm *
     vm_run_path(vm, "", folder);
     struct json_object *answers = json_object_object_get(survey, host);
     return json_object_get(json_object_object_get(answers, basename(folder)));
+}
+
+bool vm_survey_knows(struct json_object *survey, const struct vm *vm, const char *host)
+{
+    char folder[VM_RUN_PATH_BYTES];
+    vm_run_path(vm, "", folder);
+    return json_object_object_get_ex(json_object_object_get(survey, host), basename(folder), NULL);
 }

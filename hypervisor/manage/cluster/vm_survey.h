@@ -2,9 +2,11 @@
 // Asks all running VMs of the cluster one question, with one request to each host. Asking a VM on
 // another host directly costs a join of its corosync group, which adds up with many VMs.
 //
-// A survey may lack any VM: its host has no listener or an old one, it was slow, or it has started
-// or migrated since. The caller then asks that VM directly.
+// A survey may lack any VM: its host has no listener or an old one, or it has started or migrated
+// since. The caller then asks that VM directly.
 #pragma once
+
+#include <stdbool.h>
 
 struct json_object;
 struct vm;
@@ -18,7 +20,10 @@ struct json_object *vm_survey_take(const char *command);
 // A new reference to the answer of a VM that runs on `host`, or NULL. `survey` may be NULL.
 struct json_object *vm_survey_find(struct json_object *survey, const struct vm *vm,
                                    const char *host);
+// Whether the survey has asked that VM, with or without an answer.
+bool vm_survey_knows(struct json_object *survey, const struct vm *vm, const char *host);
 
-// This host's part: {HOST NAME: {FOLDER IN /run/lunvm: ANSWER}}.
+// This host's part: {HOST NAME: {FOLDER IN /run/lunvm: ANSWER}}. The answer of a VM that is busy
+// is its last status, or null.
 // The caller's; NULL for any other command.
 struct json_object *vm_survey_answer(const char *command);

@@ -49,12 +49,14 @@ const char *vm_status_find(struct vm_status_source *source, const struct vm *vm,
     struct run_record record;
     for (size_t i = 0; i < sizeof(live_states) / sizeof(live_states[0]); i++) {
         if (strcmp(live_states[i].state, state) == 0) {
-            text_add(reason, "%s", live_states[i].reason);
+            if (reason->length == 0)
+                text_add(reason, "%s", live_states[i].reason);
             return live_states[i].status;
         }
     }
     if (strcmp(state, "off") != 0) {
-        text_add(reason, "its supervisor does not answer");
+        if (reason->length == 0)
+            text_add(reason, "its supervisor does not answer");
         return "unknown";
     }
     run_record_read(vm, &record);

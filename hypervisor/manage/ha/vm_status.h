@@ -15,7 +15,8 @@ struct vm_status_source {
     bool was_asked;
 };
 
-// `state` is that of tool_find_state. Returns a constant; `reason` may get a phrase.
+// `state` and `reason` are from vm_state_find. Returns a constant; an empty `reason` may get a
+// phrase.
 const char *vm_status_find(struct vm_status_source *source, const struct vm *vm, const char *state,
                            struct text *reason);
 // Whether a VM with this status should run, and does not.

@@ -177,7 +177,8 @@ void judge_supervisors(struct json_object *report, const char *host, struct json
                                   .host = host,
                                   .directory = json_text(row, "directory"),
                                   .is_of_vm = true};
-        if (strcmp(json_text_or(row, "status", "io-error"), "io-error") == 0)
+        if (strcmp(json_text_or(row, "status", "io-error"), "io-error") == 0 ||
+            json_number(row, "silent_seconds") > 0)
             report_add(report, as(KIND_VM_STUCK, &about),
                        "the VM %s waits for a disk or does not answer on %s", about.directory,
                        host);

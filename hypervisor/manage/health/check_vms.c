@@ -6,6 +6,7 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/link/vm_presence.h"
 #include "hypervisor/manage/cluster/host_records.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/ha_warnings.h"
@@ -52,7 +53,7 @@ static const char *judge_state(struct census *census, const struct vm *vm, struc
 {
     struct vm_runner runner;
     TEXT(reason, WHY_BYTES);
-    vm_find_runner(vm, &runner);
+    vm_presence_find(vm, &runner);
     if (runner.is_running && runner.error != 0) {
         about.kind = KIND_VM_UNREADABLE;
         report_add(census->report, &about, "the state of the VM %s cannot be read", vm->directory);

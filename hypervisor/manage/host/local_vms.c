@@ -21,6 +21,7 @@
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/files/vm_tolerance.h"
 #include "hypervisor/vm/status/run_folder.h"
+#include "hypervisor/vm/status/run_status.h"
 #include "hypervisor/vm/vm.h"
 
 enum { LOOK_EVERY_US = 50000, POWER_OFF_MS = 10000, ANNOUNCE_MS = 2000 };
@@ -222,6 +223,17 @@ struct json_object *local_vm_ask(const char *folder, const char *command, uint64
     bool has_answered = begin_call(&call, folder, &ignored) &&
                         control_call(call.socket, command, NULL, &answer, &ignored);
     return has_answered ? answer : NULL;
+}
+
+struct json_object *local_vm_describe(const char *folder, uint64_t deadline_ms)
+{
+    enum { BUSY_S = 3 };
+    CLEANUP_JSON struct json_object *last = is_running(folder) ? run_status_read(folder) : NULL;
+    struct json_object *answer =
+        json_number(last, "busy_seconds") < BUSY_S && clock_now_ms(CLOCK_MONOTONIC) < deadline_ms
+            ? local_vm_ask(folder, "query-status", deadline_ms)
+            : NULL;
+    return answer != NULL ? answer : json_object_get(last);
 }
 
 void local_vm_find_status(const char *folder, uint64_t deadline_ms, struct text *status)

@@ -46,6 +46,9 @@ bool local_vm_call(const char *folder, const char *command, struct json_object *
                    uint64_t deadline_ms, struct text *why);
 // The answer to a command without arguments, which is the caller's; NULL if none by the deadline.
 struct json_object *local_vm_ask(const char *folder, const char *command, uint64_t deadline_ms);
+// The answer to query-status, or else the last one that a busy supervisor has left
+// (hypervisor/vm/status/run_status.h); the caller's, or NULL.
+struct json_object *local_vm_describe(const char *folder, uint64_t deadline_ms);
 // Appends the status that query-status gives, or nothing if there is no answer by the deadline.
 void local_vm_find_status(const char *folder, uint64_t deadline_ms, struct text *status);
 // Before each command that stops or saves it and is not a user's: has the run record say so.

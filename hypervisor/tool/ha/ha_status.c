@@ -11,6 +11,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/cluster/vm_state.h"
 #include "hypervisor/manage/ha/ha_warnings.h"
 #include "hypervisor/manage/ha/policy.h"
 #include "hypervisor/manage/ha/vm_status.h"
@@ -85,7 +86,7 @@ static void add_vm(struct report *report, size_t index)
     struct persistent_id id = {.text = ""};
     if (vm_load(&vm, directory, &reason)) {
         (void)persistent_id_read_path(directory, &id);
-        tool_find_state(&vm, &runner, &state);
+        vm_state_find(NULL, &vm, &runner, &state, &reason);
         status = vm_status_find(&report->source, &vm, state.bytes, &reason);
         run_record_read(&vm, &record);
         vm_unload(&vm);

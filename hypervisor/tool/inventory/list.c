@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/parallel_map.h"
+#include "hypervisor/manage/cluster/vm_state.h"
 #include "hypervisor/manage/cluster/vm_survey.h"
 #include "hypervisor/manage/ha/troubled_list.h"
 #include "hypervisor/tool/inventory/vm_row.h"
@@ -61,9 +62,7 @@ static struct json_object *ask_usage(struct json_object *row, struct json_object
     if (!vm_load(&vm, json_text_or(row, "directory", NULL), &ignored))
         return NULL;
     const char *host = json_text_or(row, "node", NULL);
-    struct json_object *answer = vm_survey_find(survey, &vm, host);
-    if (answer == NULL)
-        answer = tool_ask(&vm, "query-usage");
+    struct json_object *answer = vm_state_ask(survey, &vm, host, "query-usage");
     vm_unload(&vm);
     return answer;
 }

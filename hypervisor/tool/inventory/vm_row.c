@@ -5,6 +5,7 @@
 
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/manage/cluster/vm_state.h"
 #include "hypervisor/manage/ha/vm_status.h"
 #include "hypervisor/manage/tolerance/standby_status.h"
 #include "hypervisor/tool/tool.h"
@@ -20,7 +21,7 @@ static void add_state(struct json_object *row, const struct vm *vm, struct json_
     struct vm_runner runner;
     TEXT(state, 32);
     TEXT(reason, 400);
-    tool_find_state_in(survey, vm, &runner, &state);
+    vm_state_find(survey, vm, &runner, &state, &reason);
     json_add_text(row, "node", runner.is_running ? runner.node : NULL);
     json_add_text(row, "state", state.bytes);
     json_add_text(row, "status", vm_status_find(&source, vm, state.bytes, &reason));

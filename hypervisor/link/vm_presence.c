@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/link/vm_presence.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/host/local_socket.h"
+#include "base/host/node_name.h"
+#include "base/text.h"
+#include "hypervisor/link/far_group.h"
+#include "hypervisor/vm/status/run_record.h"
+#include "hypervisor/vm/vm.h"
+
+// This host is asked without corosync, which it may not have.
+static bool has_supervisor(const struct vm *vm, const struct run_record *record)
+{
+    char control[VM_RUN_PATH_BYTES], standby[VM_RUN_PATH_BYTES];
+    if (!node_name_is_own(record->node))
+        return far_group_has_member(record->group);
+    vm_run_path(vm, "control", control);
+    vm_run_path(vm, VM_RUN_STANDBY, standby);
+    CLEANUP_CLOSE int socket =
+        access(standby, F_OK) != 0 ? local_socket_connect_at_once(control) : -1;
+    return socket >= 0 || socket == -EAGAIN;
+}
+
+bool vm_presence_find(const struct vm *vm, struct vm_runner *runner)
+{
+    struct run_record record;
+    vm_find_runner(vm, runner);
+    if (runner->is_running)
+        return false;
+    run_record_read(vm, &record);
+    if (record.end != RUN_OPEN || !has_supervisor(vm, &record))
+        return false;
+    runner->is_running = true;
+    text_copy(runner->node, sizeof(runner->node), record.node);
+    text_copy(runner->group, sizeof(runner->group), record.group);
+    return true;
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/cluster/vm_state.h"
+
+#include <string.h>
+
+#include "base/host/clock.h"
+#include "base/host/node_name.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "hypervisor/link/control_call.h"
+#include "hypervisor/link/vm_presence.h"
+#include "hypervisor/manage/cluster/background.h"
+#include "hypervisor/manage/cluster/vm_survey.h"
+#include "hypervisor/manage/host/local_vms.h"
+#include "hypervisor/vm/vm.h"
+
+enum { QUICK_MS = 500, ANSWER_MS = 5000, BUSY_S_MAX = 30 };
+
+struct question {
+    const struct vm *vm;
+    const char *command;
+};
+
+static struct json_object *ask(const void *context)
+{
+    const struct question *question = context;
+    struct json_object *answer = NULL;
+    TEXT(ignored, 1); // the listing says that it does not answer
+    int socket = vm_connect(question->vm, "control", &ignored);
+    return socket >= 0 && control_call(socket, question->command, NULL, &answer, &ignored) ? answer
+                                                                                           : NULL;
+}
+
+// The VM's host knows the last status of a supervisor that is busy.
+struct json_object *vm_state_ask(struct json_object *survey, const struct vm *vm, const char *host,
+                                 const char *command)
+{
+    const struct question question = {vm, command};
+    char folder[VM_RUN_PATH_BYTES];
+    if (vm_survey_knows(survey, vm, host))
+        return vm_survey_find(survey, vm, host);
+    vm_run_path(vm, "", folder);
+    struct json_object *answer =
+        strcmp(command, "query-status") == 0 && node_name_is_own(host)
+            ? local_vm_describe(folder, clock_now_ms(CLOCK_MONOTONIC) + QUICK_MS)
+            : background_run(ask, &question, QUICK_MS);
+    CLEANUP_JSON struct json_object *late =
+        answer == NULL && survey == NULL ? vm_survey_take(command) : NULL;
+    if (vm_survey_knows(late, vm, host))
+        return vm_survey_find(late, vm, host);
+    return answer != NULL ? answer : background_run(ask, &question, ANSWER_MS);
+}
+
+void vm_state_find(struct json_object *survey, const struct vm *vm, struct vm_runner *runner,
+                   struct text *state, struct text *trouble)
+{
+    bool lacks_lock = vm_presence_find(vm, runner);
+    if (!runner->is_running) {
+        text_add(state, vm_is_saved(vm) ? "saved" : "off");
+        return;
+    }
+    CLEANUP_JSON struct json_object *answer =
+        vm_state_ask(survey, vm, runner->node, "query-status");
+    const char *status = json_string(answer, "status");
+    unsigned long long silent_s = json_number(answer, "silent_seconds");
+    bool is_mute = status == NULL || json_number(answer, "busy_seconds") >= BUSY_S_MAX;
+    text_add(state, "%s", is_mute || silent_s > 0 ? "unknown" : status);
+    if (is_mute)
+        text_add(trouble, "its supervisor does not answer");
+    else if (silent_s > 0)
+        text_add(trouble, "it hangs: its process has not responded for %llu s", silent_s);
+    else if (lacks_lock)
+        text_add(trouble, "its host has left the volume, and has not taken the VM back yet");
+}

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+// A VM's state for all listings: from where its guest is (hypervisor/link/vm_presence.h), and from
+// the signs of life of its supervisor and its process. No function waits for a VM for more than a
+// few seconds.
+#pragma once
+
+struct json_object;
+struct text;
+struct vm;
+struct vm_runner;
+
+// `state` gets "off", "saved", "unknown", or the status of query-status. `trouble` gets a phrase if
+// something is wrong with a VM that runs. `survey` is one of query-status (vm_survey.h), or NULL.
+void vm_state_find(struct json_object *survey, const struct vm *vm, struct vm_runner *runner,
+                   struct text *state, struct text *trouble);
+// The answer of the VM on `host` to that survey's command, from the survey if that knows the VM.
+// The caller's, or NULL.
+struct json_object *vm_state_ask(struct json_object *survey, const struct vm *vm, const char *host,
+                                 const char *command);

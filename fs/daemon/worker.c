@@ -34,6 +34,7 @@
 #include "fs/control/long_waits.h"
 #include "fs/control/status.h"
 #include "fs/control/status_query.h"
+#include "fs/daemon/rejoin_watch.h"
 #include "fs/daemon/startup_progress.h"
 #include "fs/daemon/worker_events.h"
 #include "fs/daemon/worker_luns.h"
@@ -788,6 +789,19 @@ static void report_failure(struct worker *worker, int result)
     worker->exit_code = MOUNT_EXIT_FAILURE;
 }
 
+static int join_watched(struct worker *worker)
+{
+    const struct supervision *supervision = worker->context->supervision;
+    bool is_rejoin = supervision != NULL && supervision->is_mounted;
+    struct rejoin_watch *watch =
+        is_rejoin ? rejoin_watch_start(worker->environment, worker->device, &worker->status) : NULL;
+    int result = join(worker);
+    rejoin_watch_stop(watch);
+    if (result == 0 || !is_rejoin)
+        rejoin_watch_forget(worker->volume->geometry.uuid);
+    return result;
+}
+
 static void live(void *argument)
 {
     struct worker *worker = argument;
@@ -800,7 +814,7 @@ static void live(void *argument)
         struct startup_progress *progress =
             startup_progress_start(worker->environment, &worker->log.log, &worker->status,
                                    worker->context->report_descriptor);
-        result = join(worker);
+        result = join_watched(worker);
         startup_progress_stop(progress);
     }
     if (result != 0)

@@ -30,6 +30,16 @@ static bool find_socket(const char *directory, char path[RUN_PATH_BYTES])
     return true;
 }
 
+static bool is_replaced(const char *directory)
+{
+    char path[RUN_PATH_BYTES];
+    uint8_t volume_id[16];
+    if (!run_lock_find(directory, volume_id))
+        return false;
+    run_path(volume_id, MOUNT_REPLACED_SUFFIX, path);
+    return access(path, F_OK) == 0;
+}
+
 static bool is_in_mount_table(const char *directory)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
@@ -91,6 +101,7 @@ void mount_health_read(const char *directory, struct mount_health *health)
     json_object_put(answer);
     if (health->state != MOUNT_JOINING && !is_in_mount_table(directory))
         *health = (struct mount_health){.state = MOUNT_JOINING};
+    health->is_replaced = health->state == MOUNT_JOINING && is_replaced(directory);
 }
 
 struct json_object *mount_health_ask(const char *directory, const char *verb,

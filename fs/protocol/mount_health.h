@@ -13,16 +13,21 @@ enum mount_state {
     MOUNT_RUNNING,
     MOUNT_WAITING, // has the LUN, but waits for quorum or for another node
     MOUNT_STALLED, // the LUN does not respond
-    MOUNT_JOINING, // is no member yet, or has been fenced and rejoins
+    MOUNT_JOINING, // is no member yet, or rejoins after a restart, a crash or a fence
     MOUNT_DEAD,    // in the kernel's table, without a daemon
     MOUNT_ABSENT,
 };
+
+// This file of the volume (run_lock.h) exists from when a rejoining node has seen that the others
+// have continued without it, until it has joined.
+#define MOUNT_REPLACED_SUFFIX ".replaced"
 
 enum { MOUNT_REASON_BYTES = 256 };
 
 struct mount_health {
     enum mount_state state;
     bool needs_fsck;
+    bool is_replaced;                // joining, and other nodes may have taken its disks meanwhile
     bool is_fully_responsive;        // running, and no node is stalled or being recovered
     char reason[MOUNT_REASON_BYTES]; // what the daemon waits for; may be empty
 };

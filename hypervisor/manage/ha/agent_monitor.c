@@ -116,17 +116,17 @@ static bool is_cut_off(const struct members *members, const struct mount_health 
 {
     bool is_alone = (members->online & (members->online - 1)) == 0;
     // Each of two nodes keeps quorum, until one has fenced the other.
-    return !members->is_quorate ||
-           (members->is_two_node && is_alone && health->state == MOUNT_JOINING);
+    return !members->is_quorate || (members->is_two_node && is_alone && health->is_replaced);
 }
 
 // A fenced instance must be gone before the network returns, or Pacemaker sees the VM twice.
+// A daemon that only rejoins has not been fenced (rule 112).
 static int monitor_isolated(struct agent *agent, const struct mount_health *health)
 {
     enum { GUEST_AGENT_MS = 1000 }; // the next monitor asks again
     uint64_t policy = agent->policies[POLICY_ON_ISOLATION];
     TEXT(ignored, 1);
-    if (health->state == MOUNT_JOINING)
+    if (health->is_replaced)
         return end_instance(agent, OCF_NOT_RUNNING, "the host is isolated and has been fenced");
     // A guest that shuts down would take its standby with it.
     if (policy == POLICY_ISOLATION_POWER_OFF ||

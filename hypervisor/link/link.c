@@ -2,17 +2,20 @@
 #include "hypervisor/link/link.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <openssl/ssl.h>
+#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/link/nodes.h"
 
 // --- TCP -----------------------------------------------------------------------------------------
 
@@ -30,37 +33,111 @@ static void tune(int socket)
     setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 }
 
-static bool use_address(int socket, const struct addrinfo *address, bool listens)
+static void explain(const struct node *node, int error, bool listens, struct text *why)
 {
-    const int on = 1;
-    if (listens)
-        return setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
-               bind(socket, address->ai_addr, address->ai_addrlen) == 0 &&
-               listen(socket, SOMAXCONN) == 0;
-    tune(socket);
-    return connect(socket, address->ai_addr, address->ai_addrlen) == 0;
+    text_fail(why, listens ? CODE_HOST_STEP : CODE_HOST_SILENT,
+              "%s, port " LINK_PORT ": %s (check whether `lunvm listen` is%s running there)",
+              node->name, strerror(error), listens ? " already" : "");
 }
 
-static int open_socket(const struct node *node, bool listens, struct text *why)
+// The network of a further link may come up later than the service.
+static bool listen_at(int socket, const struct addrinfo *address, bool is_further)
+{
+    const int on = 1;
+    if (is_further)
+        setsockopt(socket, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on));
+    return setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
+           bind(socket, address->ai_addr, address->ai_addrlen) == 0 &&
+           listen(socket, SOMAXCONN) == 0;
+}
+
+// A socket that does not block, and listens or has begun to connect; or -1.
+static int open_socket(const struct node *node, unsigned link, bool listens, struct text *why)
 {
     struct addrinfo *address;
-    int error = getaddrinfo(node->address, LINK_PORT,
+    int error = getaddrinfo(node->addresses[link], LINK_PORT,
                             &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &address);
     if (error != 0) {
-        text_fail(why, CODE_HOST_SILENT, "%s: %s", node->address, gai_strerror(error));
+        text_fail(why, CODE_HOST_SILENT, "%s: %s", node->addresses[link], gai_strerror(error));
         return -1;
     }
-    int file = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool is_open = file >= 0 && use_address(file, address, listens);
+    int file = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    bool is_open =
+        file >= 0 && (listens ? listen_at(file, address, link > 0)
+                              : connect(file, address->ai_addr, address->ai_addrlen) == 0 ||
+                                    errno == EINPROGRESS);
     if (!is_open)
-        text_fail(why, listens ? CODE_HOST_STEP : CODE_HOST_SILENT,
-                  "%s, port " LINK_PORT ": %s (check whether `lunvm listen` is%s running there)",
-                  node->name, strerror(errno == EINPROGRESS ? ETIMEDOUT : errno),
-                  listens ? " already" : "");
+        explain(node, errno, listens, why);
     if (!is_open && file >= 0)
         close(file);
     freeaddrinfo(address);
     return is_open ? file : -1;
+}
+
+// Connections to the links of one node, which are begun one after the other.
+struct attempts {
+    const struct node *node;
+    struct pollfd each[NODE_LINKS_MAX];
+    unsigned count, open_count;
+    struct text *refusal; // of the first that has failed
+};
+
+static void begin_next(struct attempts *attempts)
+{
+    TEXT(later, 1);
+    int file = open_socket(attempts->node, attempts->count, false,
+                           attempts->refusal->length == 0 ? attempts->refusal : &later);
+    attempts->each[attempts->count++] = (struct pollfd){file, POLLOUT, 0};
+    attempts->open_count += file >= 0;
+}
+
+// The first one that is connected, which is the caller's; or -1.
+static int await_any(struct attempts *attempts, int wait_ms)
+{
+    if (attempts->open_count == 0 || poll(attempts->each, attempts->count, wait_ms) <= 0)
+        return -1;
+    for (struct pollfd *one = attempts->each; one < attempts->each + attempts->count; one++) {
+        int error = 0, file = one->fd;
+        if (one->revents == 0)
+            continue;
+        getsockopt(file, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof(error)});
+        one->fd = -1;
+        attempts->open_count--;
+        if (error == 0)
+            return file;
+        if (attempts->refusal->length == 0)
+            explain(attempts->node, error, false, attempts->refusal);
+        close(file);
+    }
+    return -1;
+}
+
+// Over the first link that answers. Each has a head start over the next.
+static int connect_any_link(const struct node *node, struct text *why)
+{
+    enum { HEAD_START_MS = 300 };
+    TEXT(refusal, 2 * NODE_TEXT_BYTES);
+    struct attempts attempts = {.node = node, .refusal = &refusal};
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + LINK_PATIENCE_S * UINT64_C(1000), now_ms;
+    int file = -1;
+    while (file < 0 && attempts.count < node->address_count) {
+        begin_next(&attempts);
+        file = await_any(&attempts, HEAD_START_MS);
+    }
+    while (file < 0 && attempts.open_count > 0 &&
+           (now_ms = clock_now_ms(CLOCK_MONOTONIC)) < deadline_ms)
+        file = await_any(&attempts, (int)(deadline_ms - now_ms));
+    for (unsigned i = 0; i < attempts.count; i++)
+        cleanup_close_descriptor(&attempts.each[i].fd);
+    if (file >= 0) {
+        fcntl(file, F_SETFL, 0);
+        tune(file);
+    } else if (refusal.length > 0) {
+        text_fail(why, refusal.code, "%s", refusal.bytes);
+    } else {
+        explain(node, ETIMEDOUT, false, why);
+    }
+    return file;
 }
 
 // --- TLS -----------------------------------------------------------------------------------------
@@ -147,10 +224,18 @@ uint64_t link_protocol(void)
     return LINK_PROTOCOL_STREAMS;
 }
 
-int link_listen(struct text *why)
+unsigned link_listen(int sockets[NODE_LINKS_MAX], struct text *why)
 {
     struct nodes nodes;
-    return nodes_read(&nodes, why) ? open_socket(&nodes.each[nodes.own], true, why) : -1;
+    if (!nodes_read(&nodes, why))
+        return 0;
+    const struct node *own = &nodes.each[nodes.own];
+    unsigned count = 0;
+    for (unsigned link = 0; link < own->address_count && (link == 0 || count > 0); link++) {
+        sockets[count] = open_socket(own, link, true, why);
+        count += sockets[count] >= 0;
+    }
+    return count;
 }
 
 static bool connect_to(struct section_stream *stream, const char *node, bool may_be_own,
@@ -162,7 +247,7 @@ static bool connect_to(struct section_stream *stream, const char *node, bool may
     if (found == NULL || (found == &nodes.each[nodes.own] && !may_be_own))
         return section_stream_refuse(stream, CODE_VM_RUNNING,
                                      "the VM is already running on that node");
-    stream->file = open_socket(found, false, why);
+    stream->file = connect_any_link(found, why);
     return stream->file >= 0 && shake_hands(stream, SSL_connect);
 }
 

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The connection between two nodes over which a machine moves: TLS 1.3 without certificates, with a
-// key that each makes from corosync's. Who is silent for LINK_PATIENCE_S counts as gone.
+// key that each makes from corosync's. Who is silent for LINK_PATIENCE_S counts as gone. It
+// uses the first of corosync's links that answers, and stays on that.
 #pragma once
 
+#include "hypervisor/link/nodes.h"
 #include "hypervisor/link/section.h"
 
 #define LINK_PORT "7712"
@@ -13,8 +15,9 @@ enum { LINK_PATIENCE_S = 20 };
 enum { LINK_PROTOCOL_FIRST = 1, LINK_PROTOCOL_STREAMS = 2 };
 uint64_t link_protocol(void);
 
-// A socket that listens at this node's address. -1 with one sentence in `why`.
-int link_listen(struct text *why);
+// Sockets that listen at this node's addresses, and do not block. Returns their number. `why` gets
+// a sentence if one is missing; without the first there is none.
+unsigned link_listen(int sockets[NODE_LINKS_MAX], struct text *why);
 // Both open the stream, also when they return false, and have this process ignore SIGPIPE. `node`,
 // its name in corosync's list, and `peer` outlive the stream.
 bool link_connect(struct section_stream *stream, const char *node, struct text *why);

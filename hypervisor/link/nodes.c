@@ -21,35 +21,35 @@ static void explain_unreachable(cs_error_t error, struct text *why)
                                      : NOT_RUNNING);
 }
 
-// The address of the node's first link.
-static bool get_host(cmap_handle_t cmap, unsigned index, char host[NODE_TEXT_BYTES])
+static void get_addresses(cmap_handle_t cmap, unsigned index, struct node *node)
 {
-    for (unsigned link = 0; link < COROSYNC_LINKS_MAX; link++) {
+    for (unsigned link = 0; link < NODE_LINKS_MAX; link++) {
         TEXT(name, 64);
         text_add(&name, "nodelist.node.%u.ring%u_addr", index, link);
-        if (corosync_map_string(cmap, name.bytes, host, NODE_TEXT_BYTES))
-            return true;
+        node->address_count += corosync_map_string(
+            cmap, name.bytes, node->addresses[node->address_count], NODE_TEXT_BYTES);
     }
-    return false;
 }
 
-// Either of both stands for the other.
+// The name and the first address stand for each other.
 static bool get_node(cmap_handle_t cmap, unsigned index, struct node *node)
 {
     TEXT(name, 64);
     text_add(&name, "nodelist.node.%u.name", index);
-    if (!corosync_map_string(cmap, name.bytes, node->name, NODE_TEXT_BYTES) &&
-        !get_host(cmap, index, node->name))
-        return false;
-    if (!get_host(cmap, index, node->address))
-        text_copy(node->address, NODE_TEXT_BYTES, node->name);
-    return true;
+    *node = (struct node){.address_count = 0};
+    get_addresses(cmap, index, node);
+    if (!corosync_map_string(cmap, name.bytes, node->name, NODE_TEXT_BYTES))
+        text_copy(node->name, NODE_TEXT_BYTES, node->addresses[0]);
+    if (node->address_count == 0)
+        text_copy(node->addresses[node->address_count++], NODE_TEXT_BYTES, node->name);
+    return *node->name != '\0';
 }
 
 bool nodes_read(struct nodes *nodes, struct text *why)
 {
     cmap_handle_t cmap;
-    *nodes = (struct nodes){.own = NODES_MAX};
+    nodes->count = 0; // the rest is large, and mostly unused
+    nodes->own = NODES_MAX;
     cs_error_t error = cmap_initialize(&cmap);
     if (error == CS_OK) {
         cmap_get_uint32(cmap, "nodelist.local_node_pos", &nodes->own);

@@ -7,11 +7,12 @@
 
 struct text;
 
-enum { NODES_MAX = 64, NODE_TEXT_BYTES = 256, NODES_KEY_BYTES = 32 };
+enum { NODES_MAX = 64, NODE_LINKS_MAX = 8, NODE_TEXT_BYTES = 256, NODES_KEY_BYTES = 32 };
 
 struct node {
-    char name[NODE_TEXT_BYTES],
-        address[NODE_TEXT_BYTES]; // of its first link; it may be a name, too
+    char name[NODE_TEXT_BYTES];
+    char addresses[NODE_LINKS_MAX][NODE_TEXT_BYTES]; // in the order of its links; or names
+    unsigned address_count;                          // at least one
 };
 
 struct nodes {

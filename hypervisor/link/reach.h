@@ -1,18 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whether this host is cut off from the cluster, sooner than corosync can tell. Each other member
-// gets a TCP connection to the port of link.h; a refusal is an answer too. It is only a hint, on
-// which no safety may rest.
+// gets a TCP connection to the port of link.h on each link; a refusal is an answer too. It is only
+// a hint, on which no safety may rest.
 #pragma once
 
-#include <sys/socket.h>
+#include <netinet/in.h>
 
 #include "hypervisor/link/nodes.h"
 
 struct reach {
     unsigned count, own;
-    struct sockaddr_storage addresses[NODES_MAX];
-    socklen_t lengths[NODES_MAX]; // 0: its name was not found
-    uint64_t members;             // a bit for each index
+    struct sockaddr_in6 addresses[NODES_MAX][NODE_LINKS_MAX]; // or of IPv4; no family: not found
+    uint64_t members;                                         // a bit for each index
 };
 
 // Looks the addresses up now, because no name server may answer when they are needed.

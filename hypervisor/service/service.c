@@ -61,8 +61,10 @@ struct service {
     size_t worker_count;
     struct child helpers[AT_ONCE_MAX]; // they outlive the service
     size_t helper_count;
-    int listener, listens; // the socket and its ability, or -1
-    char address[NODE_TEXT_BYTES];
+    int listeners[NODE_LINKS_MAX];
+    unsigned listener_count;
+    int listens;      // their ability, or -1
+    struct node self; // at whose addresses they listen
     struct vm_log_once silence, refusal;
     struct paths volumes; // on which this host's CPU is recorded
 };
@@ -205,27 +207,27 @@ static void record_cpu_on_new_volumes(struct service *service)
 
 static bool open_listener(struct service *service, struct text *why)
 {
-    service->listener = link_listen(why);
-    if (service->listener < 0)
-        return false;
-    fcntl(service->listener, F_SETFL, O_NONBLOCK);
-    service->listens = ability_hold(ABILITY_LISTENS);
-    return true;
+    service->listener_count = link_listen(service->listeners, why);
+    if (service->listener_count > 0)
+        service->listens = ability_hold(ABILITY_LISTENS);
+    return service->listener_count > 0;
 }
 
 static void close_listener(struct service *service)
 {
-    if (service->listener >= 0)
-        close(service->listener);
+    while (service->listener_count > 0)
+        close(service->listeners[--service->listener_count]);
     if (service->listens >= 0)
         close(service->listens);
-    service->listener = service->listens = -1;
+    service->listens = -1;
 }
 
-static void announce(struct service *service)
+static void announce(struct service *service, const struct text *lack)
 {
     service->silence = (struct vm_log_once){0};
     vm_log("listening for incoming migrations on port " LINK_PORT);
+    if (lack->length > 0)
+        vm_log("but not on every link: %s", lack->bytes);
 }
 
 // Every peer must prove that it has the cluster's key, so without one no port is opened. The host
@@ -236,24 +238,26 @@ static void follow_cluster(struct service *service)
     uint8_t key[NODES_KEY_BYTES];
     TEXT(why, WHY_BYTES);
     if (nodes_read(&nodes, &why)) {
-        if (service->listener >= 0 && strcmp(nodes.each[nodes.own].address, service->address) == 0)
+        const struct node *own = &nodes.each[nodes.own];
+        if (service->listener_count > 0 &&
+            memcmp(own->addresses, service->self.addresses, sizeof(own->addresses)) == 0)
             return;
         close_listener(service);
-        text_copy(service->address, sizeof(service->address), nodes.each[nodes.own].address);
+        service->self = *own;
         if (nodes_derive_key(key, &why) && open_listener(service, &why))
-            announce(service);
+            announce(service, &why);
         explicit_bzero(key, sizeof(key));
     }
-    if (service->listener < 0)
+    if (service->listener_count == 0)
         vm_log_once(&service->silence, "other hosts cannot reach this one yet: %s", why.bytes);
 }
 
-static void accept_one(struct service *service)
+static void accept_one(struct service *service, int listener)
 {
     struct sockaddr_storage address;
     socklen_t length = sizeof(address);
     CLEANUP_CLOSE int socket =
-        accept4(service->listener, (struct sockaddr *)&address, &length, SOCK_CLOEXEC);
+        accept4(listener, (struct sockaddr *)&address, &length, SOCK_CLOEXEC);
     if (socket < 0 && (errno == EAGAIN || errno == ECONNABORTED))
         return;
     pid_t child = socket >= 0 ? fork_helper(service, socket) : -errno;
@@ -284,19 +288,26 @@ static bool lock_service(struct text *why)
     return false;
 }
 
-// Also ends when a child does. True if a connection is waiting.
-static bool wait_for_work(const struct service *service)
+// Also ends when a child does. Accepts the connections that are waiting.
+static void wait_for_work(struct service *service)
 {
-    struct pollfd all[1 + WORKERS + AT_ONCE_MAX] = {
-        {service->helper_count < AT_ONCE_MAX ? service->listener : -1, POLLIN, 0}};
-    nfds_t count = 1;
+    struct pollfd all[NODE_LINKS_MAX + WORKERS + AT_ONCE_MAX];
+    nfds_t count = 0,
+           listener_count = service->helper_count < AT_ONCE_MAX ? service->listener_count : 0;
+    for (; count < listener_count; count++)
+        all[count] = (struct pollfd){service->listeners[count], POLLIN, 0};
     for (size_t i = 0; i < service->worker_count; i++) {
         if (service->workers[i].child.pid != 0)
             all[count++] = (struct pollfd){service->workers[i].child.ended, POLLIN, 0};
     }
     for (size_t i = 0; i < service->helper_count; i++)
         all[count++] = (struct pollfd){service->helpers[i].ended, POLLIN, 0};
-    return poll(all, count, LOOK_EVERY_MS) > 0 && all[0].revents != 0;
+    if (poll(all, count, LOOK_EVERY_MS) <= 0)
+        return;
+    for (nfds_t i = 0; i < listener_count && service->helper_count < AT_ONCE_MAX; i++) {
+        if (all[i].revents != 0)
+            accept_one(service, all[i].fd);
+    }
 }
 
 void service_run(const struct service_config *config, struct text *why)
@@ -309,7 +320,6 @@ void service_run(const struct service_config *config, struct text *why)
                     [JOBS] = {"the starter of jobs", run_jobs, 0, 1},
                     [SETTINGS] = {"the care of the settings", run_settings, TEND_S, TEND_S}},
         .worker_count = config->is_listener_only ? JOBS : WORKERS,
-        .listener = -1,
         .listens = -1};
     if (config->is_listener_only ? !open_listener(&service, why) : !lock_service(why))
         return;
@@ -317,7 +327,7 @@ void service_run(const struct service_config *config, struct text *why)
     (void)signal(SIGCHLD, SIG_DFL); // if it is ignored, no child has a status
     if (config->is_listener_only) {
         record_cpu_on_new_volumes(&service);
-        announce(&service);
+        announce(&service, why);
     }
     for (uint64_t look_ms = 0, volumes_ms = 0;;) {
         collect_helpers(&service);
@@ -331,7 +341,6 @@ void service_run(const struct service_config *config, struct text *why)
             follow_cluster(&service);
             look_ms = clock_now_ms(CLOCK_MONOTONIC) + LOOK_EVERY_MS;
         }
-        if (wait_for_work(&service))
-            accept_one(&service);
+        wait_for_work(&service);
     }
 }

@@ -182,7 +182,7 @@ static struct json_object *describe_hosts(const struct cli_call *call, const str
         struct json_object *row = json_append_object(rows);
         bool is_online = (members.online >> i & 1) != 0;
         json_add_text(row, "name", nodes->each[i].name);
-        json_add_text(row, "address", nodes->each[i].address);
+        json_add_text(row, "address", nodes->each[i].addresses[0]);
         json_add_flag(row, "local", i == nodes->own);
         json_add_flag(row, "online", is_online);
         add_report(row, is_online ? background_end(&jobs[i], deadline_ms) : NULL, i == nodes->own,

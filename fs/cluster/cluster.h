@@ -133,6 +133,8 @@ struct cluster_node_status {
 struct cluster_status {
     uint64_t epoch;
     bool is_running;
+    uint64_t
+        fence_ms; // by this node's settings, the others may need so long to fence a silent node
     char means[CLUSTER_MEANS_BYTES];  // by which nodes are fenced: "reservation, command"
     char warnings[CLUSTER_WHY_BYTES]; // why fencing is weaker than it could be, lines
     uint32_t node_count;

@@ -265,6 +265,7 @@ static int handle_nodes(struct status_source *source, struct json_object *argume
     json_add_number(result, "epoch", status.epoch);
     json_add_flag(result, "running", status.is_running);
     json_add_text(result, "fenced_by", status.means);
+    json_add_number(result, "fence_ms", status.fence_ms);
     json_object_object_add(result, "warnings", lines_of(status.warnings));
     add_needs_fsck(source, result);
     json_object_object_add(result, "nodes", nodes);

@@ -3,6 +3,7 @@
 
 #include <glob.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -161,4 +162,18 @@ uint64_t mount_health_stamp(void)
     }
     globfree(&found);
     return stamp;
+}
+
+// A daemon of release 0.3.0 does not say, and neither does one that rejoins.
+uint64_t mount_health_outlast_fence(uint64_t spare_ms)
+{
+    enum { USUAL_MS = 60000 };
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    uint64_t longest_ms = USUAL_MS;
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count; i++) {
+        CLEANUP_JSON struct json_object *answer = mount_health_ask(volumes.each[i], "nodes", NULL);
+        longest_ms = MAX(longest_ms, json_number(answer, "fence_ms"));
+    }
+    return longest_ms + spare_ms;
 }

@@ -42,3 +42,6 @@ const char *mount_state_name(enum mount_state state);
 bool mount_health_check_path(const char *path, struct text *why);
 // A number that changes whenever a worker of any volume starts on this host. Cheap.
 uint64_t mount_health_stamp(void);
+// A time limit for something that may have to wait until a node is fenced: `spare_ms` more than the
+// settings of any volume of this host allow for that. Touches no volume.
+uint64_t mount_health_outlast_fence(uint64_t spare_ms);

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/host/clock.h"
 #include "base/json.h"
+#include "fs/protocol/mount_health.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/events/vm_event.h"
@@ -19,7 +20,7 @@ enum {
     TICK_US = 100000,
     MOVER_SILENT_MS = 5000, // beyond three of its timeouts
     PROBE_MS = 500,
-    CUT_OFF_MS = 120000, // a majority that has not fenced this host by then is itself down
+    FENCE_SPARE_MS = 60000, // a majority that has not fenced this host by then is itself down
 };
 
 static const char *const state_names[] = {[PRIMARY_OFF] = "off",
@@ -109,7 +110,7 @@ static bool yields(const struct keeper_primary *primary)
 {
     bool is_wanted = primary->cancelled != NULL && primary->cancel_code == CODE_CANCELLED;
     return !is_wanted && primary->departure->may_have_gone &&
-           clock_now_ms(CLOCK_MONOTONIC) - primary->waits_since_ms < CUT_OFF_MS &&
+           clock_now_ms(CLOCK_MONOTONIC) - primary->waits_since_ms < primary->cut_off_ms &&
            reach_is_cut_off(&primary->reach, PROBE_MS);
 }
 
@@ -294,6 +295,7 @@ static bool prepare(struct keeper *keeper, struct departure_wish *wish, struct t
         return false;
     departure_renewed_generations(wish, generations);
     reach_init(&primary->reach, &nodes);
+    primary->cut_off_ms = mount_health_outlast_fence(FENCE_SPARE_MS);
     hand_over_init(&primary->renewal, &keeper->exports, generations, 0);
     return hand_over_can_succeed(&primary->renewal, why);
 }

@@ -24,6 +24,7 @@ struct keeper_primary {
     pid_t mover;                 // 0: it has ended
     struct hand_over renewal;    // beyond the generations that the standby knows
     struct reach reach;
+    uint64_t cut_off_ms; // how long it waits for a majority
     struct event *timer;
     uint64_t progress, waits_since_ms; // of the mover, as last seen; for that, or for a majority
     const char *cancelled;             // why the mover was killed; NULL: it was not

@@ -14,7 +14,7 @@
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/vm/events/vm_event.h"
 
-enum { FOLLOW_MS = 25000, TAKE_OVER_MS = 120000, MS_PER_S = 1000 };
+enum { FOLLOW_MS = 25000, TAKE_OVER_SPARE_MS = 60000, MS_PER_S = 1000 };
 
 // A NULL host is this one.
 static bool set_mark(const struct agent *agent, const char *host, const char *score)
@@ -84,7 +84,8 @@ static int monitor_absent(const struct agent *agent)
     agent_look(agent, AGENT_ANSWER_MS, &seen);
     if (!seen.is_known)
         return agent_fail(OCF_NOT_RUNNING, "the VM has ended, and its directory cannot be read");
-    if (seen.is_here && seen.is_tolerant && agent_note_age_ms(agent, NOTE_TROUBLE) >= TAKE_OVER_MS)
+    if (seen.is_here && seen.is_tolerant &&
+        agent_note_age_ms(agent, NOTE_TROUBLE) >= mount_health_outlast_fence(TAKE_OVER_SPARE_MS))
         return agent_fail(OCF_NOT_RUNNING, "the VM has ended, and its standby has not taken over");
     if (seen.is_running)
         return seen.is_here ? OCF_SUCCESS : follow(agent, &seen);

@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "fs/protocol/mount_health.h"
 #include "hypervisor/engine/engine.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/control_call.h"
@@ -19,7 +20,7 @@
 
 enum {
     ANSWER_MS = 30000,
-    STOP_MS = 180000, // the disks decide only after the standby's host has been fenced
+    STOP_SPARE_MS = 120000, // the disks decide only after the standby's host has been fenced
     COPY_MS = 86400000,
     LEAVE_MS = 10000,
     LOOK_EVERY_MS = 100,
@@ -113,7 +114,7 @@ bool standby_failure_is_of_host(const struct text *why)
 
 bool standby_stop(const struct vm *vm, struct text *why)
 {
-    return call(vm, "ft-stop", STOP_MS, NULL, why);
+    return call(vm, "ft-stop", mount_health_outlast_fence(STOP_SPARE_MS), NULL, why);
 }
 
 bool standby_fail_over(const struct vm *vm, struct text *why)

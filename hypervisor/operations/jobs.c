@@ -54,11 +54,21 @@ bool jobs_prepare(const struct vm *vm, struct text *why)
     return false;
 }
 
+// NULL with a sentence in `why`.
+static struct json_object *list_jobs(const char *command, struct text *why)
+{
+    struct json_object *rows = program_ask(CHILD_ARGUMENTS("lunfs", command, "list", "--json"));
+    if (rows == NULL)
+        text_fail(why, CODE_STORAGE,
+                  "%scannot tell which jobs there are: `lunfs %s list` has failed",
+                  why->length > 0 ? "; " : "", command);
+    return rows;
+}
+
 static bool check_kind(const struct vm *vm, const char *target, const char *command,
                        const char *noun, struct text *why)
 {
-    CLEANUP_JSON struct json_object *rows =
-        program_ask(CHILD_ARGUMENTS("lunfs", command, "list", "--json"));
+    CLEANUP_JSON struct json_object *rows = list_jobs(command, why);
     const char *left = NULL;
     for (size_t i = 0; i < json_length(rows); i++) {
         const char *folder = json_text(json_at(rows, i), "directory");
@@ -74,7 +84,7 @@ static bool check_kind(const struct vm *vm, const char *target, const char *comm
                   "%s would lose the %s of the folder %s; add one for the VM or for its new "
                   "folder first, or remove that one (`lunfs %s`)",
                   vm->name, noun, left, command);
-    return left == NULL;
+    return rows != NULL && left == NULL;
 }
 
 bool jobs_check_folders(const struct vm *vm, const char *target, struct text *why)
@@ -109,14 +119,10 @@ static void add_if_left(struct json_object *left, const char *mount, const char 
 static bool add_left_jobs(struct json_object *left, const char *mount, const char *command,
                           const char *member, struct text *why)
 {
-    CLEANUP_JSON struct json_object *rows =
-        program_ask(CHILD_ARGUMENTS("lunfs", command, "list", "--json"));
+    CLEANUP_JSON struct json_object *rows = list_jobs(command, why);
     for (size_t i = 0; i < json_length(rows); i++)
         add_if_left(left, mount, json_text(json_at(rows, i), "directory"),
                     json_string(json_at(rows, i), member));
-    if (rows == NULL)
-        text_fail(why, CODE_STORAGE, "cannot tell which jobs %s has: `lunfs %s list` has failed",
-                  mount, command);
     return rows != NULL;
 }
 
@@ -146,11 +152,9 @@ bool jobs_drop(const struct vm *vm, const char *id, struct text *why)
 {
     if (!can_have_jobs(vm->directory))
         return true;
-    CLEANUP_JSON struct json_object *schedules =
-        program_ask(CHILD_ARGUMENTS("lunfs", "schedule", "list", "--json"));
-    CLEANUP_JSON struct json_object *replications =
-        program_ask(CHILD_ARGUMENTS("lunfs", "replicate", "list", "--json"));
-    bool is_done = true;
+    CLEANUP_JSON struct json_object *schedules = list_jobs("schedule", why);
+    CLEANUP_JSON struct json_object *replications = list_jobs("replicate", why);
+    bool is_done = schedules != NULL && replications != NULL;
     for (size_t i = 0; i < json_length(schedules); i++) {
         struct json_object *row = json_at(schedules, i);
         if (is_of(row, "vm_id", vm, id))

@@ -208,7 +208,12 @@ static int move_disk(struct moving *moving, unsigned index)
     if (is_copied)
         record(moving->vm,
                &(struct vm_disks_change){.source = source.bytes, .target = target.bytes});
-    if (!is_copied || !switch_over(moving, index, &mirror))
+    bool is_switched = is_copied && switch_over(moving, index, &mirror);
+    if (!is_switched && why.code == CODE_NO_DEVICE) { // so no repeat would find this copy
+        mirror_clear(&mirror);
+        return tool_fail_why(CODE_STORAGE, &why);
+    }
+    if (!is_switched)
         return tool_fail(
             code_or(&why, CODE_STORAGE),
             "%s; repeat the command to continue, or add --abandon to discard the partial copy",

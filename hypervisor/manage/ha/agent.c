@@ -14,6 +14,7 @@
 #include "hypervisor/manage/ha/agent_private.h"
 #include "hypervisor/manage/ha/ha_plan.h"
 #include "hypervisor/manage/ha/ha_update.h"
+#include "hypervisor/manage/ha/watcher.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/vm/events/vm_event.h"
@@ -370,6 +371,10 @@ int agent_run(const char *action)
     static char directory[PATH_MAX];
     TEXT(why, AGENT_WHY_BYTES);
     vm_event_act_as_ha();
+    if (strcmp(action, "watch") == 0) { // of the host, so it has no parameters
+        watcher_ensure();
+        return OCF_SUCCESS;
+    }
     bool is_valid = read_parameters(&agent, directory, &why);
     for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++) {
         if (strcmp(actions[i].name, action) != 0)

@@ -2,6 +2,7 @@
 // All work is done in child processes. One that hangs on a volume then delays no plan.
 #include "hypervisor/manage/ha/watcher.h"
 
+#include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,6 +23,7 @@
 #include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/manage/ha/ha_warnings.h"
 #include "hypervisor/manage/ha/host_facts.h"
+#include "hypervisor/manage/ha/watcher_presence.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/memory/pool.h"
@@ -44,7 +46,7 @@ enum {
 struct watcher {
     char plan_stamp[STAMP_BYTES], facts_stamp[STAMP_BYTES]; // of what each has last seen
     uint64_t plan_due_ms, checked_ms, begun_ms;
-    bool is_enabled, is_recording;
+    bool is_stand_in, is_enabled, is_recording;
     struct vm_log_once failure;
     struct background facts;
     struct json_object *checked;  // host_facts_record
@@ -80,6 +82,7 @@ static void report(struct cib *cib, void *context)
     const char *coordinator = find_coordinator(cib, &coordinates);
     json_add_text(result, "follows", coordinates || cib_awaits_fence(cib) ? "" : coordinator);
     json_add_flag(result, "enabled", resources_are_enabled(cib));
+    json_add_flag(result, "planned", resources_are_planned(cib));
     json_add_flag(result, "converts",
                   coordinates && resources_are_enabled(cib) && !resources_are_planned(cib) &&
                       are_all_upgraded(cib));
@@ -102,18 +105,18 @@ static void check_coordinator(const char *coordinator)
                                           .level = EVENT_INFO});
 }
 
-static struct json_object *renew(const void *unused)
+static struct json_object *renew(const void *context)
 {
+    const struct watcher *watcher = context;
     struct json_object *result = json_object_new_object();
     TEXT(why, PATH_MAX);
-    (void)unused;
     if (!ha_update_unless_fencing(report, result, &why)) {
         json_object_put(result);
         return json_object_new_string(why.bytes);
     }
     if (json_flag(result, "enabled"))
         check_coordinator(json_text(result, "follows"));
-    if (json_flag(result, "converts"))
+    if (json_flag(result, "converts") && !watcher->is_stand_in)
         command_run((const char *[]){CHILD_SELF, "ha", "enable", NULL}, NULL, NULL, &why);
     return result;
 }
@@ -165,7 +168,7 @@ static void plan_if_due(struct watcher *watcher, const struct xml *version)
     if (strcmp(stamp.bytes, watcher->plan_stamp) == 0 ||
         clock_now_ms(CLOCK_MONOTONIC) < watcher->plan_due_ms)
         return;
-    struct json_object *result = background_run(renew, NULL, HANG_MS);
+    struct json_object *result = background_run(renew, watcher, HANG_MS);
     struct json_object *warnings = json_object_object_get(result, "warnings");
     take_warnings(watcher, warnings);
     watcher->plan_due_ms =
@@ -175,7 +178,8 @@ static void plan_if_due(struct watcher *watcher, const struct xml *version)
                     result != NULL ? json_object_get_string(result) : "Pacemaker does not answer");
     } else {
         watcher->failure = (struct vm_log_once){0};
-        watcher->is_enabled = json_flag(result, "enabled");
+        // The facts of a host say that its service is upgraded, which a stand-in cannot know.
+        watcher->is_enabled = json_flag(result, watcher->is_stand_in ? "planned" : "enabled");
         text_copy(watcher->plan_stamp, STAMP_BYTES, stamp.bytes);
     }
     json_object_put(result);
@@ -231,26 +235,64 @@ static void record_if_due(struct watcher *watcher, const struct xml *version)
     background_begin(&watcher->facts, record_facts, watcher);
 }
 
+// --- the process ---------------------------------------------------------------------------------
+
+// Returns how long to rest, or 0 if Pacemaker does not run.
+static uint64_t run_round(struct watcher *watcher)
+{
+    if (watcher->is_recording && (background_wait(&watcher->facts, 0) ||
+                                  clock_now_ms(CLOCK_MONOTONIC) - watcher->begun_ms >= HANG_MS))
+        end_facts(watcher);
+    while (!watcher->is_recording && waitpid(-1, NULL, WNOHANG) > 0)
+        continue;
+    uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
+    struct xml *version = cib_read_version();
+    uint64_t rest_ms = MIN(REST_FACTOR * (clock_now_ms(CLOCK_MONOTONIC) - begun_ms), FACTS_MS);
+    if (version == NULL)
+        return 0;
+    plan_if_due(watcher, version);
+    post_warnings(watcher);
+    if (watcher->is_enabled && !watcher->is_recording)
+        record_if_due(watcher, version);
+    xml_free(version);
+    return MAX(rest_ms, LOOK_EVERY_MS);
+}
+
 void watcher_run(void)
 {
     struct watcher watcher = {.warnings = json_object_new_object()};
     vm_event_act_as_ha();
-    for (uint64_t rest_ms = 0;; usleep((useconds_t)(rest_ms * US_PER_MS))) {
-        if (watcher.is_recording && (background_wait(&watcher.facts, 0) ||
-                                     clock_now_ms(CLOCK_MONOTONIC) - watcher.begun_ms >= HANG_MS))
-            end_facts(&watcher);
-        while (!watcher.is_recording && waitpid(-1, NULL, WNOHANG) > 0)
-            continue;
-        uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
-        struct xml *version = cib_read_version();
-        rest_ms = MIN(REST_FACTOR * (clock_now_ms(CLOCK_MONOTONIC) - begun_ms), FACTS_MS);
-        rest_ms = MAX(rest_ms, version != NULL ? LOOK_EVERY_MS : IDLE_MS);
-        if (version == NULL)
-            continue;
-        plan_if_due(&watcher, version);
-        post_warnings(&watcher);
-        if (watcher.is_enabled && !watcher.is_recording)
-            record_if_due(&watcher, version);
-        xml_free(version);
+    for (int presence = -1;;) {
+        if (presence < 0) // its predecessor may not have ended yet
+            presence = watcher_presence_take(WATCHER_OF_SERVICE);
+        uint64_t rest_ms = run_round(&watcher);
+        watcher_presence_renew(presence);
+        usleep((useconds_t)((rest_ms != 0 ? rest_ms : IDLE_MS) * US_PER_MS));
     }
+}
+
+// Its log is its file in /run, because Pacemaker reads the output of an action only until it ends.
+_Noreturn static void stand_in(void)
+{
+    struct watcher watcher = {.is_stand_in = true, .warnings = json_object_new_object()};
+    int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
+    int presence = watcher_presence_take(WATCHER_STAND_IN);
+    if (presence < 0 || setsid() < 0 || chdir("/") != 0 || dup2(nothing, STDIN_FILENO) < 0 ||
+        dup2(nothing, STDOUT_FILENO) < 0 || dup2(presence, STDERR_FILENO) < 0)
+        _exit(EXIT_FAILURE);
+    for (uint64_t rest_ms;
+         !watcher_is_present(WATCHER_OF_SERVICE) && (rest_ms = run_round(&watcher)) != 0;) {
+        watcher_presence_renew(presence);
+        usleep((useconds_t)(rest_ms * US_PER_MS));
+    }
+    if (watcher.is_recording)
+        end_facts(&watcher);
+    _exit(EXIT_SUCCESS);
+}
+
+void watcher_ensure(void)
+{
+    if (!watcher_is_present(WATCHER_OF_SERVICE) && !watcher_is_present(WATCHER_STAND_IN) &&
+        fork() == 0)
+        stand_in();
 }

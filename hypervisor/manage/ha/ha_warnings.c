@@ -125,6 +125,24 @@ static void check_volumes(struct search *search)
              missing.bytes);
 }
 
+bool ha_warnings_of_agents(const struct cib *cib, struct text *sentence)
+{
+    TEXT(hosts, TEXT_BYTES);
+    for (const struct xml *node = cib->nodes->first; node != NULL; node = node->next) {
+        const struct xml *history = resources_first_history(cib, xml_get(node, "uname"));
+        while (history != NULL && !resources_lacks_agent(history))
+            history = history->next;
+        if (history != NULL)
+            text_add(&hosts, "%s%s", hosts.length > 0 ? ", " : "", xml_get(node, "uname"));
+    }
+    if (hosts.length > 0)
+        text_add(sentence,
+                 "Pacemaker has not found the agents of lunfs and lunvm on %s, and restarts no VM "
+                 "there; install them with OCFDIR=/usr/lib/ocf/resource.d and FENCEDIR=/usr/sbin",
+                 hosts.bytes);
+    return hosts.length > 0;
+}
+
 struct json_object *ha_warnings_find(const struct cib *cib)
 {
     struct search search = {.cib = cib, .found = json_object_new_array()};
@@ -134,6 +152,9 @@ struct json_object *ha_warnings_find(const struct cib *cib)
              "hosts run `lunvm listen` of this release");
     if (!resources_are_planned(cib))
         return search.found;
+    TEXT(agents, TEXT_BYTES);
+    if (ha_warnings_of_agents(cib, &agents))
+        warn(&search, "configuration", NULL, "%s", agents.bytes);
     ha_plan_init(&search.plan, cib);
     ha_plan_layout(&search.plan, &search.layout);
     for (size_t vm = 0; vm < search.plan.model.vm_count; vm++)

@@ -28,7 +28,7 @@ struct facts {
     const char *host;
     struct json_object *before, *checked;
     struct xml *node;
-    bool is_recorded;
+    bool is_recorded, has_probed;
 };
 
 static void set_objection(struct cib *cib, const struct facts *facts, const struct xml *resource,
@@ -194,6 +194,8 @@ static void record(struct cib *cib, void *context)
         return;
     if (facts->before == NULL)
         follow_vms(cib);
+    if (facts->before == NULL && !facts->has_probed)
+        facts->has_probed = protection_probe_again(cib, facts->host);
     record_own_vms(cib, facts);
     record_other_vms(cib, facts);
     facts->is_recorded = true;

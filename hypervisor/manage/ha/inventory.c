@@ -332,11 +332,11 @@ struct inventory *inventory_read(const struct cib *cib, const struct inventory_w
     vm_glance_end(&glance);
     read_hosts(inventory, cib, wish);
     inventory_follow(inventory, cib);
-    // What a host has just said counts more than what it has recorded.
+    // What a host has just said counts more than what it has recorded, but not more than Pacemaker.
     for (int host = 0; wish->directory != NULL && host < model->host_count; host++) {
-        if ((inventory->planning & model_host_bit(host)) != 0)
-            *model_objection_slot(model, inventory_find_vm(inventory, wish->directory), host) =
-                inventory->objections[host];
+        size_t vm = inventory_find_vm(inventory, wish->directory);
+        if ((inventory->planning & ~model->vms[vm].banned_hosts & model_host_bit(host)) != 0)
+            *model_objection_slot(model, vm, host) = inventory->objections[host];
     }
     return inventory;
 }

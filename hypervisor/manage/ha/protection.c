@@ -269,6 +269,34 @@ bool protection_clear_failures(const struct cib *cib, const struct xml *resource
     return true;
 }
 
+static bool has_agent(const struct xml *history, struct paths *found, struct paths *missing)
+{
+    const char *provider = xml_get(history, "provider");
+    TEXT(agent, NAME_BYTES);
+    TEXT(ignored, 1); // a warning of the cluster says so
+    text_add(&agent, "%s:%s%s%s", xml_get(history, "class"), provider, *provider != '\0' ? ":" : "",
+             xml_get(history, "type"));
+    const char *const show[] = {"crm_resource", "--show-metadata", agent.bytes, NULL};
+    if (!paths_have(found, agent.bytes) && !paths_have(missing, agent.bytes))
+        paths_add(command_run(show, NULL, NULL, &ignored) ? found : missing, agent.bytes);
+    return paths_have(found, agent.bytes);
+}
+
+bool protection_probe_again(const struct cib *cib, const char *host)
+{
+    CLEANUP_PATHS struct paths found = {.count = 0};
+    CLEANUP_PATHS struct paths missing = {.count = 0};
+    TEXT(ignored, 1); // the warning stays, and the next check tries again
+    for (const struct xml *history = resources_first_history(cib, host); history != NULL;
+         history = history->next) {
+        if (resources_lacks_agent(history) && has_agent(history, &found, &missing))
+            command_run((const char *[]){"crm_resource", "--refresh", "--force", "--resource",
+                                         xml_get(history, "id"), "--node", host, NULL},
+                        NULL, NULL, &ignored);
+    }
+    return found.count > 0;
+}
+
 static bool is_shown_at(const struct xml *monitor, const char *id, const char *host)
 {
     const struct xml *shown = xml_find(xml_child(monitor, "resources"), "resource", "id", id);

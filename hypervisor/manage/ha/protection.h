@@ -53,6 +53,9 @@ bool protection_grant_ticket(const char *ticket, struct text *why);
 // Before a start or a migration: Pacemaker keeps a VM off a host where it has recently failed.
 // Returns whether there were such failures, once Pacemaker has acted on their removal.
 bool protection_clear_failures(const struct cib *cib, const struct xml *resource);
+// Makes Pacemaker probe that host again for each resource whose agent was missing there, if this
+// host has that agent. No action of those resources may be running. Returns whether there was one.
+bool protection_probe_again(const struct cib *cib, const char *host);
 // The VM now runs on that host. Commits the configuration.
 bool protection_tell_running(struct cib *cib, struct xml *resource, const char *host,
                              struct text *why);

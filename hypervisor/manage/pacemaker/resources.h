@@ -124,11 +124,23 @@ void resources_add_rule(struct cib *cib, const struct xml *vm, enum model_rule_k
                         const struct xml *other);
 // An empty list allows all hosts.
 void resources_set_hosts(struct cib *cib, const struct xml *vm, const struct paths *hosts);
-// Gives the model's VMs their priorities, banned hosts and objections, and the model its rules.
-// `resources` has one for each VM, or NULL. The objections point into `cib`.
+// Gives the model's VMs their priorities, banned hosts and objections, Pacemaker's own included,
+// and the model its rules. `resources` has one for each VM, or NULL. The objections point into
+// `cib`.
 void resources_read_model(const struct cib *cib, struct xml *const *resources, struct model *model);
 // Makes Pacemaker ignore the rules between VMs that an earlier release has made.
 void resources_convert_rules(struct cib *cib);
+
+// --- Pacemaker's own verdict: resources_verdict.c ------------------------------------------------
+
+// What Pacemaker has done with a resource on a host that is up, or NULL; `next` leads to the
+// others.
+struct xml *resources_first_history(const struct cib *cib, const char *host);
+// Whether an agent of lunfs or lunvm was missing. Pacemaker never looks again by itself.
+bool resources_lacks_agent(const struct xml *history);
+// Why Pacemaker would not start that VM, or any VM, on the host; or NULL.
+const char *resources_judge_history(const struct xml *history);
+const char *resources_judge_host(const struct cib *cib, const char *host);
 
 // --- the plan: resources_plan.c ------------------------------------------------------------------
 

@@ -212,6 +212,29 @@ static void read_objections(struct model *model, const struct cib *cib, const st
     }
 }
 
+static void ban(struct model *model, size_t vm, int host, const char *verdict)
+{
+    if (verdict == NULL)
+        return;
+    model->vms[vm].banned_hosts |= model_host_bit(host);
+    *model_objection_slot(model, vm, host) = verdict;
+}
+
+static void read_verdicts(struct model *model, const struct cib *cib, const struct known_ids *ids)
+{
+    for (int host = 0; host < model->host_count; host++) {
+        const char *name = model->hosts[host].name, *of_host = resources_judge_host(cib, name);
+        for (size_t i = 0; i < ids->count; i++)
+            ban(model, ids->each[i].vm, host, of_host);
+        for (const struct xml *history = resources_first_history(cib, name); history != NULL;
+             history = history->next) {
+            const struct known_id *vm = find_id(ids, xml_get(history, "id"));
+            if (vm != NULL)
+                ban(model, vm->vm, host, resources_judge_history(history));
+        }
+    }
+}
+
 void resources_read_model(const struct cib *cib, struct xml *const *resources, struct model *model)
 {
     struct known_ids ids = {.each = memory_new((model->vm_count + 1) * sizeof(*ids.each))};
@@ -233,6 +256,7 @@ void resources_read_model(const struct cib *cib, struct xml *const *resources, s
     if (cib->root != NULL) {
         read_constraints(model, cib, &ids);
         read_objections(model, cib, &ids);
+        read_verdicts(model, cib, &ids);
     }
     free(ids.each);
 }

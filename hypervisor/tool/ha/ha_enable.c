@@ -11,6 +11,7 @@
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/agent.h"
+#include "hypervisor/manage/ha/ha_warnings.h"
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/store/locks.h"
 #include "hypervisor/tool/ha/ha_commands.h"
@@ -205,6 +206,30 @@ static bool await_running(const struct inventory *inventory, struct cib *cib)
     return true;
 }
 
+// Before the hosts are judged: one may have got its agents since Pacemaker has looked.
+static bool read_after_probes(struct cib *cib, struct text *why)
+{
+    const char *const wait[] = {"crm_resource", "--wait", "--timeout=30s", NULL};
+    TEXT(ignored, 1); // each host's watcher does it later
+    if (!cib_read(cib, why))
+        return false;
+    if (!ha_warnings_of_agents(cib, &ignored) || !command_run(wait, NULL, NULL, &ignored))
+        return true;
+    for (const struct xml *node = cib->nodes->first; node != NULL; node = node->next)
+        protection_probe_again(cib, xml_get(node, "uname"));
+    command_run(wait, NULL, NULL, &ignored);
+    cib_release(cib);
+    return cib_read(cib, why);
+}
+
+static void warn_of_agents(void)
+{
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    TEXT(sentence, HA_WHY_BYTES);
+    if (!cib_read(&cib, &sentence) || ha_warnings_of_agents(&cib, &sentence))
+        tool_warn("warning: %s", sentence.bytes);
+}
+
 static int run_enable(const struct cli_call *call)
 {
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
@@ -218,7 +243,7 @@ static int run_enable(const struct cli_call *call)
         return status;
     shared_volumes(&volumes);
     STORE_LOCK(lock);
-    if (!store_lock_take(&lock, STORE_LOCK_PLACEMENT, &why) || !cib_read(cib, &why) ||
+    if (!store_lock_take(&lock, STORE_LOCK_PLACEMENT, &why) || !read_after_probes(cib, &why) ||
         !check_mount_points(&volumes, &why) || !ha_check_fencing(&why) || !check_agents(&why))
         return tool_fail_why(CODE_HA, &why);
     inventory = inventory_read(cib, &(struct inventory_wish){.directory = NULL}, &why);
@@ -235,6 +260,7 @@ static int run_enable(const struct cli_call *call)
         return TOOL_EXIT_FAILURE;
     if (!protection_commit(cib, &why))
         return tool_fail_why(CODE_HA, &why);
+    warn_of_agents();
     tool_say("High availability is enabled for %zu VM%s. Others are protected when they start.",
              count, plural_s(count));
     return TOOL_EXIT_OK;

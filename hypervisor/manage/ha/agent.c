@@ -14,6 +14,7 @@
 #include "hypervisor/manage/ha/agent_private.h"
 #include "hypervisor/manage/ha/ha_plan.h"
 #include "hypervisor/manage/ha/ha_update.h"
+#include "hypervisor/manage/ha/ready_delay.h"
 #include "hypervisor/manage/ha/watcher.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/host/local_vms.h"
@@ -29,6 +30,7 @@ enum {
     VOLUME_MS = 300000,
     LOOK_EVERY_MS = 1000,
     US_PER_MS = 1000,
+    MS_PER_S = 1000,
     DECIMAL = 10,
 };
 
@@ -226,6 +228,32 @@ static bool stays_off(const struct agent *agent)
            agent_leave_off(agent, run_actor_names[seen.record.by]);
 }
 
+struct delay {
+    const char *key;
+    uint64_t until_s;
+    bool is_left_to_pacemaker;
+};
+
+static void hold_back(struct cib *cib, void *context)
+{
+    struct delay *delay = context;
+    delay->is_left_to_pacemaker =
+        ready_delay_hold_back(cib, resources_find_vm(cib, delay->key), delay->until_s);
+}
+
+// The change of the configuration ends Pacemaker's transition before it gets this start's result.
+static void delay_followers(const struct agent *agent, const char *host)
+{
+    uint64_t delay_ms = agent->policies[POLICY_READY_DELAY];
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + delay_ms;
+    struct delay delay = {.key = agent->key,
+                          .until_s = (clock_now_ms(CLOCK_REALTIME) + delay_ms) / MS_PER_S + 1};
+    TEXT(ignored, 1); // waiting has the same effect on the followers
+    if (delay_ms != 0 &&
+        (*host == '\0' || !ha_update(hold_back, &delay, &ignored) || !delay.is_left_to_pacemaker))
+        local_vm_wait_gone(agent->folder, deadline_ms);
+}
+
 static int start(struct agent *agent)
 {
     TEXT(why, AGENT_WHY_BYTES);
@@ -259,8 +287,7 @@ static int start(struct agent *agent)
         ha_update_home(agent->key, admission.host, &why);
     begin_run(agent);
     if (!was_here && !(seen.is_tolerant && seen.is_running) && agent->folder[0] != '\0')
-        local_vm_wait_gone(agent->folder,
-                           clock_now_ms(CLOCK_MONOTONIC) + agent->policies[POLICY_READY_DELAY]);
+        delay_followers(agent, admission.host);
     return OCF_SUCCESS;
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/memory.h"
@@ -47,7 +48,11 @@ static void check_placed(struct search *search, size_t vm, int host)
     const struct xml *resource = search->plan.resources[vm];
     const char *name = model->vms[vm].name, *objection = model_objection(model, vm, host);
     TEXT(why, TEXT_BYTES);
-    if (restart->active_hosts == 0) {
+    if (restart->active_hosts == 0 &&
+        resources_get_wait(search->cib, resource) > clock_now_s(CLOCK_REALTIME)) {
+        warn(search, "off", resource, "%s waits for the ready delay of a VM that it starts after",
+             name);
+    } else if (restart->active_hosts == 0) {
         warn(search, "off", resource, "%s waits for Pacemaker to start it on %s", name,
              model->hosts[host].name);
     } else if (objection != NULL) {

@@ -2,6 +2,7 @@
 // A plan is three location constraints: VM.home and VM.next with a score, and VM.only, which bans
 // all other hosts. Both scores are below the stickiness, so neither moves a VM that runs.
 #include <string.h>
+#include <time.h>
 
 #include "base/text.h"
 #include "hypervisor/manage/pacemaker/resources.h"
@@ -9,6 +10,7 @@
 #define HOME_SCORE    "300"
 #define NEXT_SCORE    "100"
 #define LEAVING_SCORE "1"
+#define DATE_FORMAT   "%Y-%m-%d %H:%M:%SZ"
 
 enum { ID_BYTES = 2 * RESOURCE_ID_BYTES };
 enum part { HOME, NEXT, ONLY, PARTS };
@@ -105,4 +107,44 @@ void resources_set_plan(struct cib *cib, const struct xml *vm, struct resource_p
         add_part(cib, vm, NEXT, plan.next, NEXT_SCORE);
     if (plan.is_binding)
         add_ban(cib, vm, &plan);
+}
+
+// --- waiting -------------------------------------------------------------------------------------
+
+static struct xml *find_wait(const struct cib *cib, const struct xml *vm, struct text *id)
+{
+    struct xml *constraint = cib->constraints->first;
+    text_add(id, "%s.wait", xml_get(vm, "id"));
+    while (constraint != NULL && !xml_has(constraint, "id", id->bytes))
+        constraint = constraint->next;
+    return constraint;
+}
+
+uint64_t resources_get_wait(const struct cib *cib, const struct xml *vm)
+{
+    struct tm date = {0};
+    TEXT(id, ID_BYTES);
+    const struct xml *rule = xml_child(find_wait(cib, vm, &id), "rule");
+    return strptime(xml_get(xml_child(rule, "date_expression"), "end"), DATE_FORMAT, &date) != NULL
+               ? (uint64_t)timegm(&date)
+               : 0;
+}
+
+// The scheduler runs again at that date by itself (pe__update_recheck_time).
+void resources_set_wait(struct cib *cib, const struct xml *vm, uint64_t until_s)
+{
+    char end[ID_BYTES];
+    struct tm date;
+    TEXT(id, ID_BYTES);
+    cib_remove(cib, find_wait(cib, vm, &id));
+    if (until_s == 0)
+        return;
+    (void)strftime(end, sizeof(end), DATE_FORMAT, gmtime_r(&(time_t){(time_t)until_s}, &date));
+    struct xml *location = cib_add(cib->constraints, "rsc_location",
+                                   XML_ATTRIBUTES("id", id.bytes, "rsc", xml_get(vm, "id")));
+    text_add(&id, ".rule");
+    struct xml *rule =
+        xml_add(location, "rule", XML_ATTRIBUTES("id", id.bytes, "score", "-INFINITY"));
+    text_add(&id, ".0");
+    xml_add(rule, "date_expression", XML_ATTRIBUTES("id", id.bytes, "operation", "lt", "end", end));
 }

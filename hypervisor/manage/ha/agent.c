@@ -68,13 +68,19 @@ static bool await_volume(struct agent *agent, struct text *why)
     return false;
 }
 
-// Where a host was fenced but is still up, its claim on the disks has to be taken from it.
+// A guest is better off without its CD than not running. Where a host was fenced but is still up,
+// its claim on the disks has to be taken from it.
 static bool boot(const struct agent *agent, const struct sighting *seen, struct command_end *end,
                  struct text *why)
 {
     TEXT(first, AGENT_WHY_BYTES);
     if (agent_start_here(agent, seen->is_saved, end, &first))
         return true;
+    if (agent_eject_lost_cds(agent)) {
+        text_init(&first, first_bytes, sizeof(first_bytes));
+        if (agent_start_here(agent, seen->is_saved, end, &first))
+            return true;
+    }
     if (seen->is_saved || !code_set_has(&end->codes, CODE_DISK_OWNED)) {
         text_fail(why, first.code, "%s", first.bytes);
         return false;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The agent's means: the VM's instance on this host, a look at the volume, and notes.
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -16,6 +17,7 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
@@ -25,8 +27,10 @@
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/vm/catalog/vm_id.h"
+#include "hypervisor/vm/events/vm_event.h"
 #include "hypervisor/vm/files/vm_tolerance.h"
 #include "hypervisor/vm/vm_access.h"
+#include "hypervisor/vm/vm_drives.h"
 
 #define NOTES_FOLDER VM_RUN "/.notes"
 
@@ -310,6 +314,35 @@ bool agent_migrate(const struct agent *agent, const char *host, struct command_e
     return command_run_with_end((const char *[]){CHILD_SELF, "migrate", "--no-ha",
                                                  "--if-busy=force", "--", agent->key, host, NULL},
                                 NULL, NULL, end, why);
+}
+
+// The image is on the VM's volume, which has just answered, so its absence is no outage.
+static bool is_lost(const char *image, struct text *why)
+{
+    return image != NULL && !vm_medium_check(image, why) &&
+           (why->code == CODE_IMAGE || why->code == code_of_errno(ENOENT));
+}
+
+bool agent_eject_lost_cds(const struct agent *agent)
+{
+    static struct vm found, vm;
+    bool has_ejected = false;
+    TEXT(ignored, 1); // the start has failed, and says why
+    if (!agent_find_vm(agent, &found) || !vm_load(&vm, found.directory, &ignored))
+        return false;
+    for (unsigned drive = 0; drive < MACHINE_CDROMS_MAX; drive++) {
+        const char *const eject[] = {
+            CHILD_SELF, "cdrom", agent->key, "--eject", drive > 0 ? "--second" : NULL, NULL};
+        TEXT(why, AGENT_WHY_BYTES);
+        if (!is_lost(vm.machine.cdroms[drive].file, &why) ||
+            !command_run(eject, NULL, NULL, &ignored))
+            continue;
+        vm_event(vm.directory, agent->vm_id, EVENT_WARNING, "ha.eject",
+                 "is started by HA without its CD: %s", why.bytes);
+        has_ejected = true;
+    }
+    vm_unload(&vm);
+    return has_ejected;
 }
 
 // lunfs refuses this for a disk that is being served. The lock keeps the VM from starting

@@ -84,6 +84,8 @@ bool agent_start_here(const struct agent *agent, bool is_saved, struct command_e
                       struct text *why);
 bool agent_migrate(const struct agent *agent, const char *host, struct command_end *end,
                    struct text *why);
+// Ejects each CD whose image is gone or damaged, with an event. Returns whether there was one.
+bool agent_eject_lost_cds(const struct agent *agent);
 // Takes the disks from a host that is up, but no longer serves them.
 void agent_release_disks(const struct agent *agent);
 

@@ -43,11 +43,11 @@ static bool has_file(const char *path, bool is_thorough, struct text *why)
     return false;
 }
 
+// HA ejects a CD whose image is missing.
 static bool has_files(const struct vm *vm, bool is_thorough, struct text *why)
 {
     const struct boot_options *boot = &vm->machine.boot;
-    const char *const others[] = {boot->kernel, boot->initrd, boot->firmware,
-                                  vm->machine.cdroms[0].file, vm->machine.cdroms[1].file};
+    const char *const others[] = {boot->kernel, boot->initrd, boot->firmware};
     bool has_all = true;
     for (unsigned i = 0; has_all && i < vm->disk_count; i++)
         has_all = has_file(vm->disks[i], is_thorough, why);

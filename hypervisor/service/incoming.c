@@ -14,7 +14,7 @@
 #include "hypervisor/link/moving/arrival.h"
 #include "hypervisor/link/viewing/screen_relay.h"
 #include "hypervisor/manage/cluster/host_request.h"
-#include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/cluster/start_checks.h"
 #include "hypervisor/manage/health/health.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/memory/pool.h"
@@ -75,7 +75,8 @@ int incoming_serve(int socket, const struct sockaddr *address, socklen_t length,
     if (!is_known || !arrival_find_machine(&arrival, &vm) ||
         !engine_of(&vm.machine)->can_receive(&arrival, &vm) || !vm_settle_here(&vm, &arrival.why) ||
         !mark_standby(&arrival, &vm) || !is_open(&arrival.why) ||
-        !maintenance_admits(&vm, &arrival.why) || !memory_pool_admit(&vm, &arrival.why)) {
+        !start_checks_pass(&vm, START_INCOMING, &arrival.why) ||
+        !memory_pool_admit(&vm, &arrival.why)) {
         arrival_end(&arrival);
         text_set_code(&arrival.why, CODE_HOST_STEP);
         vm_log_failure(&arrival.why);

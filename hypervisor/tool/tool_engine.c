@@ -171,19 +171,6 @@ bool tool_engine_check(const struct machine_options *machine, struct text *why)
            engine_can(engine_of(machine), machine, ENGINE_MERGED_PAGES, why);
 }
 
-// A vm.json that was edited by hand has passed no check. What both engines would refuse is left to
-// the engine, as in earlier releases, and the compact one looks for KVM itself.
-bool tool_engine_check_start(const struct machine_options *machine, struct text *why)
-{
-    struct machine_options on_qemu = *machine;
-    TEXT(ignored, 1);
-    if (machine->hardware.engine == HARDWARE_ENGINE_QEMU)
-        return tool_engine_check(machine, why) && vm_check_hardware(machine, why) &&
-               engine_of(machine)->check_host(machine, why);
-    on_qemu.hardware.engine = HARDWARE_ENGINE_QEMU;
-    return !vm_check_hardware(&on_qemu, &ignored) || vm_check_hardware(machine, why);
-}
-
 int tool_engine_require(const struct vm *vm, enum engine_ability ability)
 {
     TEXT(why, WHY_BYTES);

@@ -21,8 +21,6 @@ void tool_engine_say_change(const struct vm *vm, const struct hardware *before);
 
 // Whether the engine has all that the description asks for.
 bool tool_engine_check(const struct machine_options *machine, struct text *why);
-// The same before a start, when the host must have it too.
-bool tool_engine_check_start(const struct machine_options *machine, struct text *why);
 // TOOL_EXIT_OK, or it has reported that the VM's engine cannot do that.
 int tool_engine_require(const struct vm *vm, enum engine_ability ability);
 

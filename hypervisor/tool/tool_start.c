@@ -14,8 +14,8 @@
 #include "hypervisor/keeper/keeper.h"
 #include "hypervisor/link/moving/arrival.h"
 #include "hypervisor/link/moving/saved_state.h"
-#include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/cluster/stale_claims.h"
+#include "hypervisor/manage/cluster/start_checks.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/host/systemd_scope.h"
 #include "hypervisor/manage/memory/pool.h"
@@ -33,7 +33,6 @@
 #include "hypervisor/vm/nvram/uefi_files.h"
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm.h"
-#include "hypervisor/vm/vm_access.h"
 
 enum { LOG_BYTES = 4096 }; // how much of a failed start's log is shown
 
@@ -109,22 +108,9 @@ int tool_launch(struct vm *vm, struct arrival *arrival)
     return tool_fail(show(log), "%s: the VM failed to start", vm->name);
 }
 
-// A fail-over gives a replica its files by a revert. After a kill, some of them may be missing.
-static bool check_no_revert(const struct vm *vm, struct text *why)
-{
-    CLEANUP_CLOSE int revert =
-        vm_open(vm, MACHINE_SNAPSHOTS "/.reverting", O_PATH | O_DIRECTORY, 0);
-    if (revert >= 0)
-        text_fail(why, CODE_VM_INCOMPLETE,
-                  "%s: a fail-over or a revert to a snapshot was interrupted; repeat it",
-                  vm->directory);
-    return revert < 0;
-}
-
 static bool settle(struct vm *vm, struct text *why)
 {
-    return tool_engine_check_start(&vm->machine, why) && check_no_revert(vm, why) &&
-           vm_access_check_all(vm, why) && maintenance_admits(vm, why) && vm_settle_here(vm, why) &&
+    return start_checks_pass(vm, START_NOW, why) && vm_settle_here(vm, why) &&
            memory_pool_admit(vm, why) && card_pool_claim(vm, vm_id_find, why) &&
            tool_settle_baseline(vm, why);
 }

@@ -153,8 +153,8 @@ static bool write_owner(const struct pool *pool, const char *mac, const struct v
     return is_written;
 }
 
-static bool claim(const struct pool *pool, const struct vm *vm, const uint8_t mac[CARD_MAC_BYTES],
-                  struct text *why)
+static bool is_free(const struct pool *pool, const struct vm *vm, const uint8_t mac[CARD_MAC_BYTES],
+                    struct text *why)
 {
     struct owner owner;
     TEXT(name, 20);
@@ -162,10 +162,19 @@ static bool claim(const struct pool *pool, const struct vm *vm, const uint8_t ma
     read_owner(pool, name.bytes, &owner);
     bool is_own =
         owner.inode == vm->inode || (owner.id[0] != '\0' && strcmp(owner.id, pool->id.text) == 0);
-    if (!is_own && is_in_use(pool, &owner, mac))
-        text_fail(why, CODE_MAC_IN_USE, "%s: this MAC address is already used by a NIC of %s",
-                  name.bytes, owner.path);
-    else if (!write_owner(pool, name.bytes, vm))
+    if (is_own || !is_in_use(pool, &owner, mac))
+        return true;
+    text_fail(why, CODE_MAC_IN_USE, "%s: this MAC address is already used by a NIC of %s",
+              name.bytes, owner.path);
+    return false;
+}
+
+static bool claim(const struct pool *pool, const struct vm *vm, const uint8_t mac[CARD_MAC_BYTES],
+                  struct text *why)
+{
+    TEXT(name, 20);
+    card_add_mac(&name, mac);
+    if (is_free(pool, vm, mac, why) && !write_owner(pool, name.bytes, vm))
         text_fail(why, code_of_errno(errno), "%s/.lunvm/cards/%s: %s", pool->volume, name.bytes,
                   path_beneath_error_text(-errno));
     return why->length == 0;
@@ -204,6 +213,23 @@ bool card_pool_claim(const struct vm *vm, card_owner_finder *find, struct text *
     }
     close_pool(&pool);
     return why->length == 0;
+}
+
+// A pool that cannot be opened has no claim that a running VM should be refused for.
+bool card_pool_check(const struct vm *vm, card_owner_finder *find, struct text *why)
+{
+    struct pool pool = {.lock = -1, .find = find};
+    bool are_free = true;
+    if (vm->machine.card_count == 0 || !find_volume(vm->directory, pool.volume))
+        return true;
+    CLEANUP_CLOSE int root = path_named_find(pool.volume, R_OK);
+    pool.directory =
+        root >= 0 ? path_beneath_open(root, ".lunvm/cards", O_RDONLY | O_DIRECTORY, 0) : -1;
+    (void)persistent_id_read_path(vm->directory, &pool.id);
+    for (unsigned i = 0; i < vm->machine.card_count && are_free && pool.directory >= 0; i++)
+        are_free = is_free(&pool, vm, vm->machine.cards[i].mac, why);
+    close_pool(&pool);
+    return are_free;
 }
 
 void card_pool_release(const struct vm *vm)

@@ -21,5 +21,7 @@ typedef bool card_owner_finder(const char *id, const char *hint, char directory[
 // All its cards' addresses are its own from now on. False: another machine has one, and `why` says
 // which.
 bool card_pool_claim(const struct vm *vm, card_owner_finder *find, struct text *why);
+// Whether a claim would find them free or its own. It takes no lock and writes nothing.
+bool card_pool_check(const struct vm *vm, card_owner_finder *find, struct text *why);
 // It has none of them any more. Its directory may be gone.
 void card_pool_release(const struct vm *vm);

@@ -12,7 +12,7 @@
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/manage/cluster/shared_files.h"
-#include "hypervisor/manage/host/host_fitness.h"
+#include "hypervisor/manage/cluster/start_checks.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/memory/pool.h"
@@ -170,7 +170,7 @@ static void add_objection(struct json_object *report, const char *directory)
     static struct vm vm;
     TEXT(why, LINE_BYTES);
     bool is_loaded = vm_load(&vm, directory, &why);
-    if (!is_loaded || !host_fitness_check(&vm, false, &why))
+    if (!is_loaded || !start_checks_pass(&vm, START_FORECAST, &why))
         json_add_text(report, "objection", why.bytes);
     if (is_loaded)
         vm_unload(&vm);

@@ -10,11 +10,11 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/cluster/start_checks.h"
 #include "hypervisor/manage/ha/ha_plan.h"
 #include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/manage/ha/resource_owner.h"
-#include "hypervisor/manage/host/host_fitness.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/memory/pool.h"
@@ -50,7 +50,7 @@ static void record_protected(struct cib *cib, const struct facts *facts, const s
     TEXT(why, WHY_BYTES);
     run_record_read(vm, &record);
     if (protection_add(&protection, vm, &why))
-        host_fitness_check(vm, true, &why);
+        start_checks_pass(vm, START_OWN_FORECAST, &why);
     *cib = protection.cib;
     set_objection(cib, facts, resource, &why);
     bool is_forgotten = cib_get(resource, CIB_META, RESOURCE_OFF) != NULL &&
@@ -142,7 +142,7 @@ static void record_other_vms(struct cib *cib, const struct facts *facts)
             continue;
         }
         if (vm_load_briefly(&vm, directory, &why)) {
-            host_fitness_check(&vm, false, &why);
+            start_checks_pass(&vm, START_FORECAST, &why);
             vm_unload(&vm);
         }
         set_objection(cib, facts, resource, &why);

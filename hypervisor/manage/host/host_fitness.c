@@ -65,22 +65,32 @@ static bool has_cpu(const struct machine_options *machine, struct text *why)
             cpu_features_meet(&offered, &hardware->cpu_features, why));
 }
 
-bool host_fitness_check_hardware(const struct vm *vm, struct text *why)
+static bool has_devices(const struct vm *vm, struct text *why)
 {
-    const struct hardware *hardware = &vm->machine.hardware;
-    return (hardware->engine == HARDWARE_ENGINE_COMPACT ||
-            engine_of(&vm->machine)->check_host(&vm->machine, why)) &&
-           (!hardware->has_tpm || swtpm_is_installed(why)) && has_cpu(&vm->machine, why) &&
-           passthrough_check(&vm->machine, why);
+    return (!vm->machine.hardware.has_tpm || swtpm_is_installed(why)) &&
+           has_cpu(&vm->machine, why) && passthrough_check(&vm->machine, why);
 }
 
-bool host_fitness_check(const struct vm *vm, bool is_thorough, struct text *why)
+bool host_fitness_check_hardware(const struct vm *vm, struct text *why)
+{
+    return (vm->machine.hardware.engine == HARDWARE_ENGINE_COMPACT ||
+            engine_of(&vm->machine)->check_host(&vm->machine, why)) &&
+           has_devices(vm, why);
+}
+
+bool host_fitness_check(const struct vm *vm, struct text *why)
 {
     for (unsigned i = 0; i < vm->machine.card_count; i++) {
         if (!has_network(&vm->machine.cards[i], why))
             return false;
     }
-    return has_files(vm, is_thorough, why) &&
-           engine_of(&vm->machine)->check_host(&vm->machine, why) &&
-           host_fitness_check_hardware(vm, why);
+    return has_files(vm, false, why) &&
+           (vm->machine.hardware.engine == HARDWARE_ENGINE_QEMU ||
+            engine_of(&vm->machine)->check_host(&vm->machine, why)) &&
+           has_devices(vm, why);
+}
+
+bool host_fitness_check_all_files(const struct vm *vm, struct text *why)
+{
+    return has_files(vm, true, why);
 }

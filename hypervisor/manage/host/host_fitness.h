@@ -8,7 +8,8 @@
 // Only the TPM emulator, the CPU baseline and the pass-through devices. False with a phrase in
 // `why`.
 bool host_fitness_check_hardware(const struct vm *vm, struct text *why);
-// A file on a volume is the same for all hosts, and looking at it takes a lock from the one that
-// uses it. So only `is_thorough` does; otherwise the volume must be mounted. False with a phrase in
+// All but QEMU and the files on volumes, which are the same for all hosts. False with a phrase in
 // `why`.
-bool host_fitness_check(const struct vm *vm, bool is_thorough, struct text *why);
+bool host_fitness_check(const struct vm *vm, struct text *why);
+// Those files too. Looking at one takes a lock from the host that uses it.
+bool host_fitness_check_all_files(const struct vm *vm, struct text *why);

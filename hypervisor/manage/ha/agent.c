@@ -336,10 +336,14 @@ static int migrate_from(struct agent *agent)
 
 // --- all actions ---------------------------------------------------------------------------------
 
+static bool is_recurring(void)
+{
+    return strtoull(agent_parameter("CRM_meta_interval"), NULL, DECIMAL) != 0;
+}
+
 static int monitor(struct agent *agent)
 {
-    bool is_probe = strtoull(agent_parameter("CRM_meta_interval"), NULL, DECIMAL) == 0;
-    return is_probe ? agent_probe(agent) : agent_monitor(agent);
+    return !is_recurring() ? agent_probe(agent) : agent_monitor(agent);
 }
 
 // The monitor reads the policies anew each time.
@@ -385,17 +389,31 @@ static bool read_parameters(struct agent *agent, char directory[PATH_MAX], struc
     return is_valid;
 }
 
-static void identify_vm(struct agent *agent, bool is_monitor)
+// False if the resource may have an ID that cannot be learned now: its directory could hold a
+// namesake (rule 109). A recurring monitor gets the ID whenever there is one.
+static bool identify_vm(struct agent *agent, struct text *why)
 {
     CLEANUP_CIB struct cib cib = {.root = NULL};
-    const char *id = agent_parameter("vm_id");
-    TEXT(ignored, 1); // the directory then has to do
-    if (*id == '\0' && !is_monitor && *agent_parameter("CRM_meta_on_node") != '\0' &&
-        cib_read(&cib, &ignored))
+    const char *id = agent_parameter(*agent_parameter("vm_id") ? "vm_id" : "CRM_meta_vm_id");
+    if (*id == '\0' && !is_recurring() && *agent_parameter("CRM_meta_on_node") != '\0') {
+        if (!cib_read(&cib, why))
+            return false;
         id = cib_get(xml_find(cib.resources, "primitive", "id", agent->id), CIB_META,
                      RESOURCE_VM_ID);
+    }
     agent->key =
         id != NULL && persistent_id_parse(id, agent->vm_id) ? agent->vm_id : agent->directory;
+    return true;
+}
+
+// A stop that fails gets the host fenced. Without the configuration it would only let go anyway.
+static int run_identified(struct agent *agent, int (*run)(struct agent *agent))
+{
+    TEXT(why, AGENT_WHY_BYTES);
+    if (run == succeed || identify_vm(agent, &why))
+        return run(agent);
+    return run == agent_stop ? OCF_SUCCESS
+                             : agent_fail(OCF_ERROR, "cannot learn the VM's ID: %s", why.bytes);
 }
 
 int agent_run(const char *action)
@@ -417,8 +435,7 @@ int agent_run(const char *action)
                               directory);
         if (!is_valid && actions[i].is_strict)
             return agent_fail(OCF_NOT_CONFIGURED, "%s", why.bytes);
-        identify_vm(&agent, actions[i].run == monitor);
-        return directory[0] == '/' ? actions[i].run(&agent) : OCF_SUCCESS;
+        return directory[0] == '/' ? run_identified(&agent, actions[i].run) : OCF_SUCCESS;
     }
     return OCF_UNIMPLEMENTED;
 }

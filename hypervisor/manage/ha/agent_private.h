@@ -23,7 +23,7 @@ enum { AGENT_WHY_BYTES = 2 * PATH_MAX, AGENT_ANSWER_MS = 10000 };
 struct agent {
     const char *id;        // of the resource
     const char *directory; // where Pacemaker has the VM, which may have been renamed since
-    char vm_id[PERSISTENT_ID_BYTES]; // empty if the resource has none, and for a probe
+    char vm_id[PERSISTENT_ID_BYTES]; // empty if the resource has none
     const char *key; // names the VM for commands and for resources_find_vm: one of these two
     uint64_t policies[POLICIES];
     char volume[PATH_MAX]; // that has the directory, or see agent_read_health; empty: none

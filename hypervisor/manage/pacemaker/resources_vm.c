@@ -4,6 +4,7 @@
 // absolute.
 // An id that is derived from a VM's contains a dot, which no VM's id does.
 #include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -11,7 +12,7 @@
 #include "base/text.h"
 #include "hypervisor/manage/pacemaker/resources.h"
 
-enum { ID_BYTES = 3 * RESOURCE_ID_BYTES + 32, ATTEMPTS_WITH_NAME = 100 };
+enum { ID_BYTES = 3 * RESOURCE_ID_BYTES + 32, ATTEMPTS_WITH_NAME = 100, DECIMAL = 10 };
 
 static const struct {
     const char *name, *value;
@@ -67,11 +68,35 @@ struct xml *resources_find_vm(const struct cib *cib, const char *key)
     return vm;
 }
 
-// Pacemaker passes no meta attribute to the agent, and a monitor is too frequent to ask for it.
+// A probe has only the attributes of a monitor without an interval. That comes after the other
+// monitor, which all releases look for first. Each record of an action costs every host time in
+// proportion to the whole configuration, and nothing needs that of a pending probe.
+static struct xml *find_or_add_probe(struct xml *vm)
+{
+    struct xml *monitor = xml_find(vm, "op", "name", "monitor");
+    TEXT(id, ID_BYTES);
+    if (monitor == NULL)
+        return NULL;
+    for (struct xml *op = monitor; op != NULL; op = op->next) {
+        if (xml_has(op, "name", "monitor") && strtoul(xml_get(op, "interval"), NULL, DECIMAL) == 0)
+            return op;
+    }
+    text_add(&id, "%s.probe", xml_get(vm, "id"));
+    return cib_add(monitor->parent, "op",
+                   XML_ATTRIBUTES("id", id.bytes, "name", "monitor", "interval", "0s", "timeout",
+                                  "120s", "record-pending", "false"));
+}
+
+// Pacemaker passes the agent no meta attribute of the resource, but those of the operation. They
+// are no part of the digest by which it decides to restart.
 void resources_set_vm_id(struct cib *cib, struct xml *vm, const char *id)
 {
+    struct xml *probe = find_or_add_probe(vm);
     cib_set(cib, vm, CIB_META, RESOURCE_VM_ID, id);
     resources_set_policy(cib, vm, "monitor", "vm_id", id);
+    resources_set_policy(cib, vm, "start", "vm_id", id);
+    if (probe != NULL)
+        cib_set(cib, probe, CIB_META, "vm_id", id);
 }
 
 // --- adding and removing -------------------------------------------------------------------------

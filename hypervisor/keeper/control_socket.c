@@ -22,6 +22,7 @@
 struct client {
     struct control_socket *control;
     int descriptor; // -1: entry unused
+    uint64_t number;
     struct event *readable;
     bool is_ready;          // has named its capabilities
     bool is_over;           // will be dropped by the loop
@@ -36,6 +37,7 @@ struct control_socket {
     char path[PATH_MAX];
     int listener;
     struct event *comes;
+    uint64_t last_number, caller;
     struct client clients[CONTROL_SOCKET_CLIENTS_MAX];
 };
 
@@ -92,6 +94,7 @@ static void carry_out(struct client *client, const struct qmp_request *request)
         return;
     }
     client->is_ready = true;
+    client->control->caller = client->number;
     int status = is_first ? 0 : config->handle(config->context, request, &result, &why);
     client->awaited = status > 0 ? status : 0;
     if (status != 0)
@@ -152,14 +155,18 @@ static void on_readable(int descriptor, short what, void *context)
                                   : recv(descriptor, client->bytes + client->received,
                                          sizeof(client->bytes) - client->received, MSG_DONTWAIT);
     if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR)) {
+        const struct control_socket_config *config = &client->control->config;
         drop(client);
+        if (config->hear_leave != NULL)
+            config->hear_leave(config->context, client->number);
         return;
     }
     client->received += got > 0 ? (size_t)got : 0;
     go_on(client);
 }
 
-static bool answer_waiters(struct control_socket *control, int awaited, int code, const char *why)
+static bool answer_waiters(struct control_socket *control, int awaited, struct json_object *result,
+                           int code, const char *why)
 {
     bool was_awaited = false;
     for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++) {
@@ -167,7 +174,7 @@ static bool answer_waiters(struct control_socket *control, int awaited, int code
         if (client->descriptor < 0 || client->awaited == 0 ||
             client->awaited == CONTROL_SOCKET_LATER || (awaited != 0 && client->awaited != awaited))
             continue;
-        tell(client, why == NULL ? qmp_return(NULL, client->id)
+        tell(client, why == NULL ? qmp_return(json_object_get(result), client->id)
                                  : qmp_error("GenericError", code, why, client->id));
         json_object_put(client->id);
         client->id = NULL;
@@ -180,12 +187,17 @@ static bool answer_waiters(struct control_socket *control, int awaited, int code
 
 bool control_socket_settle(struct control_socket *control, int awaited)
 {
-    return answer_waiters(control, awaited, CODE_NONE, NULL);
+    return answer_waiters(control, awaited, NULL, CODE_NONE, NULL);
+}
+
+bool control_socket_answer(struct control_socket *control, int awaited, struct json_object *result)
+{
+    return answer_waiters(control, awaited, result, CODE_NONE, NULL);
 }
 
 bool control_socket_fail(struct control_socket *control, int awaited, int code, const char *why)
 {
-    return answer_waiters(control, awaited, code, why);
+    return answer_waiters(control, awaited, NULL, code, why);
 }
 
 void control_socket_resume(struct control_socket *control)
@@ -197,6 +209,11 @@ void control_socket_resume(struct control_socket *control)
         client->awaited = 0;
         go_on(client);
     }
+}
+
+uint64_t control_socket_get_caller(const struct control_socket *control)
+{
+    return control->caller;
 }
 
 void control_socket_announce(struct control_socket *control, const char *event,
@@ -229,6 +246,7 @@ static void on_client(int listener, short what, void *context)
         return;
     }
     client->descriptor = descriptor;
+    client->number = ++control->last_number;
     client->received = 0;
     client->awaited = 0;
     client->is_ready = client->is_over = false;

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "hypervisor/link/qmp.h"
 
@@ -22,6 +23,8 @@ struct control_socket_config {
     int (*handle)(void *context, const struct qmp_request *request, struct json_object **result,
                   const char **why);
     void *context;
+    // The connection of that client (control_socket_get_caller) has ended. May be NULL.
+    void (*hear_leave)(void *context, uint64_t client);
 };
 
 struct control_socket;
@@ -31,9 +34,13 @@ int control_socket_open(const struct control_socket_config *config, struct contr
 void control_socket_close(struct control_socket *control); // NULL is ignored
 // Answers all who wait for `awaited`; 0: all who wait. False if there was nobody.
 bool control_socket_settle(struct control_socket *control, int awaited);
+// The same, with a result, which stays the caller's.
+bool control_socket_answer(struct control_socket *control, int awaited, struct json_object *result);
 // The same, with an error.
 bool control_socket_fail(struct control_socket *control, int awaited, int code, const char *why);
 void control_socket_resume(struct control_socket *control);
+// For `handle`: the number of the client that asks, which is not 0 and is never reused.
+uint64_t control_socket_get_caller(const struct control_socket *control);
 // Tells everyone; `data` is given away and may be NULL.
 void control_socket_announce(struct control_socket *control, const char *event,
                              struct json_object *data);

@@ -54,7 +54,13 @@ static void tick(int none, short what, void *keeper)
 {
     (void)none, (void)what;
     keeper_lock_tick(keeper);
+    keeper_freeze_tick(keeper);
     keeper_pulse_tick(keeper);
+}
+
+static void hear_leave(void *keeper, uint64_t client)
+{
+    keeper_freeze_hear_leave(keeper, client);
 }
 
 // --- signals -------------------------------------------------------------------------------------
@@ -220,6 +226,8 @@ static void take_state(struct keeper *keeper, uint8_t report)
     if (before != keeper->state && before != KEEPER_STARTS)
         control_socket_announce(keeper->control, report == REPORT_PAUSED ? "STOP" : "RESUME", NULL);
     control_socket_settle(keeper->control, report);
+    if (before == KEEPER_STARTS) // what has waited since the life before
+        control_socket_resume(keeper->control);
 }
 
 // A guest that writes a crash dump is left to finish it.
@@ -316,6 +324,7 @@ static void live(struct keeper *keeper)
     keeper_pulse_publish(keeper);
     find_generation(keeper);
     keeper_devices_begin(keeper);
+    keeper_freeze_begin_life(keeper);
     keeper_nvram_hear_change(keeper);
     keeper_clock_begin(keeper);
     keeper_tpm_renew(keeper);
@@ -339,6 +348,7 @@ static void live(struct keeper *keeper)
     on_report(keeper->life.channel, EV_READ, keeper); // what it said last
     keeper->status = keeper->life.engine->status(&keeper->life, keeper->waited);
     event_free(keeper->reports);
+    keeper_freeze_end_life(keeper);
     keeper_hold_end(keeper);
     keeper_primary_end(keeper);
     keeper_standby_end(keeper);
@@ -454,7 +464,8 @@ _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started)
     vm_run_path(vm, "agent", agent);
     vm->machine.name = vm->name;
     vm->machine.ports[0] = (struct virtio_console_options){KEEPER_AGENT_PORT, agent};
-    const struct control_socket_config config = {keeper.base, control, keeper_command, &keeper};
+    const struct control_socket_config config = {keeper.base, control, keeper_command, &keeper,
+                                                 hear_leave};
     watch(&keeper, take_signals(), on_signal);
     if (report_socket(console, console_line_open(&keeper.line, keeper.base, console))) {
         if (report_socket(control, control_socket_open(&config, &keeper.control)) &&

@@ -308,6 +308,8 @@ static const struct {
     {"balloon", NULL, balloon},
     {"block_resize", NULL, resize},
     {"block-switch", NULL, switch_disk},
+    {"fs-freeze", NULL, keeper_freeze_begin},
+    {"fs-thaw", NULL, keeper_freeze_thaw},
     {"hold", NULL, keeper_hold_begin},
     {"release", NULL, keeper_hold_release},
     {"relocate", NULL, keeper_relocate},
@@ -359,11 +361,13 @@ static int find_refusal(const struct keeper *keeper, const char *command, const 
     static const char *const always[] = {"quit", "set-stop-cause", NULL};
     static const char *const in_hold[] = {"release",      "relocate",    "stop",     "cont",
                                           "system_reset", "nvram-flush", "send-key", "balloon",
-                                          "set-action",   NULL};
-    static const char *const in_move[] = {"migrate_cancel", "ft-stop", NULL};
+                                          "set-action",   "fs-freeze",   "fs-thaw",  NULL};
+    static const char *const in_move[] = {"migrate_cancel", "ft-stop", "fs-thaw", NULL};
+    static const char *const copies[] = {"migrate", "save", "snapshot-save", NULL};
     static const char *const with_standby[] = {
         "stop",    "cont",       "system_reset", "system_powerdown", "send-key",       "balloon",
-        "ft-stop", "set-action", "nvram-flush",  "ft-failover",      "migrate_cancel", NULL};
+        "ft-stop", "set-action", "nvram-flush",  "ft-failover",      "migrate_cancel", "fs-freeze",
+        "fs-thaw", NULL};
     static const char *const while_loading[] = {"query-status", "query-commands", "query-resources",
                                                 "query-ft",     "migrate_cancel", NULL};
     if (keeper_move_is_receiving(&keeper->move) && !is_among(command, always) &&
@@ -384,8 +388,10 @@ static int find_refusal(const struct keeper *keeper, const char *command, const 
         return -CODE_HAS_STANDBY;
     *why = "a migration, save or snapshot of the VM is in progress; wait for it, or run `lunvm "
            "cancel`";
-    return keeper_move_is_under_way(&keeper->move) && !is_among(command, in_move)
-               ? -CODE_MOVE_IN_PROGRESS
+    if (keeper_move_is_under_way(&keeper->move) && !is_among(command, in_move))
+        return -CODE_MOVE_IN_PROGRESS;
+    return keeper_freeze_is_busy(&keeper->freeze) && is_among(command, copies)
+               ? CONTROL_SOCKET_LATER
                : 0;
 }
 

@@ -328,6 +328,7 @@ static void describe(const struct keeper *keeper, struct manifest *manifest)
     text_copy(manifest->directory, sizeof(manifest->directory), keeper->vm->directory);
     text_copy(manifest->group, sizeof(manifest->group), keeper->runner.group);
     keeper_devices_get_slots(keeper, &manifest->slots);
+    keeper_freeze_describe(&keeper->freeze, manifest);
     manifest->lent_bytes = keeper->memory[VIRTIO_BALLOON_LENT];
     manifest->plugged_bytes = keeper->memory[VIRTIO_MEM_PLUGGED];
 }

@@ -29,6 +29,15 @@ static const char *name_status(const struct keeper *keeper)
     return keeper->is_held ? "io-error" : names[keeper->state];
 }
 
+static void add_pending(const struct keeper *keeper, struct json_object *result)
+{
+    CLEANUP_JSON struct json_object *pending = json_object_new_array();
+    if (keeper_freeze_is_pending(&keeper->freeze))
+        json_append_text(pending, "thaw");
+    if (json_length(pending) > 0)
+        json_object_object_add(result, "pending", json_object_get(pending));
+}
+
 struct json_object *keeper_pulse_describe(const struct keeper *keeper)
 {
     struct json_object *result = json_object_new_object();
@@ -40,6 +49,9 @@ struct json_object *keeper_pulse_describe(const struct keeper *keeper)
         json_add_flag(result, "emulated", true);
     if (is_silent(&keeper->pulse))
         json_add_number(result, "silent_seconds", keeper->pulse.seconds);
+    if (keeper->freeze.is_kept)
+        json_add_flag(result, "frozen", true);
+    add_pending(keeper, result);
     return result;
 }
 

@@ -17,8 +17,6 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/errors/uncoded.h"
 
-enum { AGENT_MARK = 0xff, AGENT_SYNC_MS = 5000, AGENT_WORK_MS = 60000 };
-
 struct talk {
     int socket;
     FILE *answers;                           // the same
@@ -88,15 +86,19 @@ static bool execute(const struct talk *talk, const char *command, struct json_ob
     return is_done;
 }
 
-static bool greet_and_execute(const struct talk *talk, const char *command,
-                              struct json_object *arguments, struct json_object **result,
-                              struct text *why)
+static bool greet(const struct talk *talk, struct text *why)
 {
     bool is_one;
     struct json_object *greeting = receive(talk, "QMP", "error", &is_one);
     json_object_put(greeting);
-    return greeting != NULL && execute(talk, "qmp_capabilities", NULL, NULL, why) &&
-           execute(talk, command, arguments, result, why);
+    return greeting != NULL && execute(talk, "qmp_capabilities", NULL, NULL, why);
+}
+
+static bool explain_silence(bool is_done, struct text *why)
+{
+    if (!is_done && why->length == 0)
+        text_fail(why, CODE_VM_SILENT, "the VM did not respond; check its state with `lunvm show`");
+    return is_done;
 }
 
 static bool call(int socket, const struct control_listener *listener, const char *command,
@@ -104,11 +106,9 @@ static bool call(int socket, const struct control_listener *listener, const char
 {
     const struct talk talk = {socket, fdopen(socket, "r"), listener, false};
     CHECK(talk.answers != NULL);
-    bool is_done = greet_and_execute(&talk, command, arguments, result, why);
+    bool is_done = greet(&talk, why) && execute(&talk, command, arguments, result, why);
     fclose(talk.answers);
-    if (!is_done && why->length == 0)
-        text_fail(why, CODE_VM_SILENT, "the VM did not respond; check its state with `lunvm show`");
-    return is_done;
+    return explain_silence(is_done, why);
 }
 
 void control_limit_wait(int socket, uint64_t ms)
@@ -127,6 +127,31 @@ bool control_follow(int socket, const char *command, struct json_object *argumen
                     const struct control_listener *listener, struct text *why)
 {
     return call(socket, listener, command, arguments, NULL, why);
+}
+
+bool control_session_open(struct control_session *session, int socket, struct text *why)
+{
+    session->answers = fdopen(socket, "r");
+    CHECK(session->answers != NULL);
+    bool is_open = greet(&(struct talk){socket, session->answers, NULL, false}, why);
+    if (!is_open)
+        control_session_close(session);
+    return explain_silence(is_open, why);
+}
+
+bool control_session_call(const struct control_session *session, const char *command,
+                          struct json_object *arguments, struct json_object **result,
+                          struct text *why)
+{
+    const struct talk talk = {fileno(session->answers), session->answers, NULL, false};
+    return explain_silence(execute(&talk, command, arguments, result, why), why);
+}
+
+void control_session_close(struct control_session *session)
+{
+    if (session->answers != NULL)
+        fclose(session->answers);
+    session->answers = NULL;
 }
 
 // --- the guest's agent ---------------------------------------------------------------------------
@@ -152,6 +177,14 @@ static bool find_agent(const struct talk *talk)
     return is_good;
 }
 
+void agent_fail_silent(bool is_there, struct text *why)
+{
+    text_fail(why, CODE_GUEST_SILENT,
+              is_there ? "the guest agent did not respond in time"
+                       : "the guest agent does not respond; check that qemu-guest-agent is "
+                         "running in the guest");
+}
+
 bool agent_call(int socket, const char *command, struct json_object **result, struct text *why)
 {
     return agent_call_with(socket, command, NULL, result, why);
@@ -168,9 +201,6 @@ bool agent_call_with(int socket, const char *command, struct json_object *argume
     bool is_done = is_there && execute(&talk, command, arguments, result, why);
     fclose(talk.answers);
     if (!is_done && why->length == 0)
-        text_fail(why, CODE_GUEST_SILENT,
-                  is_there ? "the guest agent did not respond in time"
-                           : "the guest agent does not respond; check that qemu-guest-agent is "
-                             "running in the guest");
+        agent_fail_silent(is_there, why);
     return is_done;
 }

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 
 struct json_object;
 struct text;
@@ -29,8 +30,25 @@ struct control_listener {
 bool control_follow(int socket, const char *command, struct json_object *arguments,
                     const struct control_listener *listener, struct text *why);
 
-// The same for QEMU's agent in the guest, at the machine's socket "agent"; waits for a minute at
-// most.
+// Several commands over one connection. Zeroed: it is closed.
+struct control_session {
+    FILE *answers;
+};
+
+// Takes `socket`, also if it fails.
+bool control_session_open(struct control_session *session, int socket, struct text *why);
+bool control_session_call(const struct control_session *session, const char *command,
+                          struct json_object *arguments, struct json_object **result,
+                          struct text *why);
+void control_session_close(struct control_session *session);
+
+// The byte before an answer to guest-sync-delimited, and the waits for that and for other answers.
+enum { AGENT_MARK = 0xff, AGENT_SYNC_MS = 5000, AGENT_WORK_MS = 60000 };
+// Explains a missing answer. `is_there`: the agent has answered guest-sync-delimited.
+void agent_fail_silent(bool is_there, struct text *why);
+
+// control_call for QEMU's agent in the guest, at the machine's socket "agent"; waits for a minute
+// at most.
 bool agent_call(int socket, const char *command, struct json_object **result, struct text *why);
 bool agent_call_with(int socket, const char *command, struct json_object *arguments,
                      struct json_object **result, struct text *why);

@@ -57,11 +57,11 @@ bool hold_call(const struct vm *vm, const char *command, struct json_object *arg
     return answer != NULL;
 }
 
-bool hold_check_supervisor(const struct vm *vm, struct text *why)
+bool hold_has_command(const struct vm *vm, const char *command, struct text *why)
 {
     CLEANUP_JSON struct json_object *answer = ask(&(struct call){vm, "query-commands", NULL}, why);
     for (unsigned i = 0; i < json_count(answer, "result"); i++) {
-        if (strcmp(json_text(json_element(answer, "result", i), "name"), "relocate") == 0)
+        if (strcmp(json_text(json_element(answer, "result", i), "name"), command) == 0)
             return true;
     }
     if (answer != NULL)
@@ -69,6 +69,11 @@ bool hold_check_supervisor(const struct vm *vm, struct text *why)
                   "%s: an earlier release has started this VM; migrate it, or stop it first",
                   vm->name);
     return false;
+}
+
+bool hold_check_supervisor(const struct vm *vm, struct text *why)
+{
+    return hold_has_command(vm, "relocate", why);
 }
 
 bool hold_begin(struct hold *hold, const struct vm *vm, struct text *why)

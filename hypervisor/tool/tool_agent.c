@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
+#include "hypervisor/operations/freeze.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/vm.h"
@@ -24,15 +25,14 @@ static struct json_object *ask(const struct vm *vm, const char *command)
     return answer;
 }
 
-// Both answer with how many file systems it were.
-static int switch_freeze(const struct vm *vm, const char *command, const char *what)
+static int switch_freeze(const struct vm *vm, bool (*run)(const struct vm *, int *, struct text *),
+                         const char *what)
 {
-    struct json_object *count = ask(vm, command);
-    if (count == NULL)
-        return TOOL_EXIT_FAILURE;
-    tool_say("%s: %d file system%s %s", vm->name, json_object_get_int(count),
-             json_object_get_int(count) == 1 ? "" : "s", what);
-    json_object_put(count);
+    int count;
+    TEXT(why, 1024);
+    if (!run(vm, &count, &why))
+        return tool_fail_why(CODE_FAILED, &why);
+    tool_say("%s: %d file system%s %s", vm->name, count, count == 1 ? "" : "s", what);
     return TOOL_EXIT_OK;
 }
 
@@ -40,13 +40,13 @@ static int freeze(struct vm *vm, const struct tool_options *options)
 {
     (void)options;
     snapshot_prepare_maps(vm); // a snapshot or a clone is likely to follow
-    return switch_freeze(vm, "guest-fsfreeze-freeze", "frozen until `lunvm thaw`");
+    return switch_freeze(vm, freeze_keep, "frozen until `lunvm thaw`");
 }
 
 static int thaw(struct vm *vm, const struct tool_options *options)
 {
     (void)options;
-    return switch_freeze(vm, "guest-fsfreeze-thaw", "thawed");
+    return switch_freeze(vm, freeze_thaw, "thawed");
 }
 
 static void add_interface(struct cli_table *table, struct json_object *interface)

@@ -13,8 +13,8 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/link/control_call.h"
 #include "hypervisor/link/moving/saved_state.h"
+#include "hypervisor/operations/freeze.h"
 #include "hypervisor/operations/hold.h"
 #include "hypervisor/storage/moving/outside_disks.h"
 #include "hypervisor/tool/tool_engine.h"
@@ -30,79 +30,28 @@ enum { WHY_BYTES = PATH_MAX + 500 };
 
 // --- create --------------------------------------------------------------------------------------
 
-static bool tell_agent(int socket, const char *command, struct json_object **answer,
-                       struct text *why)
-{
-    return socket >= 0 && agent_call(dup(socket), command, answer, why);
-}
-
-enum freeze { FREEZE_UNKNOWN, FREEZE_OFF, FREEZE_ON };
-
-static enum freeze find_freeze(int agent, struct text *why)
-{
-    CLEANUP_JSON struct json_object *status = NULL;
-    if (!tell_agent(agent, "guest-fsfreeze-status", &status, why))
-        return FREEZE_UNKNOWN;
-    return strcmp(json_object_get_string(status), "frozen") == 0 ? FREEZE_ON : FREEZE_OFF;
-}
-
-// Returns the number of file systems, or -1.
-static int switch_freeze(int agent, const char *command, struct text *why)
-{
-    CLEANUP_JSON struct json_object *count = NULL;
-    return tell_agent(agent, command, &count, why) ? json_object_get_int(count) : -1;
-}
-
-// Only the thaw tells whether the freeze has held: Windows ends one by itself after 10 s, and an
-// agent that has lost it in a reboot thaws nothing. False with the reason in `why`.
-static bool thaw(int agent, int frozen_count, struct text *why)
-{
-    int count = switch_freeze(agent, "guest-fsfreeze-thaw", why);
-    if (count == 0 && frozen_count > 0)
-        text_add(why, "no file system was frozen any more");
-    return count > 0 || (count == 0 && frozen_count <= 0);
-}
-
-static int report_failed_thaw(const struct vm *vm, int agent, const struct text *cause)
-{
-    TEXT(ignored, 1);
-    if (find_freeze(agent, &ignored) == FREEZE_OFF)
-        return tool_fail(CODE_THAW,
-                         "%s: the thaw failed: %s; the guest's file systems are not frozen now, "
-                         "but may have changed during the snapshot",
-                         vm->name, cause->bytes);
-    return tool_fail(CODE_STILL_FROZEN,
-                     "%s: the thaw failed: %s; the guest's file systems may still be frozen; run "
-                     "`lunvm thaw`",
-                     vm->name, cause->bytes);
-}
-
-// What somebody else has frozen stays so. A freeze that has not been answered may be done yet.
 static int create_frozen(const struct vm *vm, const struct snapshot_order *order)
 {
     const char *name = order->name;
+    struct freeze freeze;
     TEXT(why, WHY_BYTES);
-    TEXT(of_agent, WHY_BYTES);
+    TEXT(of_freeze, WHY_BYTES);
     TEXT(of_thaw, WHY_BYTES);
     snapshot_prepare_maps(vm);
-    CLEANUP_CLOSE int agent = vm_connect(vm, "agent", &of_agent);
-    enum freeze before = find_freeze(agent, &of_agent);
-    int count =
-        before == FREEZE_OFF ? switch_freeze(agent, "guest-fsfreeze-freeze", &of_agent) : -1;
+    bool is_frozen = freeze_begin(&freeze, vm, &of_freeze);
     bool is_made = hold_run_snapshot(vm, order, &why);
-    bool is_thawed = before != FREEZE_OFF || thaw(agent, count, &of_thaw);
-    bool was_frozen = before == FREEZE_ON || (count >= 0 && is_thawed);
+    bool has_held = freeze_end(&freeze, &of_thaw);
     if (is_made)
-        tool_outcome_add("crash_consistent", json_object_new_boolean(!was_frozen));
+        tool_outcome_add("crash_consistent", json_object_new_boolean(!is_frozen || !has_held));
     if (!is_made)
         tool_fail_why(CODE_SNAPSHOT, &why);
-    else if (was_frozen)
+    else if (is_frozen && has_held)
         tool_say("%s: created snapshot %s with the guest's file systems frozen", vm->name, name);
     else
         tool_say("%s: created snapshot %s (crash-consistent): %s", vm->name, name,
-                 count >= 0 ? "the freeze may not have held" : of_agent.bytes);
-    if (!is_thawed)
-        return report_failed_thaw(vm, agent, &of_thaw);
+                 is_frozen ? "the freeze may not have held" : of_freeze.bytes);
+    if (!has_held)
+        return tool_fail(of_thaw.code, "%s: %s", vm->name, of_thaw.bytes);
     return is_made ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 

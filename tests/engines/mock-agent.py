@@ -32,6 +32,7 @@ def power_off():
 def answer(request):
     global state
     command = request["execute"]
+    print(command, flush=True)
     if command == "guest-sync-delimited":
         return {"return": request["arguments"]["id"]}
     if command == "guest-shutdown":

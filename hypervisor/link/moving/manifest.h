@@ -17,6 +17,7 @@ struct manifest {
     uint64_t generations[MACHINE_DISKS_MAX]; // of its disks' claims
     uint64_t resident_bytes;                 // of its memory
     uint64_t lent_bytes, plugged_bytes;      // virtio-balloon, virtio-mem
+    bool owes_thaw, is_kept_frozen;          // hypervisor/keeper/keeper_freeze.h
     struct json_object *description;         // vm_describe; only of one that was got
     struct json_object *facts;               // of the engine, for its like; NULL: none
 };

@@ -51,6 +51,24 @@ struct json_object *vm_state_ask(struct json_object *survey, const struct vm *vm
     return answer != NULL ? answer : background_run(ask, &question, ANSWER_MS);
 }
 
+static void add_unfinished(struct json_object *answer, struct text *trouble)
+{
+    static const struct {
+        const char *name, *phrase;
+    } kinds[] = {
+        {"thaw", "its file systems may be frozen, and are thawed as soon as its agent answers"},
+    };
+    if (json_flag(answer, "frozen"))
+        text_add(trouble, "its file systems are frozen until `lunvm thaw`");
+    for (unsigned i = 0; i < json_count(answer, "pending"); i++) {
+        const char *name = json_object_get_string(json_element(answer, "pending", i));
+        for (size_t k = 0; name != NULL && k < sizeof(kinds) / sizeof(kinds[0]); k++) {
+            if (strcmp(name, kinds[k].name) == 0)
+                text_add(trouble, "%s%s", trouble->length > 0 ? "; " : "", kinds[k].phrase);
+        }
+    }
+}
+
 void vm_state_find(struct json_object *survey, const struct vm *vm, struct vm_runner *runner,
                    struct text *state, struct text *trouble)
 {
@@ -71,4 +89,6 @@ void vm_state_find(struct json_object *survey, const struct vm *vm, struct vm_ru
         text_add(trouble, "it hangs: its process has not responded for %llu s", silent_s);
     else if (lacks_lock)
         text_add(trouble, "its host has left the volume, and has not taken the VM back yet");
+    else
+        add_unfinished(answer, trouble);
 }

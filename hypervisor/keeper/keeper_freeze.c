@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/keeper/keeper_freeze.h"
+
+#include <string.h>
+
+#include "base/json.h"
+#include "base/text.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/link/moving/arrival.h"
+#include "hypervisor/vm/log/vm_log.h"
+
+enum { LIMIT_S = 60, RETRY_S = 3, CHECK_KEPT_S = 30, FAILOVER_CHECKS = 3 };
+
+// What clients wait for (control_socket_config).
+enum {
+    ANSWER_FREEZE = 1024,
+    ANSWER_TURN, // of a second fs-freeze, which learns whether the agent answers at all
+    ANSWER_OWN_THAW,
+    ANSWER_THAW,
+};
+
+static const char busy[] = "another command is freezing or thawing the guest; try again";
+
+static void enter(struct keeper *keeper, enum freeze_stage stage)
+{
+    static const char *const commands[] = {[FREEZE_PROBING] = "guest-fsfreeze-status",
+                                           [FREEZE_FREEZING] = "guest-fsfreeze-freeze",
+                                           [FREEZE_THAWING] = "guest-fsfreeze-thaw",
+                                           [FREEZE_CHECKING] = "guest-fsfreeze-status"};
+    struct keeper_freeze *freeze = &keeper->freeze;
+    char path[VM_RUN_PATH_BYTES];
+    freeze->stage = stage;
+    freeze->seconds = 0;
+    vm_run_path(keeper->vm, "agent", path);
+    if (commands[stage] != NULL)
+        agent_line_ask(&freeze->agent, path, commands[stage]);
+    else if (stage == FREEZE_IDLE)
+        agent_line_close(&freeze->agent);
+}
+
+static void begin_thaw(struct keeper *keeper)
+{
+    struct keeper_freeze *freeze = &keeper->freeze;
+    freeze->is_owed |= freeze->is_kept;
+    freeze->is_kept = false;
+    freeze->client = 0;
+    enter(keeper, FREEZE_THAWING);
+}
+
+static void note_thawed(struct keeper_freeze *freeze)
+{
+    if (freeze->is_overdue)
+        vm_log("the guest's file systems are thawed");
+    freeze->is_owed = freeze->is_overdue = freeze->is_kept = false;
+    freeze->doubts = 0;
+}
+
+// --- what the agent says -------------------------------------------------------------------------
+// A client that is answered may send its next command at once, so each stage is entered before.
+
+static bool says_frozen(struct json_object *status)
+{
+    return strcmp(json_object_get_string(status), "frozen") == 0;
+}
+
+static void answer_count(const struct keeper *keeper, int awaited, int count)
+{
+    CLEANUP_JSON struct json_object *result = json_object_new_object();
+    json_add_signed(result, "count", count);
+    control_socket_answer(keeper->control, awaited, result);
+}
+
+// What another program has frozen stays so.
+static void hear_probe(struct keeper *keeper, struct json_object *status, const struct text *why)
+{
+    struct keeper_freeze *freeze = &keeper->freeze;
+    CLEANUP_JSON struct json_object *result = json_object_new_object();
+    bool is_frozen = status != NULL && says_frozen(status);
+    if (status != NULL && !is_frozen)
+        note_thawed(freeze);
+    freeze->is_owed = status != NULL && !is_frozen && freeze->client != 0;
+    enter(keeper, freeze->is_owed ? FREEZE_FREEZING : FREEZE_IDLE);
+    json_add_flag(result, "frozen_before", true);
+    if (status == NULL)
+        control_socket_fail(keeper->control, ANSWER_FREEZE, why->code, why->bytes);
+    else if (is_frozen && freeze->is_to_keep)
+        control_socket_fail(keeper->control, ANSWER_FREEZE, CODE_PROGRAM_FAILED,
+                            "the guest's file systems are already frozen");
+    else if (is_frozen)
+        control_socket_answer(keeper->control, ANSWER_FREEZE, result);
+}
+
+// A freeze that has not been answered may be done yet, and one that has failed may be half done.
+static void hear_freeze(struct keeper *keeper, struct json_object *count, const struct text *why)
+{
+    struct keeper_freeze *freeze = &keeper->freeze;
+    if (count == NULL || freeze->client == 0) {
+        begin_thaw(keeper);
+        control_socket_fail(keeper->control, ANSWER_FREEZE, why->code, why->bytes);
+        return;
+    }
+    freeze->count = json_object_get_int(count);
+    freeze->is_kept = freeze->is_to_keep;
+    freeze->is_owed = !freeze->is_kept;
+    enter(keeper, freeze->is_kept ? FREEZE_IDLE : FREEZE_FROZEN);
+    answer_count(keeper, ANSWER_FREEZE, freeze->count);
+}
+
+static void fail_own_thaw(const struct keeper *keeper, const char *cause)
+{
+    TEXT(why, sizeof(keeper->freeze.failure) + 200);
+    bool is_owed = keeper->freeze.is_owed;
+    text_add(&why, "the thaw failed: %s; the guest's file systems %s", cause,
+             is_owed ? "may still be frozen, and are thawed as soon as its agent allows it"
+                     : "are not frozen now, but may have changed during the snapshot");
+    control_socket_fail(keeper->control, ANSWER_OWN_THAW, is_owed ? CODE_STILL_FROZEN : CODE_THAW,
+                        why.bytes);
+}
+
+// Only the thaw tells whether the freeze has held: Windows ends one by itself after 10 s, and an
+// agent that has lost it thaws nothing.
+static void hear_thaw(struct keeper *keeper, struct json_object *count, const struct text *why)
+{
+    struct keeper_freeze *freeze = &keeper->freeze;
+    if (count == NULL) {
+        text_copy(freeze->failure, sizeof(freeze->failure), why->bytes);
+        enter(keeper, freeze->is_owed ? FREEZE_CHECKING : FREEZE_IDLE);
+        control_socket_fail(keeper->control, ANSWER_THAW, why->code, why->bytes);
+        return;
+    }
+    note_thawed(freeze);
+    enter(keeper, FREEZE_IDLE);
+    if (json_object_get_int(count) == 0 && freeze->count > 0)
+        fail_own_thaw(keeper, "no file system was frozen any more");
+    answer_count(keeper, ANSWER_OWN_THAW, json_object_get_int(count));
+    answer_count(keeper, ANSWER_THAW, json_object_get_int(count));
+}
+
+static void hear_check(struct keeper *keeper, struct json_object *status)
+{
+    struct keeper_freeze *freeze = &keeper->freeze;
+    if (status != NULL && !says_frozen(status))
+        note_thawed(freeze);
+    if (freeze->is_owed && !freeze->is_overdue)
+        vm_log("cannot thaw the guest's file systems, and will keep trying: %s", freeze->failure);
+    freeze->is_overdue = freeze->is_owed;
+    if (freeze->doubts > 0) {
+        freeze->is_owed = status != NULL;
+        freeze->doubts = status != NULL ? 0 : freeze->doubts - 1;
+    }
+    enter(keeper, FREEZE_IDLE);
+    fail_own_thaw(keeper, freeze->failure);
+}
+
+static void hear_agent(void *context, struct json_object *result, const struct text *why)
+{
+    struct keeper *keeper = context;
+    enum freeze_stage stage = keeper->freeze.stage;
+    if (stage == FREEZE_PROBING)
+        hear_probe(keeper, result, why);
+    else if (stage == FREEZE_FREEZING)
+        hear_freeze(keeper, result, why);
+    else if (stage == FREEZE_THAWING)
+        hear_thaw(keeper, result, why);
+    else
+        hear_check(keeper, result);
+    control_socket_fail(keeper->control, ANSWER_TURN, result != NULL ? CODE_BUSY : why->code,
+                        result != NULL ? busy : why->bytes);
+    control_socket_resume(keeper->control);
+}
+
+// --- commands ------------------------------------------------------------------------------------
+
+int keeper_freeze_begin(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    struct keeper_freeze *freeze = &keeper->freeze;
+    *why = busy;
+    if (freeze->stage == FREEZE_FROZEN)
+        return -CODE_BUSY;
+    if (freeze->stage == FREEZE_IDLE && freeze->is_owed)
+        begin_thaw(keeper);
+    if (freeze->stage != FREEZE_IDLE)
+        return ANSWER_TURN;
+    freeze->client = control_socket_get_caller(keeper->control);
+    freeze->is_to_keep = json_flag(arguments, "keep");
+    freeze->doubts = 0;
+    enter(keeper, FREEZE_PROBING);
+    return ANSWER_FREEZE;
+}
+
+int keeper_freeze_thaw(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    struct keeper_freeze *freeze = &keeper->freeze;
+    bool is_own = json_flag(arguments, "own");
+    *why = "the thaw failed: the freeze was ended before, by its time limit, a reset or `lunvm "
+           "thaw`; the guest's file systems may have changed during the snapshot";
+    if (is_own && (freeze->stage != FREEZE_FROZEN ||
+                   freeze->client != control_socket_get_caller(keeper->control)))
+        return -CODE_THAW;
+    if (freeze->stage != FREEZE_IDLE && freeze->stage != FREEZE_FROZEN)
+        return freeze->stage == FREEZE_THAWING ? ANSWER_THAW : CONTROL_SOCKET_LATER;
+    begin_thaw(keeper);
+    return is_own ? ANSWER_OWN_THAW : ANSWER_THAW;
+}
+
+// --- for the rest of the supervisor --------------------------------------------------------------
+
+bool keeper_freeze_is_busy(const struct keeper_freeze *freeze)
+{
+    return freeze->stage != FREEZE_IDLE && !freeze->is_overdue;
+}
+
+bool keeper_freeze_is_pending(const struct keeper_freeze *freeze)
+{
+    return freeze->is_owed && (freeze->is_overdue || freeze->stage == FREEZE_IDLE ||
+                               (freeze->stage == FREEZE_FREEZING && freeze->client == 0));
+}
+
+void keeper_freeze_describe(const struct keeper_freeze *freeze, struct manifest *manifest)
+{
+    manifest->owes_thaw = freeze->is_owed;
+    manifest->is_kept_frozen = freeze->is_kept;
+}
+
+// A checkpoint does not say what the primary owed, so a standby that takes over asks the agent.
+void keeper_freeze_begin_life(struct keeper *keeper)
+{
+    const struct arrival *arrival = keeper->move.arrival;
+    struct keeper_freeze *freeze = &keeper->freeze;
+    *freeze = (struct keeper_freeze){.agent = {keeper->base, hear_agent, keeper}};
+    if (keeper_is_standby(keeper)) {
+        freeze->doubts = FAILOVER_CHECKS;
+    } else if (arrival != NULL) {
+        freeze->is_owed = arrival->manifest.owes_thaw;
+        freeze->is_kept = arrival->manifest.is_kept_frozen;
+    }
+}
+
+void keeper_freeze_end_life(struct keeper *keeper)
+{
+    agent_line_close(&keeper->freeze.agent);
+    keeper->freeze = (struct keeper_freeze){.agent = {keeper->base, hear_agent, keeper}};
+}
+
+// The guest itself, or an earlier release, may end a freeze that is kept.
+void keeper_freeze_tick(struct keeper *keeper)
+{
+    struct keeper_freeze *freeze = &keeper->freeze;
+    freeze->seconds++;
+    if (freeze->stage == FREEZE_FROZEN && freeze->seconds > LIMIT_S) {
+        vm_log("a command has kept the guest frozen for %d s; it is thawed", LIMIT_S);
+        begin_thaw(keeper);
+    }
+    if (freeze->stage != FREEZE_IDLE || keeper->state != KEEPER_RUNS || keeper->is_cut)
+        return;
+    if (freeze->is_owed && (!freeze->is_overdue || freeze->seconds > RETRY_S))
+        begin_thaw(keeper);
+    else if (freeze->doubts > 0 || (freeze->is_kept && freeze->seconds >= CHECK_KEPT_S))
+        enter(keeper, FREEZE_CHECKING);
+}
+
+void keeper_freeze_hear_leave(struct keeper *keeper, uint64_t client)
+{
+    struct keeper_freeze *freeze = &keeper->freeze;
+    if (freeze->client != client)
+        return;
+    freeze->client = 0;
+    if (freeze->stage != FREEZE_FROZEN)
+        return;
+    vm_log("the command that froze the guest has ended; it is thawed");
+    begin_thaw(keeper);
+}

@@ -158,11 +158,8 @@ static void read_status(struct ha_plan *plan, const struct cib *cib, int host)
     read_volumes(plan, cib, host);
     for (size_t vm = 0; vm < plan->model.vm_count; vm++) {
         const char *id = xml_get(plan->resources[vm], "id");
-        const struct xml *history = xml_child(all, "lrm_resource");
         TEXT(failures, 2 * RESOURCE_ID_BYTES);
-        while (history != NULL && !xml_has(history, "id", id))
-            history = history->next;
-        read_history(plan, history, vm, host);
+        read_history(plan, xml_child_by_id(all, id), vm, host);
         text_add(&failures, "fail-count-%s#start_0", id);
         const char *count = cib_get_transient(cib, name, failures.bytes);
         if (count != NULL && strcmp(count, "INFINITY") == 0)

@@ -31,17 +31,16 @@ bool resources_is_of_plan(const struct xml *constraint)
     return part_of(constraint) != PARTS;
 }
 
-static void find_parts(const struct cib *cib, const struct xml *vm, struct xml *parts[PARTS + 1])
+static void find_parts(const struct cib *cib, const struct xml *vm, struct xml *parts[PARTS])
 {
-    const char *id = xml_get(vm, "id");
-    for (struct xml *constraint = cib->constraints->first; constraint != NULL;
-         constraint = constraint->next) {
-        if (xml_has(constraint, "rsc", id))
-            parts[part_of(constraint)] = constraint;
+    for (enum part part = HOME; part < PARTS; part++) {
+        TEXT(id, ID_BYTES);
+        text_add(&id, "%s%s", xml_get(vm, "id"), suffixes[part]);
+        parts[part] = xml_child_by_id(cib->constraints, id.bytes);
     }
 }
 
-static struct resource_plan read_parts(struct xml *const parts[PARTS + 1])
+static struct resource_plan read_parts(struct xml *const parts[PARTS])
 {
     return (struct resource_plan){.home = parts[HOME] != NULL ? xml_get(parts[HOME], "node") : NULL,
                                   .next = parts[NEXT] != NULL ? xml_get(parts[NEXT], "node") : NULL,
@@ -51,7 +50,7 @@ static struct resource_plan read_parts(struct xml *const parts[PARTS + 1])
 
 struct resource_plan resources_get_plan(const struct cib *cib, const struct xml *vm)
 {
-    struct xml *parts[PARTS + 1] = {NULL};
+    struct xml *parts[PARTS] = {NULL};
     find_parts(cib, vm, parts);
     return read_parts(parts);
 }
@@ -92,7 +91,7 @@ static bool is_same(const char *one, const char *other)
 
 void resources_set_plan(struct cib *cib, const struct xml *vm, struct resource_plan plan)
 {
-    struct xml *parts[PARTS + 1] = {NULL};
+    struct xml *parts[PARTS] = {NULL};
     find_parts(cib, vm, parts);
     struct resource_plan old = read_parts(parts);
     if (is_same(old.home, plan.home) && is_same(old.next, plan.next) &&
@@ -113,11 +112,8 @@ void resources_set_plan(struct cib *cib, const struct xml *vm, struct resource_p
 
 static struct xml *find_wait(const struct cib *cib, const struct xml *vm, struct text *id)
 {
-    struct xml *constraint = cib->constraints->first;
     text_add(id, "%s.wait", xml_get(vm, "id"));
-    while (constraint != NULL && !xml_has(constraint, "id", id->bytes))
-        constraint = constraint->next;
-    return constraint;
+    return xml_child_by_id(cib->constraints, id->bytes);
 }
 
 uint64_t resources_get_wait(const struct cib *cib, const struct xml *vm)

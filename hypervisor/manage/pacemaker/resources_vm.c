@@ -107,7 +107,7 @@ static struct xml *add_constraint(struct cib *cib, const char *kind, const struc
 {
     TEXT(id, ID_BYTES);
     text_add(&id, "%s.%s%s", xml_get(vm, "id"), purpose, detail);
-    if (xml_find(cib->constraints, kind, "id", id.bytes) != NULL)
+    if (xml_child_by_id(cib->constraints, id.bytes) != NULL)
         return NULL;
     struct xml *constraint = cib_add(cib->constraints, kind, XML_ATTRIBUTES("id", id.bytes));
     xml_set(constraint, strcmp(kind, "rsc_order") == 0 ? "then" : "rsc", xml_get(vm, "id"));
@@ -160,7 +160,13 @@ void resources_attach_vm(struct cib *cib, const struct xml *vm, const struct pat
 bool resources_uses_volume(const struct cib *cib, const struct xml *vm, const char *mount)
 {
     const char *clone = xml_get(resources_find_volume(cib, mount), "id"), *id = xml_get(vm, "id");
-    const struct xml *constraint = cib->constraints->first;
+    char volume[RESOURCE_ID_BYTES];
+    TEXT(usual, ID_BYTES);
+    resources_volume_id(mount, volume);
+    text_add(&usual, "%s.with.%s", id, volume);
+    const struct xml *constraint = xml_child_by_id(cib->constraints, usual.bytes);
+    if (!xml_has(constraint, "with-rsc", clone)) // an administrator may have made another
+        constraint = cib->constraints->first;
     while (constraint != NULL &&
            !(xml_has(constraint, "rsc", id) && xml_has(constraint, "with-rsc", clone)))
         constraint = constraint->next;
@@ -320,19 +326,25 @@ bool resources_is_stopped(const struct cib *cib, const struct xml *vm)
            cib_is_true(cib_get_option(cib, "stop-all-resources"));
 }
 
-const char *resources_get_ticket(const struct cib *cib, const struct xml *vm)
+static struct xml *find_ticket(const struct cib *cib, const struct xml *vm)
 {
-    const struct xml *ticket = xml_find(cib->constraints, "rsc_ticket", "rsc", xml_get(vm, "id"));
     TEXT(id, ID_BYTES);
     text_add(&id, "%s.boot", xml_get(vm, "id"));
-    return xml_has(ticket, "id", id.bytes) ? xml_get(ticket, "ticket") : NULL;
+    struct xml *ticket = xml_child_by_id(cib->constraints, id.bytes);
+    return xml_is(ticket, "rsc_ticket") ? ticket : NULL;
+}
+
+const char *resources_get_ticket(const struct cib *cib, const struct xml *vm)
+{
+    const struct xml *ticket = find_ticket(cib, vm);
+    return ticket != NULL ? xml_get(ticket, "ticket") : NULL;
 }
 
 // With "freeze", a VM that still runs when Pacemaker has forgotten the ticket is left alone.
 void resources_set_ticket(struct cib *cib, const struct xml *vm, bool needs_ticket)
 {
-    if (!needs_ticket && resources_get_ticket(cib, vm) != NULL)
-        cib_remove(cib, xml_find(cib->constraints, "rsc_ticket", "rsc", xml_get(vm, "id")));
+    if (!needs_ticket)
+        cib_remove(cib, find_ticket(cib, vm));
     struct xml *ticket = needs_ticket ? add_constraint(cib, "rsc_ticket", vm, "boot", "") : NULL;
     if (ticket != NULL) {
         xml_set(ticket, "ticket", xml_get(vm, "id"));

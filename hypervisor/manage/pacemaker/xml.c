@@ -2,6 +2,7 @@
 #include "hypervisor/manage/pacemaker/xml.h"
 
 #include <expat.h>
+#include <json-c/linkhash.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -53,6 +54,38 @@ struct xml *xml_child(const struct xml *element, const char *name)
     return child;
 }
 
+// The key is the child's own string.
+static void index_child(struct xml *child)
+{
+    char **id = find_value(child, "id");
+    if (id != NULL && child->parent->by_id != NULL)
+        CHECK(lh_table_insert(child->parent->by_id, *id, child) == 0);
+}
+
+static void drop_index(struct xml *element)
+{
+    if (element == NULL || element->by_id == NULL)
+        return;
+    lh_table_free(element->by_id);
+    element->by_id = NULL;
+}
+
+struct xml *xml_child_by_id(const struct xml *element, const char *id)
+{
+    enum { FIRST_SIZE = 64 };
+    void *child = NULL;
+    if (element == NULL || element->first == NULL)
+        return NULL;
+    if (element->by_id == NULL) {
+        element->first->parent->by_id = lh_kchar_table_new(FIRST_SIZE, NULL);
+        CHECK(element->by_id != NULL);
+        for (struct xml *each = element->first; each != NULL; each = each->next)
+            index_child(each);
+    }
+    lh_table_lookup_ex(element->by_id, id, &child);
+    return child;
+}
+
 struct xml *xml_skip(const struct xml *root, const struct xml *element)
 {
     while (element != root && element->next == NULL)
@@ -81,6 +114,8 @@ struct xml *xml_find(const struct xml *root, const char *name, const char *attri
 void xml_set(struct xml *element, const char *name, const char *value)
 {
     char **place = find_value(element, name), *copied = copy(value);
+    if (strcmp(name, "id") == 0)
+        drop_index(element->parent);
     if (place == NULL) {
         size_t at = 2 * element->attribute_count++;
         element->attributes = memory_resize((void *)element->attributes, at + 2, sizeof(char *));
@@ -96,10 +131,11 @@ struct xml *xml_add(struct xml *parent, const char *name, const char *const *att
 {
     struct xml *element = memory_new(sizeof(*element));
     element->name = copy(name);
-    element->parent = parent;
     for (; attributes != NULL && attributes[0] != NULL; attributes += 2)
         xml_set(element, attributes[0], attributes[1]);
     if (parent != NULL) {
+        element->parent = parent;
+        index_child(element);
         *(parent->last != NULL ? &parent->last->next : &parent->first) = element;
         parent->last = element;
     }
@@ -119,6 +155,7 @@ void xml_free(struct xml *root)
         for (size_t i = 0; i < 2 * element->attribute_count; i++)
             free(element->attributes[i]);
         free((void *)element->attributes);
+        drop_index(element);
         free(element->name);
         free(element);
         element = parent;
@@ -133,6 +170,10 @@ void xml_remove(struct xml *element)
     *(before != NULL ? &before->next : &parent->first) = element->next;
     if (parent->last == element)
         parent->last = before;
+    if (parent->by_id != NULL && xml_child_by_id(parent, xml_get(element, "id")) == element)
+        lh_table_delete(parent->by_id, xml_get(element, "id"));
+    else
+        drop_index(parent);
     xml_free(element);
 }
 

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 
+struct lh_table;
 struct text;
 
 struct xml {
@@ -13,7 +14,8 @@ struct xml {
     char **attributes; // name, value, name, value ...
     size_t attribute_count;
     struct xml *parent, *first, *last, *next;
-    int mark; // for the owner of the tree; 0 at first
+    struct lh_table *by_id; // the children, once xml_child_by_id has been called
+    int mark;               // for the owner of the tree; 0 at first
 };
 
 // The root, for xml_free. NULL with a sentence in `why`.
@@ -25,6 +27,8 @@ const char *xml_get(const struct xml *element, const char *name);
 bool xml_has(const struct xml *element, const char *name, const char *value);
 bool xml_is(const struct xml *element, const char *name);
 struct xml *xml_child(const struct xml *element, const char *name);
+// In constant time. The children's ids must be unique.
+struct xml *xml_child_by_id(const struct xml *element, const char *id);
 // The element after `element` in document order, as long as that is below `root`.
 struct xml *xml_walk(const struct xml *root, const struct xml *element);
 // The same, but passes over the children of `element`.

@@ -2,6 +2,7 @@
 #include "hypervisor/manage/ha/protection.h"
 
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/host/clock.h"
@@ -14,7 +15,15 @@
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm_uuid.h"
 
-enum { CATCH_UP_MS = 60000, LOOK_EVERY_US = 100000, WHY_BYTES = 400, NAME_BYTES = 256 };
+enum {
+    CATCH_UP_MS = 60000,
+    LOOK_EVERY_MS = 100,
+    REST_FACTOR = 3,
+    REST_MS_MAX = 5000,
+    US_PER_MS = 1000,
+    WHY_BYTES = 400,
+    NAME_BYTES = 256
+};
 
 // The first resource of another VM that has this one's directory, or NULL.
 static struct xml *find_namesake(const struct protection *protection, const struct vm *vm,
@@ -362,21 +371,42 @@ static bool has_caught_up(const struct xml *monitor, const char *id, const char 
            xml_find(attributes, "attribute", "name", mark.bytes) == NULL;
 }
 
+// Each look runs Pacemaker's scheduler over all resources, and competes with the work awaited.
+size_t protection_await_all(const struct protection_place *places, size_t count, struct text *why)
+{
+    size_t fewest = count + 1;
+    for (uint64_t deadline_ms = 0;;) {
+        uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
+        struct xml *monitor = cib_read_monitor(why);
+        size_t late = count, late_count = 0;
+        if (monitor == NULL)
+            return 0;
+        for (size_t i = 0; i < count; i++) {
+            if (places[i].resource == NULL ||
+                has_caught_up(monitor, xml_get(places[i].resource, "id"), places[i].host))
+                continue;
+            late = i;
+            late_count++;
+        }
+        xml_free(monitor);
+        uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
+        if (late_count < fewest) {
+            fewest = late_count;
+            deadline_ms = now_ms + CATCH_UP_MS;
+        }
+        if (late_count > 0 && now_ms >= deadline_ms)
+            text_fail(why, CODE_PACEMAKER_REFUSED,
+                      "Pacemaker has not caught up within a minute; see `lunvm ha status`");
+        if (late_count == 0 || now_ms >= deadline_ms)
+            return late;
+        uint64_t rest_ms = MIN(REST_FACTOR * (now_ms - begun_ms), REST_MS_MAX);
+        usleep((useconds_t)(MAX(rest_ms, LOOK_EVERY_MS) * US_PER_MS));
+    }
+}
+
 bool protection_await(const struct xml *resource, const char *host, struct text *why)
 {
-    for (uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + CATCH_UP_MS;
-         clock_now_ms(CLOCK_MONOTONIC) < deadline_ms; usleep(LOOK_EVERY_US)) {
-        struct xml *monitor = cib_read_monitor(why);
-        if (monitor == NULL)
-            return false;
-        bool is_done = has_caught_up(monitor, xml_get(resource, "id"), host);
-        xml_free(monitor);
-        if (is_done)
-            return true;
-    }
-    text_fail(why, CODE_PACEMAKER_REFUSED,
-              "Pacemaker has not caught up within a minute; see `lunvm ha status`");
-    return false;
+    return protection_await_all(&(struct protection_place){resource, host}, 1, why) == 1;
 }
 
 bool protection_may_migrate(const struct vm *vm, const char *node)

@@ -66,6 +66,13 @@ bool protection_commit(struct cib *cib, struct text *why);
 bool protection_is_outdated(const struct cib *cib, const struct xml *resource);
 // Waits, for a minute at most, until Pacemaker has caught up. `host` is NULL for off.
 bool protection_await(const struct xml *resource, const char *host, struct text *why);
+// The same for several VMs, and the minute begins again with each that has caught up. Returns
+// `count`, or after a failure the index of one that has not.
+struct protection_place {
+    const struct xml *resource; // NULL: there is nothing to wait for
+    const char *host;
+};
+size_t protection_await_all(const struct protection_place *places, size_t count, struct text *why);
 
 // host_shutdown_filter: a protected VM goes only where the plan has it go. If Pacemaker has stopped
 // on this host, it has tried that already.

@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/cli/value.h"
 #include "base/json.h"
+#include "base/memory.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
@@ -189,21 +190,25 @@ static bool set_tolerance(const char *value, struct cib *cib, const struct model
 
 static bool await_running(const struct inventory *inventory, struct cib *cib)
 {
-    for (size_t i = 0; i < inventory->model.vm_count; i++) {
-        const struct model_vm *vm = &inventory->model.vms[i];
+    const struct model *model = &inventory->model;
+    CLEANUP_FREE struct protection_place *places =
+        memory_new((model->vm_count + 1) * sizeof(*places));
+    size_t late = model->vm_count;
+    TEXT(why, HA_WHY_BYTES);
+    for (size_t i = 0; i < model->vm_count && late == model->vm_count; i++) {
         struct xml *resource = inventory->resources[i];
-        TEXT(why, HA_WHY_BYTES);
-        if (resource == NULL || vm->host == MODEL_NOWHERE)
+        if (resource == NULL || model->vms[i].host == MODEL_NOWHERE)
             continue;
-        const char *host = inventory->model.hosts[vm->host].name;
-        if ((protection_is_outdated(cib, resource) &&
-             !protection_tell_running(cib, resource, host, &why)) ||
-            !protection_await(resource, host, &why)) {
-            tool_fail(code_or(&why, CODE_HA), "%s: %s", vm->name, why.bytes);
-            return false;
-        }
+        places[i] = (struct protection_place){resource, model->hosts[model->vms[i].host].name};
+        if (protection_is_outdated(cib, resource) &&
+            !protection_tell_running(cib, resource, places[i].host, &why))
+            late = i;
     }
-    return true;
+    if (late == model->vm_count && model->vm_count > 0)
+        late = protection_await_all(places, model->vm_count, &why);
+    if (late < model->vm_count)
+        tool_fail(code_or(&why, CODE_HA), "%s: %s", model->vms[late].name, why.bytes);
+    return late == model->vm_count;
 }
 
 // Before the hosts are judged: one may have got its agents since Pacemaker has looked.

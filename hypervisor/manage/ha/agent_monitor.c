@@ -224,7 +224,8 @@ int agent_probe(struct agent *agent)
     agent_drop_note(agent, NOTE_SETTLED);
     agent_drop_note(agent, NOTE_ENDED);
     agent_look(agent, AGENT_ANSWER_MS, &seen);
-    if (seen.is_here) // or the plan may ban it from this host
+    // The plan may ban it from this host. `ha enable` causes a probe of each VM at once.
+    if (seen.is_here && !resources_ask_is_home(agent->id, agent_parameter("CRM_meta_on_node")))
         agent_record_host(agent, &seen, false);
     if (!seen.is_running || seen.is_here)
         return OCF_SUCCESS;

@@ -50,6 +50,15 @@ struct xml *cib_read_version(void)
     return read_output((const char *[]){"cibadmin", "--query", "--no-children", NULL}, &ignored);
 }
 
+struct xml *cib_read_location(const char *id)
+{
+    TEXT(path, PATH_MAX);
+    TEXT(ignored, 1);
+    text_add(&path, "/cib/configuration/constraints/rsc_location[@id='%s']", id);
+    return read_output((const char *[]){"cibadmin", "--query", "--xpath", path.bytes, NULL},
+                       &ignored);
+}
+
 bool cib_adopt(struct cib *cib, struct xml *root, struct text *why)
 {
     *cib = (struct cib){.root = root};

@@ -22,6 +22,8 @@ bool cib_read(struct cib *cib, struct text *why);
 bool cib_adopt(struct cib *cib, struct xml *root, struct text *why);
 // Only the root element, with the version, for xml_free; NULL if Pacemaker does not run.
 struct xml *cib_read_version(void);
+// Only that constraint, for xml_free; NULL if there is none. Much cheaper than all of a large CIB.
+struct xml *cib_read_location(const char *id);
 // Also of a zeroed one.
 void cib_release(struct cib *cib);
 // Does nothing without changes.

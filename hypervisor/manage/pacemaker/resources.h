@@ -156,6 +156,8 @@ struct resource_plan resources_get_plan(const struct cib *cib, const struct xml 
 // Changes only what differs. The names must not point into the VM's plan.
 void resources_set_plan(struct cib *cib, const struct xml *vm, struct resource_plan plan);
 bool resources_is_of_plan(const struct xml *constraint);
+// Asks Pacemaker only for the home of the resource with this id. False also without an answer.
+bool resources_ask_is_home(const char *id, const char *host);
 // Pacemaker starts the VM on no host before that time, in seconds since 1970. 0 is none.
 uint64_t resources_get_wait(const struct cib *cib, const struct xml *vm);
 void resources_set_wait(struct cib *cib, const struct xml *vm, uint64_t until_s);

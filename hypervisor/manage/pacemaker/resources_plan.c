@@ -55,6 +55,16 @@ struct resource_plan resources_get_plan(const struct cib *cib, const struct xml 
     return read_parts(parts);
 }
 
+bool resources_ask_is_home(const char *id, const char *host)
+{
+    TEXT(name, ID_BYTES);
+    text_add(&name, "%s%s", id, suffixes[HOME]);
+    struct xml *home = cib_read_location(name.bytes);
+    bool is_home = xml_has(home, "node", host) && xml_has(home, "score", HOME_SCORE);
+    xml_free(home);
+    return is_home;
+}
+
 static struct xml *add_part(struct cib *cib, const struct xml *vm, enum part part, const char *host,
                             const char *score)
 {

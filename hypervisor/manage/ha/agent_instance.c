@@ -85,9 +85,38 @@ static void link_old_instance(const struct agent *agent, const char *folder)
     json_object_put(own);
 }
 
+// A link to where the last action has found the instance.
+static void name_shortcut(const struct agent *agent, struct text *path)
+{
+    text_add(path, NOTES_FOLDER "/%s.folder", basename(agent->id));
+}
+
+// Without it, each monitor would look at each VM of the host.
+static bool follow_shortcut(struct agent *agent)
+{
+    char id[PERSISTENT_ID_BYTES];
+    TEXT(path, PATH_MAX);
+    name_shortcut(agent, &path);
+    ssize_t length = readlink(path.bytes, agent->folder, sizeof(agent->folder) - 1);
+    agent->folder[length > 0 ? length : 0] = '\0';
+    return length > 0 && local_vm_read_id(agent->folder, id) && strcmp(id, agent->vm_id) == 0 &&
+           !local_vm_is_standby(agent->folder) && !local_vm_wait_gone(agent->folder, 0);
+}
+
+static void renew_shortcut(const struct agent *agent)
+{
+    TEXT(path, PATH_MAX);
+    name_shortcut(agent, &path);
+    unlink(path.bytes);
+    if (agent->folder[0] != '\0')
+        (void)!symlink(agent->folder, path.bytes);
+}
+
 bool agent_find_instance(struct agent *agent)
 {
     CLEANUP_PATHS struct paths folders = {.count = 0};
+    if (follow_shortcut(agent))
+        return true;
     local_vms_list(&folders);
     agent->folder[0] = '\0';
     for (size_t i = 0; i < folders.count; i++) {
@@ -98,6 +127,7 @@ bool agent_find_instance(struct agent *agent)
                                                    : agent->directory))
             text_copy(agent->folder, sizeof(agent->folder), folders.each[i]);
     }
+    renew_shortcut(agent);
     return agent->folder[0] != '\0';
 }
 

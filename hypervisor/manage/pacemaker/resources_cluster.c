@@ -27,10 +27,9 @@ static const struct pair required_options[] = {
 
 // An administrator's values of these are kept.
 static const struct pair default_options[] = {
-    {"concurrent-fencing", "true"},
-    {"stonith-max-attempts", "INFINITY"},
-    {"migration-limit", "2"},
-    {"load-threshold", "1000%"}, // by default, a busy host restarts only one VM at a time
+    {"concurrent-fencing", "true"}, {"stonith-max-attempts", "INFINITY"}, {"migration-limit", "2"},
+    {"load-threshold", "1000%"},    // by default, a busy host restarts only one VM at a time
+    {"cluster-ipc-limit", "10000"}, // a daemon that is more events behind is disconnected
 };
 
 // The time-out outlasts the network-grace of two nodes. A longer lease needs several attempts.

@@ -47,11 +47,14 @@ bool disk_switch(struct vm *vm, struct disk_exports *exports, unsigned index, co
         serve(exports, index, why);
         return false;
     }
+    // A repeat of a command that is killed after the switch no longer knows the source. The
+    // supervisor is not killed with it, and its guest should not wait for this.
+    if (exports == NULL)
+        mirror_clear(&mirror);
     vm->disks[index] = vm_keep(vm, target);
     if (vm_save(vm, vm->directory, why)) {
         foreign_disk_remove(vm, mirror.source);
         bool is_served = serve(exports, index, why);
-        // The command may be killed from here on, and a repeat of it no longer knows the source.
         mirror_clear(&mirror);
         vm_forget(vm, mirror.source);
         if (index == 0)

@@ -102,6 +102,20 @@ static uint64_t record_standbys(struct cib *cib, const struct facts *facts)
     return others;
 }
 
+// Each start of any VM changes the configuration, and must not make each host load all its VMs.
+static bool is_unchanged(const struct cib *cib, const struct facts *facts, const char *folder)
+{
+    char id[PERSISTENT_ID_BYTES];
+    const struct xml *resource = local_vm_read_id(folder, id) ? resources_find_vm(cib, id) : NULL;
+    if (resource == NULL || !resources_wants_running(cib, resource) ||
+        resources_get_wait(cib, resource) != 0)
+        return false;
+    const char *home = resources_get_plan(cib, resource).home;
+    return home != NULL && strcmp(home, facts->host) == 0 &&
+           json_object_object_get_ex(facts->before, cib_get(resource, CIB_PARAMETERS, "directory"),
+                                     NULL);
+}
+
 static void record_own_vms(struct cib *cib, const struct facts *facts)
 {
     static struct vm vm;
@@ -110,7 +124,8 @@ static void record_own_vms(struct cib *cib, const struct facts *facts)
     local_vms_list(&folders);
     for (size_t i = 0; i < folders.count; i++) {
         TEXT(ignored, 1);
-        if (!local_vm_load(folders.each[i], &vm, &ignored))
+        if (is_unchanged(cib, facts, folders.each[i]) ||
+            !local_vm_load(folders.each[i], &vm, &ignored))
             continue;
         struct xml *resource = resource_owner_find(cib, &vm);
         bool is_here = is_owned_here(&vm);

@@ -5,6 +5,7 @@
 
 struct json_object;
 
-// Reads the volumes, so it may hang. Protected VMs that run elsewhere and are members of `checked`,
-// which may be NULL, are not looked at again. Returns the new such object, or NULL after a failure.
+// Reads the volumes, so it may hang. Protected VMs that are members of `checked`, which may be
+// NULL, are not looked at again, unless they have come here. Returns the new such object, or NULL
+// after a failure.
 struct json_object *host_facts_record(struct json_object *checked);

@@ -54,6 +54,7 @@ static void tick(int none, short what, void *keeper)
 {
     (void)none, (void)what;
     keeper_lock_tick(keeper);
+    keeper_description_tick(keeper);
     keeper_freeze_tick(keeper);
     keeper_pulse_tick(keeper);
 }
@@ -143,6 +144,7 @@ static void on_signal(int signals, short what, void *context)
     keeper_primary_hear_child(keeper);
     keeper_standby_hear_child(keeper);
     keeper_nvram_hear_child(keeper);
+    keeper_description_hear_child(keeper);
 }
 
 // --- one life ------------------------------------------------------------------------------------
@@ -436,6 +438,7 @@ static void keep(struct keeper *keeper)
     }
     event_free(again);
     event_free(ticks);
+    keeper_description_end(keeper);
     keeper_lock_end(keeper);
     keeper_tpm_end(keeper);
     keeper_nvram_close(keeper);

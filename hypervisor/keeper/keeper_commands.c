@@ -378,6 +378,9 @@ static int find_refusal(const struct keeper *keeper, const char *command, const 
     *why = "another command holds the guest's writes for a moment; try again";
     if (keeper->hold.limit != NULL && !is_among(command, in_hold))
         return -CODE_BUSY;
+    if (keeper->description.writer != 0 && !is_among(command, in_hold) &&
+        strcmp(command, "system_powerdown") != 0)
+        return CONTROL_SOCKET_LATER;
     *why = "this is the VM's standby; the guest runs on another host";
     if (keeper_is_standby(keeper))
         return -CODE_HAS_STANDBY;

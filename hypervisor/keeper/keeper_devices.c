@@ -16,6 +16,7 @@
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/hardware/pci_places.h"
+#include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_nics.h"
@@ -123,7 +124,7 @@ static bool forget_card(struct keeper *keeper, unsigned index, struct text *why)
     vm_remove_card(keeper->vm, index);
     memmove(keeper->card_slots + index, keeper->card_slots + index + 1,
             keeper->vm->machine.card_count - index);
-    if (!save(keeper, why))
+    if (!keeper_description_store(keeper, why))
         return false;
     vm_release_card(keeper->vm, mac);
     return true;
@@ -135,14 +136,14 @@ static void remove_disk(struct keeper *keeper, unsigned index)
     vm_remove_disk(keeper->vm, index);
 }
 
-// The description has it no more, or `why` says why it still does.
+// The description has it no more, or `why` says why it does for now.
 static bool forget(struct keeper *keeper, unsigned slot, struct text *why)
 {
     unsigned index = (unsigned)find_in_slot(keeper, slot);
     if (!is_disk(slot))
         return forget_card(keeper, index, why);
     remove_disk(keeper, index);
-    return save(keeper, why);
+    return keeper_description_store(keeper, why);
 }
 
 // --- coming --------------------------------------------------------------------------------------
@@ -169,7 +170,7 @@ static void take_back_disk(struct keeper *keeper, unsigned index)
     TEXT(ignored, PATH_MAX + 100);
     text_copy(file, sizeof(file), keeper->vm->disks[index]);
     remove_disk(keeper, index);
-    if (save(keeper, &ignored) && keeper->change.is_new)
+    if (keeper_description_store(keeper, &ignored) && keeper->change.is_new)
         path_named_unlink(file);
 }
 
@@ -431,8 +432,11 @@ static void on_left(struct keeper *keeper, unsigned slot)
         text_add(&id, "%s", keeper->vm->disks[index]);
     else
         card_add_mac(&id, keeper->vm->machine.cards[index].mac);
-    text_add(&why, "the device was detached, but the VM's description could not be updated: ");
+    text_add(&why, "the device was detached, but the VM's description is updated only when that is "
+                   "possible: ");
     bool is_forgotten = forget(keeper, slot, &why);
+    if (!is_forgotten)
+        vm_log_failure(&why);
     announce_gone(keeper, id.bytes);
     if (keeper->change.slot == slot)
         end_change(keeper, code_or(&why, CODE_CHANGE), is_forgotten ? NULL : why.bytes);

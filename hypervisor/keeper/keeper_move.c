@@ -354,7 +354,7 @@ int keeper_move_check(struct keeper *keeper, const char **why)
     if (*why != NULL)
         return keeper->is_held ? -CODE_VM_PAUSED : -CODE_BUSY;
     *why = keeper_nvram_find_hindrance(keeper);
-    return *why != NULL ? -CODE_NVRAM : 0;
+    return *why != NULL ? -CODE_NVRAM : keeper_description_check(keeper, why);
 }
 
 int keeper_move_fork(struct keeper *keeper, const struct departure_wish *wish,

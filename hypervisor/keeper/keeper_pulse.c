@@ -34,6 +34,8 @@ static void add_pending(const struct keeper *keeper, struct json_object *result)
     CLEANUP_JSON struct json_object *pending = json_object_new_array();
     if (keeper_freeze_is_pending(&keeper->freeze))
         json_append_text(pending, "thaw");
+    if (keeper->description.is_due)
+        json_append_text(pending, "description");
     if (json_length(pending) > 0)
         json_object_object_add(result, "pending", json_object_get(pending));
 }

@@ -9,6 +9,7 @@
 #include "hypervisor/engine/engine.h"
 #include "hypervisor/keeper/console_line.h"
 #include "hypervisor/keeper/control_socket.h"
+#include "hypervisor/keeper/keeper_description.h"
 #include "hypervisor/keeper/keeper_freeze.h"
 #include "hypervisor/keeper/keeper_hold.h"
 #include "hypervisor/keeper/keeper_lock.h"
@@ -58,6 +59,7 @@ struct keeper {
     struct event *clock_pause; // between two writes of the RTC's offset; NULL: none is kept
     struct keeper_lock lock;
     struct keeper_pulse pulse;
+    struct keeper_description description;
     struct keeper_freeze freeze;
     struct keeper_hold hold;
     struct keeper_move move;

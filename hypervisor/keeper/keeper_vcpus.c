@@ -77,7 +77,8 @@ void keeper_vcpus_hear(struct keeper *keeper, uint64_t count)
         control_socket_settle(keeper->control, KEEPER_VCPUS_ANSWER);
         return;
     }
-    if (!store_count(keeper->vm, count > before ? (unsigned)count : before, &why))
+    keeper->vm->machine.vcpu_count = count > before ? (unsigned)count : before;
+    if (!keeper_description_store(keeper, &why))
         vm_log_failure(&why);
     control_socket_fail(keeper->control, KEEPER_VCPUS_ANSWER, CODE_CHANGE,
                         "not all vCPUs could be added; see `lunvm show`, and the VM's log in "

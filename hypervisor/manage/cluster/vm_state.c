@@ -57,6 +57,8 @@ static void add_unfinished(struct json_object *answer, struct text *trouble)
         const char *name, *phrase;
     } kinds[] = {
         {"thaw", "its file systems may be frozen, and are thawed as soon as its agent answers"},
+        {"description",
+         "its vm.json is out of date, and is written as soon as the volume allows it"},
     };
     if (json_flag(answer, "frozen"))
         text_add(trouble, "its file systems are frozen until `lunvm thaw`");

@@ -49,7 +49,7 @@ enum order {
     // the life began, and its enum hardware_bus is `number`. A card comes by plug_card.
     ORDER_PLUG = 'i',
     ORDER_NIC_LINK = 'u', // `number` 1: up, 0: down
-    ORDER_EJECT = 'e',    // ask the guest to let go of the device
+    ORDER_EJECT = 'e',    // ask the guest to let go of the device; `number` 1: once more
     ORDER_KEEP = 'k',     // it may keep it after all
     ORDER_PULL = 'o',     // take the device away, whatever the guest does with it
     // A CD-ROM drive gets the medium `number` (struct machine_cdrom). `index` is the number of its
@@ -156,6 +156,9 @@ struct engine {
     const char *name;
     unsigned abilities; // a bit for each enum engine_ability
     bool emulates;      // the processors on a host without KVM, where no CPU baseline can fail
+    // ORDER_KEEP cannot take the request back, which the guest may follow at any later time. It may
+    // miss the request too, so ORDER_EJECT can be repeated.
+    bool ejects_for_good;
     const struct engine_hindrance *hindrances; // NULL, or ended by one whose `what` is NULL
 
     // Whether this host has what the engine needs for that machine.

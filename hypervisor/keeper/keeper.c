@@ -54,6 +54,7 @@ static void tick(int none, short what, void *keeper)
 {
     (void)none, (void)what;
     keeper_lock_tick(keeper);
+    keeper_devices_tick(keeper);
     keeper_description_tick(keeper);
     keeper_freeze_tick(keeper);
     keeper_pulse_tick(keeper);

@@ -15,12 +15,17 @@
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/catalog/vm_id.h"
+#include "hypervisor/vm/events/vm_event.h"
 #include "hypervisor/vm/hardware/pci_places.h"
 #include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_parts.h"
+
+// A booting guest must find the request before it can mount the disk. One that refuses is left
+// alone for longer.
+enum { ASK_OFTEN_S = 2, ASK_OFTEN_FOR_S = 300, ASK_RARELY_S = 60 };
 
 // What whoever asked waits for (control_socket_config): no number of a report's.
 static int answer_of(unsigned slot)
@@ -75,7 +80,7 @@ void keeper_devices_begin(struct keeper *keeper)
     for (unsigned i = 0; i < keeper->vm->machine.card_count; i++)
         keeper->card_slots[i] = (uint8_t)machine_card_slot(&keeper->vm->machine, i);
     keeper->last_card = MACHINE_CARDS_MAX - 1;
-    keeper->unwanted = keeper->pulled = 0;
+    keeper->unwanted = keeper->pulled = keeper->ejecting = keeper->released = 0;
     machine_hold_cards(&keeper->vm->machine);
 }
 
@@ -346,6 +351,13 @@ static void on_no_answer(int none, short what, void *context)
     struct keeper *keeper = context;
     (void)none;
     (void)what;
+    if (keeper->life.engine->ejects_for_good) {
+        end_change(keeper, CODE_GUEST_SILENT,
+                   "the guest did not release the device within 30 seconds. The request cannot be "
+                   "withdrawn, so the detach is pending: do not use the device, which goes as soon "
+                   "as the guest releases it, or when the VM stops or resets");
+        return;
+    }
     TEXT(why, 200);
     text_add(&why,
              "the guest did not release the device within 30 seconds, so it is still attached; "
@@ -406,6 +418,9 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
     keeper->change.slot = slot;
     keeper->change.is_leaving = true;
     keeper->unwanted |= 1u << slot;
+    if (keeper->life.engine->ejects_for_good)
+        keeper->ejecting |= 1u << slot;
+    keeper->ejecting_s = 0;
     if (is_forced)
         keeper->pulled |= 1u << slot;
     else
@@ -420,18 +435,29 @@ static void announce_gone(const struct keeper *keeper, const char *id)
     control_socket_announce(keeper->control, "DEVICE_DELETED", data);
 }
 
-static void on_left(struct keeper *keeper, unsigned slot)
+static void name_device(const struct keeper *keeper, unsigned slot, struct text *id)
 {
     int index = find_in_slot(keeper, slot);
+    if (is_disk(slot))
+        text_add(id, "%s", keeper->vm->disks[index]);
+    else
+        card_add_mac(id, keeper->vm->machine.cards[index].mac);
+}
+
+static void on_left(struct keeper *keeper, unsigned slot)
+{
+    bool was_pending = (keeper->ejecting >> slot & 1) != 0 && keeper->change.slot != slot;
     TEXT(id, PATH_MAX);
     TEXT(why, PATH_MAX + 200);
-    if (index < 0)
+    keeper->ejecting &= ~(1u << slot);
+    keeper->released &= ~(1u << slot);
+    if (find_in_slot(keeper, slot) < 0)
         return;
     keeper->unwanted &= ~(1u << slot);
-    if (is_disk(slot))
-        text_add(&id, "%s", keeper->vm->disks[index]);
-    else
-        card_add_mac(&id, keeper->vm->machine.cards[index].mac);
+    name_device(keeper, slot, &id);
+    if (was_pending)
+        vm_event(keeper->vm->directory, keeper->vm->id, EVENT_INFO, "vm.detach",
+                 "no longer has %s, whose detach was pending", id.bytes);
     text_add(&why, "the device was detached, but the VM's description is updated only when that is "
                    "possible: ");
     bool is_forgotten = forget(keeper, slot, &why);
@@ -440,6 +466,53 @@ static void on_left(struct keeper *keeper, unsigned slot)
     announce_gone(keeper, id.bytes);
     if (keeper->change.slot == slot)
         end_change(keeper, code_or(&why, CODE_CHANGE), is_forgotten ? NULL : why.bytes);
+}
+
+// --- pending detaches ----------------------------------------------------------------------------
+
+// A hold and a move have counted the disks.
+static bool must_keep_devices(const struct keeper *keeper)
+{
+    return keeper->hold.limit != NULL || keeper_move_is_under_way(&keeper->move);
+}
+
+void keeper_devices_tick(struct keeper *keeper)
+{
+    unsigned seconds = ++keeper->ejecting_s;
+    bool asks = seconds % (seconds < ASK_OFTEN_FOR_S ? ASK_OFTEN_S : ASK_RARELY_S) == 0 &&
+                keeper->state == KEEPER_RUNS;
+    for (unsigned slot = 0; slot < MACHINE_SLOTS_END && !must_keep_devices(keeper); slot++) {
+        if ((keeper->released >> slot & 1) != 0)
+            on_left(keeper, slot);
+        else if (asks && (keeper->ejecting >> slot & 1) != 0)
+            engine_order(&keeper->life, ORDER_EJECT, slot, true);
+    }
+}
+
+void keeper_devices_resume_ejecting(struct keeper *keeper, uint32_t slots)
+{
+    for (unsigned slot = MACHINE_DISK_SLOT; slot < MACHINE_SLOTS_END; slot++) {
+        if ((slots >> slot & 1) == 0 || find_in_slot(keeper, slot) < 0 ||
+            !keeper->life.engine->ejects_for_good)
+            continue;
+        keeper->unwanted |= 1u << slot;
+        keeper->ejecting |= 1u << slot;
+        engine_order(&keeper->life, ORDER_EJECT, slot, true);
+    }
+    keeper->ejecting_s = 0;
+}
+
+struct json_object *keeper_devices_list_pending(const struct keeper *keeper)
+{
+    struct json_object *ids = json_object_new_array();
+    for (unsigned slot = MACHINE_DISK_SLOT; slot < MACHINE_SLOTS_END; slot++) {
+        if ((keeper->ejecting >> slot & 1) == 0 || keeper->change.slot == slot)
+            continue;
+        TEXT(id, PATH_MAX);
+        name_device(keeper, slot, &id);
+        json_append_text(ids, id.bytes);
+    }
+    return ids;
 }
 
 // --- what the machine's process says -------------------------------------------------------------
@@ -460,7 +533,11 @@ static void on_refused(struct keeper *keeper, unsigned slot)
 void keeper_devices_hear(struct keeper *keeper, uint8_t report, unsigned slot)
 {
     bool is_awaited = keeper->change.slot == slot && !keeper->change.is_leaving;
-    if (report == REPORT_LEFT && slot < MACHINE_SLOTS_END && (keeper->unwanted >> slot & 1) != 0)
+    bool has_left =
+        report == REPORT_LEFT && slot < MACHINE_SLOTS_END && (keeper->unwanted >> slot & 1) != 0;
+    if (has_left && must_keep_devices(keeper))
+        keeper->released |= 1u << slot;
+    else if (has_left)
         on_left(keeper, slot);
     else if (report == REPORT_REFUSED && is_awaited)
         on_refused(keeper, slot);
@@ -474,4 +551,10 @@ void keeper_devices_end(struct keeper *keeper)
         on_left(keeper, keeper->change.slot);
     else if (keeper->change.slot != 0)
         end_change(keeper, CODE_NONE, NULL);
+    uint32_t pending = keeper->ejecting | keeper->released;
+    for (unsigned slot = 0; slot < MACHINE_SLOTS_END; slot++) {
+        if ((pending >> slot & 1) != 0 && keeper_description_is_ours(keeper))
+            on_left(keeper, slot);
+    }
+    keeper->ejecting = keeper->released = 0;
 }

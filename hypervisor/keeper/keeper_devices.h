@@ -8,6 +8,9 @@
 //
 // Whoever asked is answered at the end. A life that ends in between ends it, too: the next one has
 // what vm.json says.
+//
+// Where the request to the guest cannot be taken back, a detach that has not ended in time stays
+// pending (rule 116): the guest is asked again and again, also after a migration.
 #pragma once
 
 #include <stdint.h>
@@ -38,6 +41,11 @@ void keeper_devices_get_slots(const struct keeper *keeper, struct machine_slots 
 const char *keeper_devices_find_hindrance(const struct keeper *keeper);
 // REPORT_PLUGGED, REPORT_REFUSED or REPORT_LEFT of a slot.
 void keeper_devices_hear(struct keeper *keeper, uint8_t report, unsigned slot);
+void keeper_devices_tick(struct keeper *keeper); // once a second
+// A guest has arrived with pending detaches in these slots, a bit each.
+void keeper_devices_resume_ejecting(struct keeper *keeper, uint32_t slots);
+// The file or MAC address of each device whose detach is pending: an array, the caller's.
+struct json_object *keeper_devices_list_pending(const struct keeper *keeper);
 void keeper_devices_end(struct keeper *keeper);     // after a life
 void keeper_devices_release(struct keeper *keeper); // after the last: removes its tap devices
 // The guest has had cards in these slots, a bit each, and the machine has none.

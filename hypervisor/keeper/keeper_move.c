@@ -235,6 +235,8 @@ void keeper_move_end(struct keeper *keeper)
     if (move->mover != 0 && kill(move->mover, SIGKILL) == 0)
         waitpid(move->mover, NULL, 0);
     move->mover = 0;
+    if (move->departure != NULL && move->departure->may_be_offered) // the guest may run elsewhere
+        keeper->ejecting = keeper->released = 0;
     if (move->departure != NULL)
         end_departure(keeper, "the VM was stopped or reset");
     if (move->arrival != NULL)
@@ -318,6 +320,7 @@ void keeper_move_hear_state(struct keeper *keeper)
     arrival_say(arrival, "runs");
     vm_lock_again(keeper->vm, &keeper->runner);
     arrival_say(arrival, "settled");
+    keeper_devices_resume_ejecting(keeper, arrival->manifest.ejecting_slots);
     end_arrival(keeper, CODE_NONE, NULL);
 }
 
@@ -328,6 +331,7 @@ static void describe(const struct keeper *keeper, struct manifest *manifest)
     text_copy(manifest->directory, sizeof(manifest->directory), keeper->vm->directory);
     text_copy(manifest->group, sizeof(manifest->group), keeper->runner.group);
     keeper_devices_get_slots(keeper, &manifest->slots);
+    manifest->ejecting_slots = keeper->ejecting;
     keeper_freeze_describe(&keeper->freeze, manifest);
     manifest->lent_bytes = keeper->memory[VIRTIO_BALLOON_LENT];
     manifest->plugged_bytes = keeper->memory[VIRTIO_MEM_PLUGGED];

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json.h"
+#include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/events/vm_event.h"
 #include "hypervisor/vm/log/vm_log.h"
@@ -32,10 +33,15 @@ static const char *name_status(const struct keeper *keeper)
 static void add_pending(const struct keeper *keeper, struct json_object *result)
 {
     CLEANUP_JSON struct json_object *pending = json_object_new_array();
+    CLEANUP_JSON struct json_object *devices = keeper_devices_list_pending(keeper);
     if (keeper_freeze_is_pending(&keeper->freeze))
         json_append_text(pending, "thaw");
     if (keeper->description.is_due)
         json_append_text(pending, "description");
+    if (json_length(devices) > 0) {
+        json_append_text(pending, "detach");
+        json_object_object_add(result, "detaching", json_object_get(devices));
+    }
     if (json_length(pending) > 0)
         json_object_object_add(result, "pending", json_object_get(pending));
 }
@@ -60,6 +66,7 @@ struct json_object *keeper_pulse_describe(const struct keeper *keeper)
 static void write_status(struct keeper *keeper)
 {
     CLEANUP_JSON struct json_object *status = keeper_pulse_describe(keeper);
+    json_object_object_del(status, "detaching"); // its paths may not fit the record
     keeper->pulse.published = name_status(keeper);
     run_status_write(keeper->vm->here, status);
 }

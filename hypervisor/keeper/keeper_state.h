@@ -54,6 +54,9 @@ struct keeper {
     unsigned last_card;                    // of these slots, the one that was taken last
     uint32_t unwanted;                     // slots whose device was to go, a bit each
     uint32_t pulled;                       // ... without the guest, which may not have noticed yet
+    uint32_t ejecting; // ... and whose guest is asked until it lets go (engine.h: ejects_for_good)
+    uint32_t released; // ... and has gone, at a moment when the description could not change
+    unsigned ejecting_s; // since the last request of a command
     struct keeper_change change;
     unsigned vcpus_before;     // while more are being added; else 0
     struct event *clock_pause; // between two writes of the RTC's offset; NULL: none is kept

@@ -167,7 +167,7 @@ static void begin_move(struct process *process, enum transfer_way way,
     CHECK(pthread_create(&process->mover, NULL, run_transfer, transfer) == 0);
 }
 
-// QEMU obeys every ejection by the guest, also one that nobody has asked for, or not any more. The
+// QEMU obeys every ejection by the guest, also one that nobody has asked for. The
 // description still has such a device, so it returns. A move has its thread in the parts, and
 // fails.
 static void settle_removals(struct process *process)
@@ -215,8 +215,6 @@ static void obey(struct process *process, const struct message *order, int files
         settle_removals(process);
     } else if (order->what == ORDER_REVIEW) {
         review_disks(process, REVIEW_MS_MIN);
-    } else if (order->what == ORDER_KEEP) {
-        process->unwanted &= ~(1U << order->index);
     } else if (order->what == ORDER_EXPECT_LOSS) {
         driver_expect_loss(&process->driver, order->number != 0);
         if (order->number == 0)
@@ -225,6 +223,8 @@ static void obey(struct process *process, const struct message *order, int files
             order_disks(process, ORDER_BRIDGE);
     } else {
         process->unwanted |= order->what == ORDER_EJECT ? 1U << order->index : 0;
+        if (order->what == ORDER_PLUG) // a repeated ORDER_EJECT may have found the slot empty
+            process->unwanted &= ~(1U << order->index);
         parts_obey(&process->parts, order, files);
     }
 }

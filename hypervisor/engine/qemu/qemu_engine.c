@@ -94,8 +94,8 @@ static void end(struct life *life, const struct vm *vm)
 static bool has_room(const struct life *life, const struct message *order)
 {
     int waiting = 0;
-    bool recurs =
-        order->what == ORDER_ASK || order->what == ORDER_LEND || order->what == ORDER_GROW;
+    bool recurs = order->what == ORDER_ASK || order->what == ORDER_LEND ||
+                  order->what == ORDER_GROW || (order->what == ORDER_EJECT && order->number != 0);
     return !recurs || ioctl(life->channel, SIOCOUTQ, &waiting) != 0 || waiting < WAITING_BYTES_MAX;
 }
 
@@ -214,6 +214,7 @@ static void end_receiving(struct life *life)
 const struct engine qemu_engine = {
     .name = "qemu",
     .emulates = true,
+    .ejects_for_good = true,
     .abilities = 1u << ENGINE_MOVES,
     .hindrances = qemu_hindrances,
     .check_host = check_host,

@@ -51,6 +51,7 @@ static void pass(const struct passing *p, struct manifest *manifest)
     manifest->resident_bytes = pass_number(p, "resident_bytes", manifest->resident_bytes);
     manifest->lent_bytes = pass_number(p, "lent_bytes", manifest->lent_bytes);
     manifest->plugged_bytes = pass_number(p, "plugged_bytes", manifest->plugged_bytes);
+    manifest->ejecting_slots = (uint32_t)pass_number(p, "ejecting_slots", manifest->ejecting_slots);
     manifest->owes_thaw = pass_number(p, "owes_thaw", manifest->owes_thaw) != 0;
     manifest->is_kept_frozen = pass_number(p, "kept_frozen", manifest->is_kept_frozen) != 0;
     slots->video_address = (uint32_t)pass_number(p, "video_address", slots->video_address);

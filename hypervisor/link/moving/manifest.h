@@ -17,9 +17,10 @@ struct manifest {
     uint64_t generations[MACHINE_DISKS_MAX]; // of its disks' claims
     uint64_t resident_bytes;                 // of its memory
     uint64_t lent_bytes, plugged_bytes;      // virtio-balloon, virtio-mem
-    bool owes_thaw, is_kept_frozen;          // hypervisor/keeper/keeper_freeze.h
-    struct json_object *description;         // vm_describe; only of one that was got
-    struct json_object *facts;               // of the engine, for its like; NULL: none
+    uint32_t ejecting_slots;         // whose devices the guest has yet to release, a bit each
+    bool owes_thaw, is_kept_frozen;  // hypervisor/keeper/keeper_freeze.h
+    struct json_object *description; // vm_describe; only of one that was got
+    struct json_object *facts;       // of the engine, for its like; NULL: none
 };
 
 bool manifest_put(const struct manifest *manifest, const struct vm *vm, struct section_stream *to);

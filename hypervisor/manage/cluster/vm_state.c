@@ -59,6 +59,7 @@ static void add_unfinished(struct json_object *answer, struct text *trouble)
         {"thaw", "its file systems may be frozen, and are thawed as soon as its agent answers"},
         {"description",
          "its vm.json is out of date, and is written as soon as the volume allows it"},
+        {"detach", "a detach is pending until the guest releases the device"},
     };
     if (json_flag(answer, "frozen"))
         text_add(trouble, "its file systems are frozen until `lunvm thaw`");
@@ -68,6 +69,10 @@ static void add_unfinished(struct json_object *answer, struct text *trouble)
             if (strcmp(name, kinds[k].name) == 0)
                 text_add(trouble, "%s%s", trouble->length > 0 ? "; " : "", kinds[k].phrase);
         }
+    }
+    for (unsigned i = 0; i < json_count(answer, "detaching"); i++) {
+        const char *id = json_object_get_string(json_element(answer, "detaching", i)) ?: "";
+        text_add(trouble, "%s%s", i == 0 ? ": " : ", ", basename(id));
     }
 }
 

@@ -12,11 +12,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
 #include "base/text.h"
+#include "fs/protocol/mount_health.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
@@ -260,6 +262,71 @@ static void silent_guest_keeps_its_disk(void **state)
     expect_order(world, ORDER_PULL, FIRST);
 }
 
+static void expect_pending(const struct world *world, size_t count)
+{
+    struct json_object *ids = keeper_devices_list_pending(&world->keeper);
+    assert_int_equal(json_object_array_length(ids), count);
+    json_object_put(ids);
+}
+
+static void leave_pending(struct world *world)
+{
+    const char *why;
+    world->engine.ejects_for_good = true;
+    world->keeper.lock.daemons = mount_health_stamp();
+    assert_true(wish(world, keeper_device_del, "{\"id\": \"disk0.raw\"}", &why) > 0);
+    expect_order(world, ORDER_EJECT, FIRST);
+    event_base_loop(world->keeper.base, EVLOOP_ONCE);
+    assert_int_equal(world->order.what, 0);
+    expect_pending(world, 1);
+}
+
+static void pending_detach_is_repeated_and_completed(void **state)
+{
+    struct world *world = *state;
+    struct departure departure;
+    leave_pending(world);
+    keeper_devices_tick(&world->keeper);
+    keeper_devices_tick(&world->keeper);
+    expect_order(world, ORDER_EJECT, FIRST);
+    world->keeper.move.departure = &departure;
+    keeper_devices_hear(&world->keeper, REPORT_LEFT, FIRST);
+    keeper_devices_tick(&world->keeper);
+    assert_int_equal(count_disks(world), 1);
+    world->keeper.move.departure = NULL;
+    keeper_devices_tick(&world->keeper);
+    assert_int_equal(count_disks(world), 0);
+    expect_pending(world, 0);
+}
+
+static void pending_detach_leaves_another_hosts_description_alone(void **state)
+{
+    struct world *world = *state;
+    leave_pending(world);
+    world->keeper.lock.is_due = true;
+    keeper_devices_end(&world->keeper);
+    assert_int_equal(count_disks(world), 1);
+}
+
+static void description_that_cannot_be_written_is_owed(void **state)
+{
+    struct world *world = *state;
+    const char *why;
+    size_t length = strlen(world->vm.directory);
+    leave_pending(world);
+    strcat(world->vm.directory, "/none");
+    keeper_devices_hear(&world->keeper, REPORT_LEFT, FIRST);
+    world->vm.directory[length] = '\0';
+    assert_int_equal(count_disks(world), 1);
+    assert_int_equal(keeper_description_check(&world->keeper, &why), CONTROL_SOCKET_LATER);
+    siginfo_t end;
+    assert_int_equal(waitid(P_PID, (id_t)world->keeper.description.writer, &end, WEXITED | WNOWAIT),
+                     0);
+    keeper_description_hear_child(&world->keeper);
+    assert_int_equal(count_disks(world), 0);
+    assert_int_equal(keeper_description_check(&world->keeper, &why), 0);
+}
+
 static void what_an_engine_cannot_do_is_refused(void **state)
 {
     struct world *world = *state;
@@ -306,6 +373,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(disk_without_an_entry_does_not_come, set_up, tear_down),
         cmocka_unit_test_setup_teardown(disk_goes_when_the_guest_lets_go, set_up, tear_down),
         cmocka_unit_test_setup_teardown(silent_guest_keeps_its_disk, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(pending_detach_is_repeated_and_completed, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(pending_detach_leaves_another_hosts_description_alone,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(description_that_cannot_be_written_is_owed, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(what_an_engine_cannot_do_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(end_of_a_life_ends_it, set_up, tear_down),
     };

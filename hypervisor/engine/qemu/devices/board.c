@@ -144,6 +144,16 @@ static void assemble(void *own, struct driver *driver, struct assembly *assembly
     add_boot_files(&driver->machine->boot, assembly);
 }
 
+static void eject(struct driver *driver, const struct message *order)
+{
+    struct json_object *arguments = MEMBERS(STRING("id", name_of("slot", order->index).text));
+    TEXT(ignored, 1); // the device may have just gone
+    if (order->number != 0)
+        monitor_do(&driver->monitor, "device_del", arguments, &ignored);
+    else
+        driver_command(driver, "device_del", arguments);
+}
+
 static bool obey(void *own, struct driver *driver, const struct message *order,
                  const int files[MESSAGE_FILES_MAX])
 {
@@ -151,8 +161,7 @@ static bool obey(void *own, struct driver *driver, const struct message *order,
     if (order->what == ORDER_BUTTON)
         driver_command(driver, "system_powerdown", NULL);
     if (order->what == ORDER_EJECT)
-        driver_command(driver, "device_del",
-                       MEMBERS(STRING("id", name_of("slot", order->index).text)));
+        eject(driver, order);
     return order->what == ORDER_BUTTON || order->what == ORDER_EJECT;
 }
 

@@ -159,6 +159,8 @@ struct engine {
     // ORDER_KEEP cannot take the request back, which the guest may follow at any later time. It may
     // miss the request too, so ORDER_EJECT can be repeated.
     bool ejects_for_good;
+    // A life can begin while the export of a virtio disk does not answer. Other drives need theirs.
+    bool begins_without_virtio;
     const struct engine_hindrance *hindrances; // NULL, or ended by one whose `what` is NULL
 
     // Whether this host has what the engine needs for that machine.

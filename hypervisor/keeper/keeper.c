@@ -20,6 +20,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_clock.h"
 #include "hypervisor/keeper/keeper_devices.h"
+#include "hypervisor/keeper/keeper_exports.h"
 #include "hypervisor/keeper/keeper_screen.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/keeper/keeper_vcpus.h"
@@ -430,9 +431,11 @@ static void keep(struct keeper *keeper)
     CHECK(ticks != NULL && event_add(ticks, &(struct timeval){.tv_sec = 1}) == 0);
     keeper_pulse_publish(keeper);
     if (prepare(keeper, &why)) {
-        do {
-            live(keeper);
-        } while (tell_end(keeper));
+        live(keeper);
+        while (tell_end(keeper)) {
+            if (keeper_exports_await(keeper))
+                live(keeper);
+        }
     } else {
         vm_log_failure(&why);
         keeper_move_refuse(keeper, &why);

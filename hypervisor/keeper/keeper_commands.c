@@ -370,8 +370,8 @@ static int find_refusal(const struct keeper *keeper, const char *command, const 
         "fs-thaw", NULL};
     static const char *const while_loading[] = {"query-status", "query-commands", "query-resources",
                                                 "query-ft",     "migrate_cancel", NULL};
-    if (keeper_move_is_receiving(&keeper->move) && !is_among(command, always) &&
-        !is_among(command, while_loading))
+    bool is_loading = keeper_move_is_receiving(&keeper->move) || keeper->life.engine == NULL;
+    if (is_loading && !is_among(command, always) && !is_among(command, while_loading))
         return CONTROL_SOCKET_LATER;
     if (strncmp(command, "query-", strlen("query-")) == 0 || is_among(command, always))
         return 0;

@@ -36,6 +36,8 @@ static void add_pending(const struct keeper *keeper, struct json_object *result)
     CLEANUP_JSON struct json_object *devices = keeper_devices_list_pending(keeper);
     if (keeper_freeze_is_pending(&keeper->freeze))
         json_append_text(pending, "thaw");
+    if (keeper->awaits_export)
+        json_append_text(pending, "reset");
     if (keeper->description.is_due)
         json_append_text(pending, "description");
     if (json_length(devices) > 0) {

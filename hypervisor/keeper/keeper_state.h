@@ -78,6 +78,7 @@ struct keeper {
     bool has_generation;      // the VM generation ID has been checked or renewed
     bool is_stopped;          // somebody has asked for a pause; `state` follows a moment later
     bool is_held;             // paused by us, until its disks are back
+    bool awaits_export;       // between two lives, and for longer than usual
     bool is_cut;              // its end is our doing,
     bool begins;              // and another one follows
 };

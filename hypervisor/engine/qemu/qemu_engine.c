@@ -215,6 +215,7 @@ const struct engine qemu_engine = {
     .name = "qemu",
     .emulates = true,
     .ejects_for_good = true,
+    .begins_without_virtio = true,
     .abilities = 1u << ENGINE_MOVES,
     .hindrances = qemu_hindrances,
     .check_host = check_host,

@@ -57,6 +57,7 @@ static void add_unfinished(struct json_object *answer, struct text *trouble)
         const char *name, *phrase;
     } kinds[] = {
         {"thaw", "its file systems may be frozen, and are thawed as soon as its agent answers"},
+        {"reset", "it was reset, and boots as soon as its disks answer"},
         {"description",
          "its vm.json is out of date, and is written as soon as the volume allows it"},
         {"detach", "a detach is pending until the guest releases the device"},

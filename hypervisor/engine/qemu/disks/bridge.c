@@ -22,7 +22,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/log/vm_log.h"
 
-enum { RETRY_MS = 50, PATIENCE_MS = 10000, SECTOR_BYTES = 512, LARGE_SECTOR_BYTES = 4096 };
+enum { RETRY_MS = 50, SECTOR_BYTES = 512, LARGE_SECTOR_BYTES = 4096 };
 
 struct connection {
     struct bridge *bridge; // NULL: it is not open
@@ -301,15 +301,16 @@ static void *run(void *context)
 
 // --- life ----------------------------------------------------------------------------------------
 
-// QEMU takes the serial number when the device is made. An earlier boot may not have flushed.
+// QEMU takes the serial number when the device is made. An earlier boot may not have flushed. An
+// export that is connected may wait for its LUN, however long.
 static bool ask_export(struct bridge *bridge, struct text *why)
 {
     struct vhost_user_driver *back = &bridge->back;
     struct pollfd news = {bridge->news, POLLIN, 0};
     bool is_connected = vhost_user_driver_connect(back, bridge->options.path);
-    int error = is_connected ? ETIMEDOUT : errno;
+    int error = is_connected ? ECONNRESET : errno;
     submit(bridge, 0, &(struct request){.block = {.operation = BLOCK_GET_SERIAL}});
-    while (back->socket >= 0 && back->unanswered != 0 && poll(&news, 1, PATIENCE_MS) > 0)
+    while (back->socket >= 0 && back->unanswered != 0 && TEMP_FAILURE_RETRY(poll(&news, 1, -1)) > 0)
         vhost_user_driver_work(back);
     if (back->unanswered != 0) {
         text_fail(why, CODE_EXPORT, "%s: %s", bridge->options.path, strerror(error));

@@ -52,6 +52,7 @@ struct relay {
     uint32_t unanswered; // rings that have stopped with requests in the inflight region
     uint64_t features;   // 0: not known yet, as the next
     uint8_t config[CONFIG_BYTES];
+    uint8_t told_capacity[sizeof(uint64_t)]; // its start, as QEMU has last read it
     struct rings rings;
 };
 
@@ -212,6 +213,7 @@ static bool answer_config(struct relay *relay, struct rings_message *message)
 {
     struct vhost_user_config *config = &message->config;
     relay->is_size_untold = false;
+    memcpy(relay->told_capacity, relay->config, sizeof(relay->told_capacity));
     memset(config->bytes, 0, sizeof(config->bytes));
     memcpy(config->bytes, relay->config, CONFIG_BYTES);
     return config->offset == 0 && answer(relay, message, config, message->header.size, -1);
@@ -387,6 +389,7 @@ static bool take_facts(struct relay *relay, struct json_object *facts)
     relay->features = json_number(facts, "features");
     for (size_t i = 0; i < CONFIG_BYTES; i++)
         relay->config[i] = (uint8_t)json_object_get_int(json_element(facts, "config", i));
+    memcpy(relay->told_capacity, relay->config, sizeof(relay->told_capacity));
     return relay->features != 0 && json_count(facts, "config") >= CONFIG_BYTES;
 }
 
@@ -426,13 +429,17 @@ void relay_free(struct relay *relay)
     free(relay);
 }
 
+// With the size that the guest knows, so the destination finds that the disk has grown, and says
+// so.
 struct json_object *relay_tell(struct relay *relay)
 {
     pthread_mutex_lock(&relay->lock);
     struct json_object *facts = MEMBERS(NUMBER("features", relay->features));
     struct json_object *config = json_add_array(facts, "config");
     for (size_t i = 0; i < CONFIG_BYTES; i++)
-        json_object_array_add(config, json_object_new_int(relay->config[i]));
+        json_object_array_add(config, json_object_new_int(i < sizeof(relay->told_capacity)
+                                                              ? relay->told_capacity[i]
+                                                              : relay->config[i]));
     pthread_mutex_unlock(&relay->lock);
     return facts;
 }

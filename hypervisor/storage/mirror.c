@@ -371,6 +371,13 @@ bool mirror_complete(struct mirror *mirror)
     return run(mirror, true);
 }
 
+bool mirror_is_unfinished(const char *source)
+{
+    struct round r;
+    name_files(&r, &(struct mirror){.source = source, .target = source});
+    return access(r.clones[0], F_OK) == 0 || access(r.clones[1], F_OK) == 0;
+}
+
 void mirror_clear(const struct mirror *mirror)
 {
     struct round r;

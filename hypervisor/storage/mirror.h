@@ -33,5 +33,7 @@ struct mirror {
 bool mirror_catch_up(struct mirror *mirror);
 // The same, of a source that nobody writes to any more; then the target is there.
 bool mirror_complete(struct mirror *mirror);
+// Whether a clone of that disk shows that a copy of it has begun, and has not ended.
+bool mirror_is_unfinished(const char *source);
 // Removes all that stands beside source and target.
 void mirror_clear(const struct mirror *mirror);

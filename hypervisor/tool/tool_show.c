@@ -11,6 +11,7 @@
 #include "hypervisor/manage/ha/vm_status.h"
 #include "hypervisor/manage/tolerance/standby_status.h"
 #include "hypervisor/storage/disk_capacity.h"
+#include "hypervisor/storage/mirror.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/tool/tool_engine.h"
@@ -178,6 +179,12 @@ static int show(struct vm *vm, const struct tool_options *options)
         vm_labels_print(&labels);
         if (is_emulated)
             printf("warning  its vCPUs are emulated: it was booted on a host without KVM\n");
+        for (unsigned i = 0; i < vm->disk_count; i++) {
+            if (mirror_is_unfinished(vm->disks[i]))
+                escape_printf("warning  the move of %s is unfinished and holds space; repeat "
+                              "`lunvm move-storage`, or add --abandon\n",
+                              vm->disks[i]);
+        }
         if (*notes.text != '\0')
             escape_printf("notes    %s\n", vm_notes_summarize(&notes));
         if (reason.length > 0)

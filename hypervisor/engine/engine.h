@@ -75,12 +75,13 @@ enum report {
     // `number` 1: the disk in the slot `index` waits for space, though lunfsd may not see its
     // requests while the guest is paused. 0: it no longer does.
     REPORT_FULL = 'U',
-    REPORT_NVRAM = 'N',   // the guest has changed the enum nvram_kind `index`
-    REPORT_MEDIUM = 'D',  // ORDER_MEDIUM is done
-    REPORT_TRAY = 'Y',    // of the drive `index`; `number`: TRAY_OPEN and TRAY_LOCKED
-    REPORT_PLUGGED = 'I', // of the slot `index`
-    REPORT_REFUSED = 'F', // the device cannot be made; standard error has said why
-    REPORT_LEFT = 'O',    // the slot is empty: the guest has let go, or it was taken away
+    REPORT_NVRAM = 'N',        // the guest has changed the enum nvram_kind `index`
+    REPORT_MEDIUM = 'D',       // ORDER_MEDIUM is done
+    REPORT_TRAY = 'Y',         // of the drive `index`; `number`: TRAY_OPEN and TRAY_LOCKED
+    REPORT_PLUGGED = 'I',      // of the slot `index`
+    REPORT_REFUSED = 'F',      // the device cannot be made; standard error has said why
+    REPORT_NO_ADDRESSES = 'A', // the same, because the guest would have no address space for it
+    REPORT_LEFT = 'O',         // the slot is empty: the guest has let go, or it was taken away
 
     REPORT_TPM_LOST = 'Z', // its swtpm has failed; ORDER_TPM is the answer
 };

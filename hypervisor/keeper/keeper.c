@@ -289,7 +289,7 @@ static void on_report(int channel, short what, void *context)
         else if (report.what == REPORT_DISKS_BACK)
             on_disks_back(keeper);
         else if (report.what == REPORT_PLUGGED || report.what == REPORT_REFUSED ||
-                 report.what == REPORT_LEFT)
+                 report.what == REPORT_NO_ADDRESSES || report.what == REPORT_LEFT)
             keeper_devices_hear(keeper, report.what, report.index);
         else if (!keeper_cdrom_hear(keeper, &report))
             take_state(keeper, report.what);

@@ -517,15 +517,21 @@ struct json_object *keeper_devices_list_pending(const struct keeper *keeper)
 
 // --- what the machine's process says -------------------------------------------------------------
 
-static void on_refused(struct keeper *keeper, unsigned slot)
+static void on_refused(struct keeper *keeper, uint8_t report, unsigned slot)
 {
     TEXT(ignored, PATH_MAX + 100);
     if (is_disk(slot))
         take_back_disk(keeper, (unsigned)find_in_slot(keeper, slot));
     else
         forget(keeper, slot, &ignored);
-    end_change(keeper, CODE_REFUSED,
-               "the VM process cannot use the device; see the VM's log in /run/lunvm on its host");
+    if (report == REPORT_NO_ADDRESSES)
+        end_change(keeper, CODE_LIMIT,
+                   "the guest would not find the device, because the PCI address space that it got "
+                   "at its boot is used up; attach the device while the VM is off, or use virtio");
+    else
+        end_change(
+            keeper, CODE_REFUSED,
+            "the VM process cannot use the device; see the VM's log in /run/lunvm on its host");
 }
 
 // A guest that has broken out into the process cannot change its description by what it says: what
@@ -539,8 +545,8 @@ void keeper_devices_hear(struct keeper *keeper, uint8_t report, unsigned slot)
         keeper->released |= 1u << slot;
     else if (has_left)
         on_left(keeper, slot);
-    else if (report == REPORT_REFUSED && is_awaited)
-        on_refused(keeper, slot);
+    else if ((report == REPORT_REFUSED || report == REPORT_NO_ADDRESSES) && is_awaited)
+        on_refused(keeper, report, slot);
     else if (report == REPORT_PLUGGED && is_awaited)
         end_change(keeper, CODE_NONE, NULL);
 }

@@ -39,7 +39,7 @@ void keeper_devices_begin(struct keeper *keeper);
 void keeper_devices_get_slots(const struct keeper *keeper, struct machine_slots *slots);
 // Why nothing can come or go just now, the machine itself neither; or NULL.
 const char *keeper_devices_find_hindrance(const struct keeper *keeper);
-// REPORT_PLUGGED, REPORT_REFUSED or REPORT_LEFT of a slot.
+// REPORT_PLUGGED, REPORT_REFUSED, REPORT_NO_ADDRESSES or REPORT_LEFT of a slot.
 void keeper_devices_hear(struct keeper *keeper, uint8_t report, unsigned slot);
 void keeper_devices_tick(struct keeper *keeper); // once a second
 // A guest has arrived with pending detaches in these slots, a bit each.

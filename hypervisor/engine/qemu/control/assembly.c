@@ -15,6 +15,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/engine/qemu/control/slot_window.h"
 #include "hypervisor/errors/codes.h"
 
 enum { COPY_BYTES_MAX = 1 << 30, COPY_STEP_BYTES = 1 << 24 };
@@ -166,6 +167,10 @@ static void add_on_bus(struct assembly *assembly, const char *bus, unsigned slot
 
 void assembly_add_in_slot(struct assembly *assembly, unsigned slot, struct json_object *members)
 {
+    if (!assembly->has_failed && assembly->monitor != NULL &&
+        !slot_window_has_space(assembly->monitor, json_text(members, "driver")))
+        assembly_fail(assembly, CODE_LIMIT, "the guest has no PCI address space left for slot %u",
+                      slot);
     json_add_text(members, "id", name_of("slot", slot).text);
     add_on_bus(assembly, "slots", slot, members);
 }

@@ -43,6 +43,7 @@ enum assembly_kind { ASSEMBLY_DEVICE, ASSEMBLY_NETDEV, ASSEMBLY_BLOCKDEV, ASSEMB
 // Takes `members`.
 void assembly_add(struct assembly *assembly, enum assembly_kind kind, struct json_object *members);
 // The same for a device in a slot of the VM (machine_options.h), whose ID is name_of("slot", slot).
+// It fails with CODE_LIMIT if a running guest would have no address space for it.
 void assembly_add_in_slot(struct assembly *assembly, unsigned slot, struct json_object *members);
 
 // The slots of the root bus. Those from ROOT_SLOT_FREE to 30 are for pass-through.

@@ -11,6 +11,12 @@ void driver_report(const struct driver *driver, enum report what, unsigned index
     message_send(driver->channel, &(struct message){(uint8_t)what, (uint8_t)index, number});
 }
 
+void driver_report_plug(const struct driver *driver, const struct assembly *assembly, unsigned slot)
+{
+    enum report refusal = assembly->why->code == CODE_LIMIT ? REPORT_NO_ADDRESSES : REPORT_REFUSED;
+    driver_report(driver, assembly->has_failed ? refusal : REPORT_PLUGGED, slot, 0);
+}
+
 void driver_defer(const struct driver *driver, unsigned order, unsigned index)
 {
     message_send(driver->deferred[1], &(struct message){(uint8_t)order, (uint8_t)index, 0});

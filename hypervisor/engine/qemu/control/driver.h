@@ -84,6 +84,9 @@ struct part {
 
 // All of these may be called on any thread.
 void driver_report(const struct driver *driver, enum report what, unsigned index, uint64_t number);
+// Answers ORDER_PLUG, for which `assembly` has added the device.
+void driver_report_plug(const struct driver *driver, const struct assembly *assembly,
+                        unsigned slot);
 // Hands an order to the thread that obeys them.
 void driver_defer(const struct driver *driver, unsigned order, unsigned index);
 // A command whose failure is only logged.

@@ -132,7 +132,7 @@ static void plug(struct nics *nics, struct driver *driver, const struct message 
     } else {
         set_link(driver, order->index, nic);
     }
-    driver_report(driver, assembly.has_failed ? REPORT_REFUSED : REPORT_PLUGGED, order->index, 0);
+    driver_report_plug(driver, &assembly, order->index);
 }
 
 // Its network has stayed.

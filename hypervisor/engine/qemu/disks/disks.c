@@ -124,7 +124,7 @@ static bool plug(struct disks *disks, struct driver *driver, unsigned slot, enum
         release(disks, driver, slot);
     }
     driver_defer(driver, ORDER_REVIEW, slot);
-    driver_report(driver, assembly.has_failed ? REPORT_REFUSED : REPORT_PLUGGED, slot, 0);
+    driver_report_plug(driver, &assembly, slot);
     return !assembly.has_failed;
 }
 

@@ -141,7 +141,7 @@ static void remove_disk(struct keeper *keeper, unsigned index)
     vm_remove_disk(keeper->vm, index);
 }
 
-// The description has it no more, or `why` says why it does for now.
+// The description has it no more, or `why` says why it is written later.
 static bool forget(struct keeper *keeper, unsigned slot, struct text *why)
 {
     unsigned index = (unsigned)find_in_slot(keeper, slot);

@@ -9,7 +9,6 @@
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
 #include "base/virtio/vhost_user.h"
-#include "hypervisor/engine/channel/vhost_user_call.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/log/vm_log.h"
 
@@ -38,10 +37,10 @@ static bool await_readable(struct keeper *keeper, int socket, const char *path)
 // False: the export is gone, or the VM was stopped.
 static bool probe(struct keeper *keeper, const char *path)
 {
-    const struct vhost_user_call question = {.request = VHOST_USER_GET_FEATURES};
+    const struct vhost_user_header question = {VHOST_USER_GET_FEATURES, VHOST_USER_VERSION, 0};
     char answer[sizeof(struct vhost_user_header) + sizeof(uint64_t)];
     CLEANUP_CLOSE int socket = local_socket_connect_at_once(path);
-    if (socket < 0 || !vhost_user_call(socket, &question))
+    if (socket < 0 || send(socket, &question, sizeof(question), MSG_DONTWAIT | MSG_NOSIGNAL) < 0)
         return false;
     bool is_readable = false;
     while (!is_readable && keeper_has_next_life(keeper))

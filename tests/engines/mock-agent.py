@@ -3,6 +3,7 @@
 """Takes the place of the guest agent of a running VM: mock-agent.py NAME BEHAVIOR [COMMAND_AT_A_FREEZE...]
 
 obeys      powers the VM off at guest-shutdown
+frozen     is frozen from the start
 lapses     fails a thaw and is thawed, as Windows is after 10 s
 forgets    thaws nothing, as after a reboot
 sticks     fails a thaw and stays frozen
@@ -18,7 +19,7 @@ import time
 
 name, behavior, *at_freeze = sys.argv[1:]
 folder, = glob.glob(f"/run/lunvm/{name}-*")
-state = "thawed"
+state = "frozen" if behavior == "frozen" else "thawed"
 
 
 def power_off():

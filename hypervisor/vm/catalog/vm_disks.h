@@ -43,7 +43,7 @@ struct vm_disks {
     char vm_id[PERSISTENT_ID_BYTES]; // "" if the daemon is too old to tell it
     struct vm_disk *each;            // the attached ones first, in their order
     size_t count;
-    struct paths lent;    // files of the directory that are disks of other VMs; relative
+    struct paths lent;  // files of the directory that are disks of other VMs; relative
     bool is_list_stale; // the stored list lacks an ID, or is a snapshot's that says where disks lay
 };
 

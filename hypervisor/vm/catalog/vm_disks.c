@@ -449,10 +449,14 @@ static bool record_locked(const struct vm *vm, const struct vm_disks_change *cha
             continue;
         }
         add_entry(list, disk, name);
-        if (change->source != NULL && strcmp(disk->path, change->source) == 0)
+        struct vm_disk marked = *disk;
+        if (change->source != NULL && strcmp(disk->path, change->source) == 0) {
             add_entry(list, disk, name_of(vm, change->target));
+            // If the command is killed after the switch, this file stays behind with that ID.
+            persistent_id_derive(disk->id, name, marked.id);
+        }
         if (*disks.vm_id != '\0')
-            mark(&disks, disk,
+            mark(&disks, &marked,
                  change->detaches || (change->has_new && find_entry(stored, name) == NULL));
     }
     return *disks.vm_id == '\0' || json_object_equal(list, stored) ||

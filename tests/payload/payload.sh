@@ -71,6 +71,11 @@ machine_is() {
     [ "$(machine_state "$1")" = "$2" ]
 }
 
+# machine_lacks_lock NODE: as that node sees it, the guest is there but its lock is free.
+machine_lacks_lock() {
+    node_exec "$1" lunvm show "$vm" | matches '^problem .*its host has left the volume'
+}
+
 # refuses WORDS COMMAND...: exit status 1, and the words stand in what it says.
 refuses() {
     local said status=0

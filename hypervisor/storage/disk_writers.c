@@ -22,12 +22,12 @@ bool disk_is_written(const char *path)
 }
 
 // The byte behind QEMU's, which no export locks.
-enum { ATTACHES = VHD_LOCK_END };
+enum { ATTACHES = VHD_LOCK_END, DELETES_BYTES = ATTACHES + 1 - VHD_LOCK_DOES, REST_US = 10000 };
 
-static int open_locked(const char *path, int flags, int command, struct flock lock)
+static int open_locked(const char *path, int flags, struct flock lock)
 {
     int file = path_named_open(path, flags | O_NONBLOCK, 0);
-    if (file < 0 || fcntl(file, command, &lock) == 0)
+    if (file < 0 || fcntl(file, F_OFD_SETLK, &lock) == 0)
         return file;
     int error = errno;
     close(file);
@@ -36,16 +36,27 @@ static int open_locked(const char *path, int flags, int command, struct flock lo
 
 int disk_lock_to_delete(const char *path)
 {
-    return open_locked(path, O_RDWR, F_OFD_SETLK,
-                       (struct flock){.l_type = F_WRLCK,
-                                      .l_start = VHD_LOCK_DOES,
-                                      .l_len = ATTACHES + 1 - VHD_LOCK_DOES});
+    return open_locked(
+        path, O_RDWR,
+        (struct flock){.l_type = F_WRLCK, .l_start = VHD_LOCK_DOES, .l_len = DELETES_BYTES});
+}
+
+// Another lock on that byte, as on a whole file, may last for good.
+static bool may_be_deleted(const char *path, struct flock lock)
+{
+    CLEANUP_CLOSE int file = path_named_open(path, O_RDONLY | O_NONBLOCK, 0);
+    return file >= 0 && fcntl(file, F_OFD_GETLK, &lock) == 0 &&
+           (lock.l_type == F_UNLCK ||
+            (lock.l_start == VHD_LOCK_DOES && lock.l_len == DELETES_BYTES));
 }
 
 int disk_lock_to_attach(const char *path)
 {
-    return open_locked(path, O_RDONLY, F_OFD_SETLKW,
-                       (struct flock){.l_type = F_RDLCK, .l_start = ATTACHES, .l_len = 1});
+    const struct flock lock = {.l_type = F_RDLCK, .l_start = ATTACHES, .l_len = 1};
+    int file;
+    while ((file = open_locked(path, O_RDONLY, lock)) == -EAGAIN && may_be_deleted(path, lock))
+        usleep(REST_US);
+    return file;
 }
 
 const char *disk_find_written(const struct vm *vm)

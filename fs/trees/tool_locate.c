@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
@@ -99,8 +100,12 @@ bool tool_locate_renamed(struct json_object *record, const char *mount, const ch
     const struct wanted wanted = {.id = &id};
     char folder[PATH_MAX];
     text_copy(folder, sizeof(folder), former);
-    return tool_locate_read(record, &id) &&
-           (find_in(dirname(folder), &wanted, NULL, path) || find_anywhere(&wanted, mount, path));
+    if (!tool_locate_read(record, &id) ||
+        !(find_in(dirname(folder), &wanted, NULL, path) || find_anywhere(&wanted, mount, path)))
+        return false;
+    TEXT(description, 2 * PATH_MAX);
+    text_add(&description, "%s/vm.json", path);
+    return access(description.bytes, F_OK) == 0;
 }
 
 bool tool_locate(const struct persistent_id *id, const char *former, char path[PATH_MAX],

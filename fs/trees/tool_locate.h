@@ -20,7 +20,8 @@ bool tool_locate_is_same(const struct persistent_id *one, const struct persisten
 // False with a sentence in `why`.
 bool tool_locate(const struct persistent_id *id, const char *former, char path[PATH_MAX],
                  struct text *why);
-// The same on the volume `mount` alone, for a listing, which must not wait for another volume.
+// The same for a listing: only on the volume `mount`, so that it waits for no other; and only a VM,
+// because a recovery plan knows other directories by their paths.
 bool tool_locate_renamed(struct json_object *record, const char *mount, const char *former,
                          char path[PATH_MAX]);
 // Whether a directory outside `folder`, which has no links, has this ID, if only as a replica.

@@ -262,9 +262,10 @@ def attach_image(choice):
 def attach_unused(choice):
     chosen = choice.disk(attached=False)
 
-    def change(vm):
-        disk = vm.disk(chosen.id)
-        need(not disk.attached)
+    def change(vm):  # by its path, because a revert may give it another ID
+        found = [disk for disk in vm.disks if (disk.volume, disk.file) == (chosen.volume, chosen.file)]
+        need(found and not found[0].attached)
+        disk = found[0]
         vm.disks.remove(disk)
         vm.disks.append(replace(disk, attached=True))
     return choice.changing(f"lunvm attach {choice.address()} --disk {file_of(choice.vm, chosen)}", change)

@@ -286,12 +286,16 @@ void vm_lock_again(struct vm *vm, const struct vm_runner *runner)
     vm->lock = file;
 }
 
-// A shared lock would also be granted beside that of a later run on another host.
+// A shared lock would also be granted beside that of a later run on another host. The run part
+// comes last, because until then the file may name a command that has failed.
 int vm_lock_if(const struct vm *vm, const struct vm_runner *runner,
                bool (*is_rightful)(const void *context), const void *context)
 {
-    int file = is_rightful(context) ? lock(vm, F_OFD_SETLK, shared_whole) : -1;
-    if (file < 0 || (is_rightful(context) && write_runner(file, runner)))
+    const struct flock shared_change_part = {.l_type = F_RDLCK, .l_len = RUN_PART_START};
+    struct flock whole = shared_whole;
+    int file = is_rightful(context) ? lock(vm, F_OFD_SETLK, shared_change_part) : -1;
+    if (file < 0 || (is_rightful(context) && write_runner(file, runner) &&
+                     fcntl(file, F_OFD_SETLK, &whole) == 0))
         return file;
     close(file);
     return -1;

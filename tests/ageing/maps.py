@@ -164,14 +164,16 @@ def count_beside_guest(volume: Volume) -> None:
 
 
 def free_listed_space(volume: Volume) -> None:
-    """On the only node, whose statfs is exact. The snapshot's two inodes are freed too."""
+    """On the only node, whose statfs is exact. The snapshot's two inodes are freed too.
+
+    A split in the tree of free space can make the group refill its reserve of nodes, from 12 blocks to 24."""
     node = volume.nodes[0]
     row = max(_ask(node, "snapshot", "list", "--space", DISK), key=lambda row: row["exclusive_bytes"])
     _expect("the list's figure", row["exclusive_bytes"],
             _ask(node, "du", snapshot_of(DISK, row["name"]))[0]["exclusive_bytes"])
     free = node.free_bytes()
     volume.delete_snapshot(node, DISK, row["name"])
-    volume.wait(node, lambda: 0 <= node.free_bytes() - free - row["exclusive_bytes"] <= 8 * BLOCK,
+    volume.wait(node, lambda: -12 * BLOCK <= node.free_bytes() - free - row["exclusive_bytes"] <= 8 * BLOCK,
                 f"{free >> 10} KiB were free, and deleting {row} has not added as much")
 
 

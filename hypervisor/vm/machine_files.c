@@ -275,19 +275,26 @@ bool machine_file_take_in(const char *directory, const char *from, const char *n
 
 enum { DISK_BYTES_MIN = 1 << 20 };
 
-static int create_numbered(const char *directory, machine_name_test *is_taken, const void *context,
-                           char name[PATH_MAX])
+// The file has its size before it has a name, so a killed command leaves no empty disk. 0 or
+// -errno.
+static int create_numbered(const char *directory, uint64_t bytes, machine_name_test *is_taken,
+                           const void *context, char name[PATH_MAX])
 {
-    int file = -1;
-    errno = EEXIST;
-    for (unsigned i = 0; file < 0 && errno == EEXIST; i++) {
-        TEXT(path, PATH_MAX + 32);
+    struct draft draft;
+    text_copy(name, PATH_MAX, "disk0.raw");
+    CLEANUP_CLOSE int folder = path_named_open(directory, O_RDONLY | O_DIRECTORY, 0);
+    if (folder < 0)
+        return folder;
+    draft_init(&draft, folder, ".disk.", "");
+    CLEANUP_CLOSE int file = draft_open(&draft);
+    int result = file < 0 ? file : ftruncate(file, (off_t)bytes) == 0 ? -EEXIST : -errno;
+    for (unsigned i = 0; result == -EEXIST; i++) {
         snprintf(name, PATH_MAX, "disk%u.raw", i);
-        text_add(&path, "%s/%s", directory, name);
         if (is_taken == NULL || !is_taken(context, name))
-            file = path_named_open(path.bytes, O_WRONLY | O_CREAT | O_EXCL, 0600);
+            result = draft_publish(&draft, file, name, false);
     }
-    return file;
+    draft_discard(&draft);
+    return result;
 }
 
 bool machine_disk_resolve(const char *wish, char name[PATH_MAX])
@@ -364,14 +371,11 @@ bool machine_disk_make_apart(const char *directory, const char *wish, machine_na
                   "invalid disk size '%s': must be at least 1 MiB (example: 40G)", wish);
         return false;
     }
-    CLEANUP_CLOSE int file = create_numbered(directory, is_taken, context, name);
-    if (file >= 0 && ftruncate(file, (off_t)bytes) == 0)
-        return true;
-    text_fail(why, code_of_errno(errno), "cannot create the disk %s/%s of size %s: %s", directory,
-              name, wish, path_beneath_error_text(-errno));
-    if (file >= 0)
-        machine_disk_unmake(directory, name);
-    return false;
+    int result = create_numbered(directory, bytes, is_taken, context, name);
+    if (result != 0)
+        text_fail(why, code_of_errno(-result), "cannot create the disk %s/%s of size %s: %s",
+                  directory, name, wish, path_beneath_error_text(result));
+    return result == 0;
 }
 
 void machine_disk_unmake(const char *directory, const char *name)

@@ -21,6 +21,7 @@
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/catalog/disk_owner.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
@@ -150,21 +151,55 @@ static bool is_used(const char *path, struct text *why)
 }
 
 // The disk keeps its ID. The move works on a full volume too.
-static void record(const struct vm *vm, const struct vm_disks_change *change)
+static void record(const char *directory, const struct vm_disks_change *change)
 {
     TEXT(ignored, 1);
-    vm_disks_record(vm->directory, change, &ignored);
+    vm_disks_record(directory, change, &ignored);
+}
+
+// `path` after the VM's directory has become `directory`.
+static void follow(const struct vm *vm, const char *directory, const char *path, struct text *now)
+{
+    size_t length = strlen(vm->directory);
+    bool is_inside = strncmp(path, vm->directory, length) == 0 && path[length] == '/';
+    text_add(now, "%s%s", is_inside ? directory : "", is_inside ? path + length : path);
+}
+
+// Whether the old file was removed. A running VM can be renamed at any moment after the switch, and
+// its name given to another.
+static bool release_source(const struct vm *vm, const struct mirror *mirror, const char *disk_id,
+                           bool is_inside)
+{
+    char directory[PATH_MAX], tried[PATH_MAX] = "";
+    bool is_removed = false;
+    TEXT(ignored, 1); // the VM is deleted, or the daemon tells no ID
+    text_copy(directory, sizeof(directory), vm->directory);
+    while ((*vm->id == '\0' || vm_id_find(vm->id, vm->directory, directory, &ignored)) &&
+           strcmp(directory, tried) != 0) {
+        CLEANUP_JSON struct json_object *ids = json_object_new_object();
+        TEXT(source, 2 * PATH_MAX);
+        TEXT(target, 2 * PATH_MAX);
+        follow(vm, directory, mirror->source, &source);
+        follow(vm, directory, mirror->target, &target);
+        json_add_text(ids, target.bytes, disk_id);
+        is_removed =
+            is_removed ||
+            (is_inside &&
+             vm_uses_check_none(&(struct vm_uses_query){.path = source.bytes}, mirror->why) &&
+             path_named_unlink(source.bytes) == 0);
+        record(directory, &(struct vm_disks_change){.released = source.bytes, .ids = ids});
+        text_copy(tried, sizeof(tried), directory);
+    }
+    return is_removed;
 }
 
 // For the record after the switch: another command may store the list before it, without the
 // target.
-static struct json_object *id_of_target(const struct vm *vm, unsigned index, const char *target)
+static void read_disk_id(const struct vm *vm, unsigned index, char id[PERSISTENT_ID_BYTES])
 {
     VM_DISKS(disks);
-    struct json_object *ids = json_object_new_object();
     vm_disks_read_attached(vm, &disks);
-    json_add_text(ids, target, disks.each[index].id);
-    return ids;
+    text_copy(id, PERSISTENT_ID_BYTES, disks.each[index].id);
 }
 
 // A file outside of its directory may be another machine's, too.
@@ -203,10 +238,12 @@ static int move_disk(struct moving *moving, unsigned index)
             CODE_NO_VOLUME,
             "%s is not on a lunfs volume; run this command on %s, where the VM is running",
             source.bytes, moving->runner.node);
-    CLEANUP_JSON struct json_object *ids = id_of_target(moving->vm, index, target.bytes);
+    char id[PERSISTENT_ID_BYTES];
+    read_disk_id(moving->vm, index, id);
+    bool is_inside = vm_holds(moving->vm, source.bytes);
     bool is_copied = converge(moving, &mirror);
     if (is_copied)
-        record(moving->vm,
+        record(moving->vm->directory,
                &(struct vm_disks_change){.source = source.bytes, .target = target.bytes});
     bool is_switched = is_copied && switch_over(moving, index, &mirror);
     if (!is_switched && why.code == CODE_NO_DEVICE) { // so no repeat would find this copy
@@ -220,10 +257,7 @@ static int move_disk(struct moving *moving, unsigned index)
             why.bytes);
     mirror_clear(&mirror); // the supervisor of an earlier release leaves this to the command
     moving->has_left = moving->has_left || !vm_holds(moving->vm, target.bytes);
-    bool is_removed = vm_holds(moving->vm, source.bytes) &&
-                      vm_uses_check_none(&(struct vm_uses_query){.path = source.bytes}, &why) &&
-                      path_named_unlink(source.bytes) == 0;
-    record(moving->vm, &(struct vm_disks_change){.released = source.bytes, .ids = ids});
+    bool is_removed = release_source(moving->vm, &mirror, id, is_inside);
     tool_say("%s moved to %s%s%s%s", source.bytes, target.bytes,
              is_removed ? "" : "; the old file was kept", why.length > 0 ? ": " : "", why.bytes);
     return TOOL_EXIT_OK;

@@ -22,7 +22,7 @@ static bool has_supervisor(const struct vm *vm, const struct run_record *record)
     vm_run_path(vm, VM_RUN_STANDBY, standby);
     CLEANUP_CLOSE int socket =
         access(standby, F_OK) != 0 ? local_socket_connect_at_once(control) : -1;
-    return socket >= 0 || socket == -EAGAIN;
+    return (socket >= 0 || socket == -EAGAIN) && !vm_run_is_of_other(vm);
 }
 
 bool vm_presence_find(const struct vm *vm, struct vm_runner *runner)

@@ -31,8 +31,14 @@ static bool is_open(struct text *why)
     return false;
 }
 
+// Other hosts know a standby by the usual name of its folder.
 static bool mark_standby(struct arrival *arrival, const struct vm *vm)
 {
+    if (arrival->is_standby && vm_run_is_aside(vm)) {
+        text_fail(&arrival->why, CODE_EXISTS,
+                  "another VM that has or had the name %s runs on this host", vm->name);
+        return false;
+    }
     if (!arrival->is_standby || mknodat(vm->here, VM_RUN_STANDBY, S_IFREG | 0600, 0) == 0)
         return true;
     text_fail(&arrival->why, CODE_HOST_RESOURCES, VM_RUN ": %s", strerror(errno));

@@ -29,6 +29,7 @@ enum {
     VM_VERSION = 3, // of vm.json; each is written with the lowest version that has its members
     VM_STRINGS_MAX = 40,
     VM_RUN_NAME_LENGTH = 40, // of the name in its folder below VM_RUN
+    VM_RUN_NAME_BYTES = VM_RUN_NAME_LENGTH + 32,
     VM_RUN_PATH_BYTES = 100
 }; // what a socket's address has room for
 
@@ -224,5 +225,13 @@ void vm_lock_again(struct vm *vm, const struct vm_runner *runner);
 // `is_rightful` denies that the run still has the VM; it is asked before and under the lock.
 int vm_lock_if(const struct vm *vm, const struct vm_runner *runner,
                bool (*is_rightful)(const void *context), const void *context);
-// Where the node that runs it has `name`.
+// Where this node has `name` when it runs the VM.
 void vm_run_path(const struct vm *vm, const char *name, char path[VM_RUN_PATH_BYTES]);
+// The folder is NAME-INODE. A VM of another volume can have both, and so can one that has moved
+// away while it runs. On a node where such a VM runs, the folder is "aside": it gets a suffix.
+void vm_run_name(const struct vm *vm, bool is_aside, char name[VM_RUN_NAME_BYTES]);
+bool vm_run_is_aside(const struct vm *vm);
+// Makes the folder aside. False with errno, also if it exists.
+bool vm_run_step_aside(const struct vm *vm);
+// Whether the folder of vm_run_path has the ID of another VM. Reads the volume.
+bool vm_run_is_of_other(const struct vm *vm);

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/crc32c.h"
 #include "base/host/clock.h"
 #include "base/host/node_name.h"
 #include "base/host/path_beneath.h"
@@ -322,43 +323,6 @@ bool vm_lock_beside(struct vm *vm, const char *group, struct text *why)
     return vm->lock >= 0 || refuse(vm, errno, why);
 }
 
-// A supervisor that was killed after a rename has left it (hypervisor/vm/status/run_folder.h).
-static void remove_stale_link(const char *path)
-{
-    struct stat status;
-    if (lstat(path, &status) != 0 || !S_ISLNK(status.st_mode))
-        return;
-    CLEANUP_CLOSE int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (folder < 0 || flock(folder, LOCK_SH | LOCK_NB) == 0)
-        unlink(path);
-}
-
-bool vm_settle_here(struct vm *vm, struct text *why)
-{
-    char path[VM_RUN_PATH_BYTES];
-    vm_run_path(vm, "", path);
-    remove_stale_link(path);
-    if ((mkdir(VM_RUN, 0700) != 0 && errno != EEXIST) ||
-        (mkdir(path, 0700) != 0 && errno != EEXIST) ||
-        (vm->here = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
-        text_fail(why, code_of_errno(errno), "%s: %s", path, strerror(errno));
-        return false;
-    }
-    // A standby ends only when the disks have told it that its primary has gone on.
-    int tries = faccessat(vm->here, VM_RUN_STANDBY, F_OK, 0) == 0 ? STANDBY_TRIES : SETTLE_TRIES;
-    for (int i = 0; i < tries; i++) { // one that has just left may be ending still
-        if (flock(vm->here, LOCK_EX | LOCK_NB) == 0) {
-            unlinkat(vm->here, VM_RUN_STANDBY, 0); // of one that was killed
-            return true;
-        }
-        usleep(SETTLE_REST_US);
-    }
-    text_fail(why, CODE_VM_RUNNING,
-              "%s: the VM is still running on this node, although its volume was unavailable",
-              vm->directory);
-    return false;
-}
-
 void vm_wait(const struct vm *vm)
 {
     int file;
@@ -369,8 +333,109 @@ void vm_wait(const struct vm *vm)
         close(file);
 }
 
+// --- the run folder ------------------------------------------------------------------------------
+
+void vm_run_name(const struct vm *vm, bool is_aside, char name[VM_RUN_NAME_BYTES])
+{
+    int length =
+        snprintf(name, VM_RUN_NAME_BYTES, "%.*s-%" PRIu64, VM_RUN_NAME_LENGTH, vm->name, vm->inode);
+    if (is_aside)
+        snprintf(name + length, VM_RUN_NAME_BYTES - (size_t)length, ".%08" PRIx32,
+                 crc32c(0, vm->directory, strlen(vm->directory)));
+}
+
+static void name_folder(const struct vm *vm, bool is_aside, char path[VM_RUN_PATH_BYTES])
+{
+    char name[VM_RUN_NAME_BYTES];
+    vm_run_name(vm, is_aside, name);
+    snprintf(path, VM_RUN_PATH_BYTES, VM_RUN "/%s", name);
+}
+
+bool vm_run_is_aside(const struct vm *vm)
+{
+    char path[VM_RUN_PATH_BYTES];
+    name_folder(vm, true, path);
+    return access(path, F_OK) == 0;
+}
+
+bool vm_run_step_aside(const struct vm *vm)
+{
+    char path[VM_RUN_PATH_BYTES];
+    name_folder(vm, true, path);
+    return mkdir(path, 0700) == 0;
+}
+
 void vm_run_path(const struct vm *vm, const char *name, char path[VM_RUN_PATH_BYTES])
 {
-    snprintf(path, VM_RUN_PATH_BYTES, VM_RUN "/%.*s-%" PRIu64 "%s%s", VM_RUN_NAME_LENGTH, vm->name,
-             vm->inode, *name != '\0' ? "/" : "", name);
+    name_folder(vm, vm_run_is_aside(vm), path);
+    size_t length = strlen(path);
+    snprintf(path + length, VM_RUN_PATH_BYTES - length, "%s%s", *name != '\0' ? "/" : "", name);
+}
+
+bool vm_run_is_of_other(const struct vm *vm)
+{
+    char link[VM_RUN_PATH_BYTES], id[PERSISTENT_ID_BYTES] = "";
+    struct persistent_id own;
+    vm_run_path(vm, VM_RUN_ID, link);
+    return readlink(link, id, sizeof(id) - 1) > 0 &&
+           persistent_id_read_path(vm->directory, &own) == 0 && strcmp(own.text, id) != 0;
+}
+
+// A supervisor that was killed after a rename has left a link (hypervisor/vm/status/run_folder.h),
+// and the reason for a folder aside may be gone.
+static void remove_unused(const struct vm *vm, bool is_aside)
+{
+    char path[VM_RUN_PATH_BYTES];
+    struct stat status;
+    name_folder(vm, is_aside, path);
+    if (lstat(path, &status) != 0 || !(is_aside || S_ISLNK(status.st_mode)))
+        return;
+    CLEANUP_CLOSE int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    CLEANUP_CLOSE int run = open(VM_RUN, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (folder < 0 || flock(folder, LOCK_SH | LOCK_NB) == 0)
+        path_beneath_remove_tree(run, basename(path), NULL);
+}
+
+static bool open_folder(struct vm *vm, struct text *why)
+{
+    char path[VM_RUN_PATH_BYTES];
+    vm_run_path(vm, "", path);
+    if ((mkdir(VM_RUN, 0700) == 0 || errno == EEXIST) &&
+        (mkdir(path, 0700) == 0 || errno == EEXIST) &&
+        (vm->here = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) >= 0)
+        return true;
+    text_fail(why, code_of_errno(errno), "%s: %s", path, strerror(errno));
+    return false;
+}
+
+bool vm_settle_here(struct vm *vm, struct text *why)
+{
+    remove_unused(vm, true);
+    remove_unused(vm, false);
+    if (!open_folder(vm, why))
+        return false;
+    // A standby ends only when the disks have told it that its primary has gone on.
+    int tries = faccessat(vm->here, VM_RUN_STANDBY, F_OK, 0) == 0 ? STANDBY_TRIES : SETTLE_TRIES;
+    for (int i = 0; i < tries; i++) { // one that has just left may be ending still
+        if (flock(vm->here, LOCK_EX | LOCK_NB) == 0) {
+            unlinkat(vm->here, VM_RUN_STANDBY, 0); // of one that was killed
+            if (vm_run_is_of_other(vm))
+                unlinkat(vm->here, VM_RUN_ID, 0);
+            return true;
+        }
+        if (vm_run_is_of_other(vm) && vm_run_step_aside(vm)) {
+            close(vm->here);
+            vm->here = -1;
+            if (!open_folder(vm, why))
+                return false;
+        } else {
+            usleep(SETTLE_REST_US);
+        }
+    }
+    text_fail(why, CODE_VM_RUNNING,
+              vm_run_is_of_other(vm)
+                  ? "%s: two VMs that have had this path are running on this node; use another node"
+                  : "%s: the VM is still running on this node, although its volume was unavailable",
+              vm->directory);
+    return false;
 }

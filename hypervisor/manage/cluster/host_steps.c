@@ -164,7 +164,11 @@ static struct json_object *give(const void *context)
 void host_step_quit_standby(struct json_object *answer, const char *folder)
 {
     enum { QUIT_MS = 5000 };
-    const struct order order = {json_text_or(answer, "standby", NULL), "ft-quit", basename(folder)};
+    const char *name = basename(folder), *inode = strrchr(name, '-');
+    TEXT(usual, NAME_MAX + 1); // no standby runs aside (vm_run_name)
+    text_add(&usual, "%.*s", inode != NULL ? (int)(inode - name + strcspn(inode, ".")) : NAME_MAX,
+             name);
+    const struct order order = {json_text_or(answer, "standby", NULL), "ft-quit", usual.bytes};
     if (order.host != NULL)
         json_object_put(background_run(give, &order, QUIT_MS));
 }

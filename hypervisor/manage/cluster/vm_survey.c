@@ -157,18 +157,25 @@ struct json_object *vm_survey_take(const char *command)
     return survey;
 }
 
+void vm_survey_name_folder(struct json_object *survey, const struct vm *vm, const char *host,
+                           char name[VM_RUN_NAME_BYTES])
+{
+    vm_run_name(vm, true, name);
+    if (!json_object_object_get_ex(json_object_object_get(survey, host), name, NULL))
+        vm_run_name(vm, false, name);
+}
+
 struct json_object *vm_survey_find(struct json_object *survey, const struct vm *vm,
                                    const char *host)
 {
-    char folder[VM_RUN_PATH_BYTES];
-    vm_run_path(vm, "", folder);
-    struct json_object *answers = json_object_object_get(survey, host);
-    return json_object_get(json_object_object_get(answers, basename(folder)));
+    char name[VM_RUN_NAME_BYTES];
+    vm_survey_name_folder(survey, vm, host, name);
+    return json_object_get(json_object_object_get(json_object_object_get(survey, host), name));
 }
 
 bool vm_survey_knows(struct json_object *survey, const struct vm *vm, const char *host)
 {
-    char folder[VM_RUN_PATH_BYTES];
-    vm_run_path(vm, "", folder);
-    return json_object_object_get_ex(json_object_object_get(survey, host), basename(folder), NULL);
+    char name[VM_RUN_NAME_BYTES];
+    vm_survey_name_folder(survey, vm, host, name);
+    return json_object_object_get_ex(json_object_object_get(survey, host), name, NULL);
 }

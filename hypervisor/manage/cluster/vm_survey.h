@@ -8,8 +8,9 @@
 
 #include <stdbool.h>
 
+#include "hypervisor/vm/vm.h"
+
 struct json_object;
-struct vm;
 
 // In place of a command: local_tolerance_describe of each fault-tolerant VM.
 #define SURVEY_TOLERANCE "tolerance"
@@ -22,6 +23,9 @@ struct json_object *vm_survey_find(struct json_object *survey, const struct vm *
                                    const char *host);
 // Whether the survey has asked that VM, with or without an answer.
 bool vm_survey_knows(struct json_object *survey, const struct vm *vm, const char *host);
+// The name of the VM's folder in /run/lunvm of that host.
+void vm_survey_name_folder(struct json_object *survey, const struct vm *vm, const char *host,
+                           char name[VM_RUN_NAME_BYTES]);
 
 // This host's part: {HOST NAME: {FOLDER IN /run/lunvm: ANSWER}}. The answer of a VM that is busy
 // is its last status, or null.

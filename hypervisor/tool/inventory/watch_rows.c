@@ -63,15 +63,16 @@ static bool is_gone(const char *directory)
 }
 
 // The name by which a survey knows a VM that runs.
-static void add_run_folder(struct json_object *row, const char *directory)
+static void add_run_folder(struct json_object *row, const char *directory,
+                           struct json_object *survey)
 {
     static struct vm vm;
-    char folder[VM_RUN_PATH_BYTES];
+    char folder[VM_RUN_NAME_BYTES];
     TEXT(ignored, 1);
     if (!vm_find(&vm, directory, &ignored))
         return;
-    vm_run_path(&vm, "", folder);
-    json_add_text(row, "run_folder", basename(folder));
+    vm_survey_name_folder(survey, &vm, json_text(row, "node"), folder);
+    json_add_text(row, "run_folder", folder);
 }
 
 struct json_object *watch_describe(const char *directory, struct json_object *survey,
@@ -81,7 +82,7 @@ struct json_object *watch_describe(const char *directory, struct json_object *su
     if (watch_has(row, "problem") && is_gone(directory))
         return NULL;
     if (json_string(row, "node") != NULL)
-        add_run_folder(row, directory);
+        add_run_folder(row, directory, survey);
     return json_object_get(row);
 }
 

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/host_request.h"
+#include "hypervisor/manage/cluster/vm_survey.h"
 #include "hypervisor/manage/placement/model.h"
 #include "hypervisor/manage/tolerance/standby.h"
 #include "hypervisor/manage/tolerance/standby_host.h"
@@ -20,7 +21,7 @@
 static bool tell_host(const struct vm *vm, bool is_enabled, struct text *why)
 {
     static struct nodes nodes;
-    char folder[VM_RUN_PATH_BYTES];
+    char folder[VM_RUN_NAME_BYTES];
     struct vm_runner runner;
     TEXT(problem, FT_WHY_BYTES);
     vm_find_runner(vm, &runner);
@@ -30,8 +31,9 @@ static bool tell_host(const struct vm *vm, bool is_enabled, struct text *why)
         return false;
     unsigned node = nodes_find_host(&nodes, runner.node);
     const char *host = node != NODES_MAX ? nodes.each[node].name : runner.node;
-    vm_run_path(vm, "", folder);
-    if (host_request_step(host, is_enabled ? "ft-on" : "ft-off", basename(folder), &problem))
+    CLEANUP_JSON struct json_object *survey = vm_survey_take("query-status");
+    vm_survey_name_folder(survey, vm, runner.node, folder);
+    if (host_request_step(host, is_enabled ? "ft-on" : "ft-off", folder, &problem))
         return true;
     text_fail(why, problem.code, "the VM's host needs `lunvm listen` to replace a lost standby: %s",
               problem.bytes);

@@ -56,10 +56,12 @@ bool run_folder_check_free(const struct vm *vm, const char *target, const char *
     char path[VM_RUN_PATH_BYTES];
     if (!vm_find(next, becoming, why))
         return false;
+    text_copy(next->directory, sizeof(next->directory), target);
     next->name = strrchr(target, '/') + 1;
     vm_run_path(next, "", path);
     CLEANUP_CLOSE int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (folder < 0 || leads_to_own(vm, path) || flock(folder, LOCK_SH | LOCK_NB) == 0)
+    if (folder < 0 || leads_to_own(vm, path) || flock(folder, LOCK_SH | LOCK_NB) == 0 ||
+        vm_run_step_aside(next))
         return true;
     text_fail(why, CODE_EXISTS, "another VM of this host has %s; choose another name", path);
     return false;

@@ -13,8 +13,8 @@ struct vm;
 // glob(3) of VM_RUN "/*" and `rest`, which leaves out such links. Free `found` in any case.
 void run_folders_glob(const char *rest, glob_t *found);
 
-// For the supervisor, before the directory `becoming` gets the name `target`: no other VM of this
-// host has the folder that it would get. False with one sentence in `why`.
+// For the supervisor, before the directory `becoming` gets the name `target`: makes sure that no
+// other VM of this host has the folder that it will get. False with one sentence in `why`.
 bool run_folder_check_free(const struct vm *vm, const char *target, const char *becoming,
                            struct text *why);
 // Afterwards. `former` is the folder that it has had. False with errno.

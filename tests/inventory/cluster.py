@@ -2,6 +2,7 @@
 """Programs and files on the nodes that test-inventory has started."""
 import contextlib
 import errno
+import functools
 import json
 import mmap
 import os
@@ -12,20 +13,24 @@ from pathlib import Path
 
 from model import Fault
 
-NODES = ["n1", "n2", "n3"]
+NODES = os.environ.get("NODES", "n1 n2 n3").split()
 ROOT = os.environ["RUN_DIR"]  # has the mount points one, two, site and vault
 MIB = 1 << 20
 DEADLINE_S = 120
 CONTENT_AT = MIB // 2  # beyond what the guest writes
 
-_PIDS = {node: Path(ROOT, node, "pid").read_text().strip() for node in NODES}
+
+@functools.cache
+def pid_of(node):
+    """Its first process. Clear the cache when a node has booted again."""
+    return Path(ROOT, node, "pid").read_text().strip()
 
 
 class Process:
     def __init__(self, node, line):
         self.node, self.line, self.began = node, line, time.monotonic()
         self.process = subprocess.Popen(
-            ["nsenter", "--target", _PIDS[node], "--mount", "--net", "--uts", "--ipc", "--pid", "--wdns=/", "--",
+            ["nsenter", "--target", pid_of(node), "--mount", "--net", "--uts", "--ipc", "--pid", "--wdns=/", "--",
              *line.split()],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, start_new_session=True)
 
@@ -49,7 +54,7 @@ class Process:
 
 def seen_by(node, path):
     """`path` is absolute, or begins at ROOT."""
-    return f"/proc/{_PIDS[node]}/root{os.path.join(ROOT, path)}"
+    return f"/proc/{pid_of(node)}/root{os.path.join(ROOT, path)}"
 
 
 def read_direct(path, offset, length):

@@ -14,11 +14,13 @@ tests/unit/test_placement_LIBRARIES := hypervisor/manage/placement base
 tests/unit/test_placement_LDLIBS    := -lcmocka
 
 ROM_SOURCES := tests/payload/start.S tests/payload/processor.c tests/payload/virtio.c tests/ha/guest/board.c
-ROMS        := $(addprefix $(BUILD)/tests/,ledger.rom ledger-slow.rom idle.rom)
+ROM_WRITER  := tests/ha/guest/writer.c tests/ha/guest/rom_writer.c
+ROMS        := $(addprefix $(BUILD)/tests/,ledger.rom ledger-slow.rom idle.rom tenant.rom)
 
 tests: $(ROMS)
 $(BUILD)/tests/idle.rom: tests/ha/guest/idle_rom.c
-$(BUILD)/tests/ledger.rom $(BUILD)/tests/ledger-slow.rom: tests/ha/guest/ledger_rom.c tests/ha/guest/writer.c
+$(BUILD)/tests/ledger.rom $(BUILD)/tests/ledger-slow.rom: tests/ha/guest/ledger_rom.c $(ROM_WRITER)
+$(BUILD)/tests/tenant.rom: $(wildcard tests/ha/guest/tenant_*.c) $(ROM_WRITER)
 # In an emulated host, two entries a second take a third of a CPU.
 $(BUILD)/tests/ledger-slow.rom: ROM_FLAGS := -DPAUSE_MS=2000
 $(ROMS): $(ROM_SOURCES) $(wildcard tests/ha/guest/*.h) tests/payload/payload.h tests/payload/rom.ld

@@ -112,6 +112,8 @@ void virtio_write_first_disk(const void *bytes, uint32_t length);
 // Says whether the first disk answers a request while it is no bus master, and once it is one
 // again.
 void virtio_try_without_mastering(uint64_t ignored);
+// For a driver with queues of its own.
+void virtio_drive(unsigned slot, struct queue *queues, uint16_t queue_count, uint32_t features);
 // Drives what has come to the bus, and forgets what has gone.
 void virtio_scan(void);
 // The first one of a kind; NULL: there is none.

@@ -80,10 +80,9 @@ static void enable_interrupt(unsigned slot)
     config_write(slot, at, (uint32_t)PCI_MSIX_FLAGS_ENABLE << 16);
 }
 
-static void enable_queue(unsigned slot, uint16_t index)
+static void enable_queue(unsigned slot, uint16_t index, struct queue *queue)
 {
     volatile struct virtio_pci_common_cfg *common = devices[slot].common;
-    struct queue *queue = &devices[slot].queues[index];
     unsigned at = find_capability(slot, PCI_CAP_ID_VNDR, VIRTIO_PCI_CAP_NOTIFY_CFG);
     uint8_t *notify = find_part(slot, VIRTIO_PCI_CAP_NOTIFY_CFG);
     queue->available.index = queue->used.index = 0;
@@ -108,7 +107,7 @@ uint32_t virtio_offered(unsigned slot, uint32_t index)
     return common->device_feature;
 }
 
-static void drive(unsigned slot, uint16_t queue_count, uint32_t features)
+void virtio_drive(unsigned slot, struct queue *queues, uint16_t queue_count, uint32_t features)
 {
     struct device *device = &devices[slot];
     config_write(slot, PCI_COMMAND, 0);
@@ -125,7 +124,7 @@ static void drive(unsigned slot, uint16_t queue_count, uint32_t features)
     device->common->device_status |= VIRTIO_CONFIG_S_FEATURES_OK;
     enable_interrupt(slot);
     for (uint16_t i = 0; i < queue_count; i++)
-        enable_queue(slot, i);
+        enable_queue(slot, i, &queues[i]);
     device->common->device_status |= VIRTIO_CONFIG_S_DRIVER_OK;
 }
 
@@ -140,7 +139,8 @@ void virtio_scan(void)
             id = identity == TRANSITIONAL_DISK ? VIRTIO_ID_BLOCK : 0;
         // It never flushes. Without this feature each write would be flushed for it.
         if (id != 0 && devices[slot].id == 0)
-            drive(slot, queue_counts[id], id == VIRTIO_ID_BLOCK ? 1 << VIRTIO_BLK_F_FLUSH : 0);
+            virtio_drive(slot, devices[slot].queues, queue_counts[id],
+                         id == VIRTIO_ID_BLOCK ? 1 << VIRTIO_BLK_F_FLUSH : 0);
         devices[slot].id = id;
     }
 }

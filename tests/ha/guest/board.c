@@ -23,6 +23,12 @@ enum {
 enum { BRIDGE_ID = 0x00011b36, BRIDGE_TO_BUS_1 = 0x010100 };
 #define BRIDGE_WINDOW 0xf010f000U // 2 MiB from 0xf0000000, where virtio.c puts the devices
 
+// ACPI hot-plug: QEMU's event and registers (docs/specs/acpi_pci_hotplug), and the compact
+// engine's.
+enum { GPE_STATUS = 0x620, GPE_HOTPLUG = 1 << 1 };
+enum { HOTPLUG_DOWN = 0xcc4, HOTPLUG_EJECT = 0xcc8, HOTPLUG_BUS = 0xcd0, HOTPLUG_BRIDGE = 0 };
+enum { SLOTS_PORT = 0x630, SLOTS_A_PORT = 8 };
+
 // The Intel 6300ESB.
 enum { WATCHDOG_ID = 0x25ab8086, WATCHDOG_LOCK = 0x68, WATCHDOG_RELOAD = 3, WATCHDOG_ON = 2 };
 enum { WATCHDOG_KEY_1 = 0x80, WATCHDOG_KEY_2 = 0x86 };
@@ -39,6 +45,18 @@ static uint16_t word_read(uint16_t port)
 {
     uint16_t value;
     __asm__ volatile("inw %1, %0" : "=a"(value) : "d"(port));
+    return value;
+}
+
+static void long_write(uint16_t port, uint32_t value)
+{
+    __asm__ volatile("outl %0, %1" : : "a"(value), "d"(port));
+}
+
+static uint32_t long_read(uint16_t port)
+{
+    uint32_t value;
+    __asm__ volatile("inl %1, %0" : "=a"(value) : "d"(port));
     return value;
 }
 
@@ -62,6 +80,11 @@ static void start_q35(void)
     pci_bus = 1;
 }
 
+bool board_is_q35(void)
+{
+    return is_q35;
+}
+
 void board_start(unsigned tick_ms)
 {
     is_q35 = config_read(LPC_SLOT, PCI_VENDOR_ID) == LPC_ID;
@@ -77,6 +100,29 @@ void board_rest(void)
         __asm__ volatile("hlt");
     if (is_q35 ? (word_read(PM_STATUS) & PM_BUTTON) != 0 : port_read(PM_STATUS + 1) == 1)
         board_power_off();
+}
+
+uint32_t board_take_eject_requests(void)
+{
+    uint32_t slots = 0;
+    if (!is_q35) {
+        for (unsigned port = 0; port < SLOTS / SLOTS_A_PORT; port++)
+            slots |= (uint32_t)port_read((uint16_t)(SLOTS_PORT + port)) << port * SLOTS_A_PORT;
+    } else if ((port_read(GPE_STATUS) & GPE_HOTPLUG) != 0) {
+        port_write(GPE_STATUS, GPE_HOTPLUG);
+        long_write(HOTPLUG_BUS, HOTPLUG_BRIDGE);
+        slots = long_read(HOTPLUG_DOWN);
+    }
+    return slots;
+}
+
+void board_eject(unsigned slot)
+{
+    if (is_q35)
+        long_write(HOTPLUG_EJECT, 1U << slot);
+    else
+        port_write((uint16_t)(SLOTS_PORT + slot / SLOTS_A_PORT),
+                   (uint8_t)(1 << slot % SLOTS_A_PORT));
 }
 
 uint8_t board_read_serial(void)

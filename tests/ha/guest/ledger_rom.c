@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The ledger guest (writer.h) as a ROM, with an entry every PAUSE_MS. It obeys the power button,
 // and these keys on the serial port: o powers off, p panics, w hangs with the watchdog on.
-#include <linux/virtio_blk.h>
-#include <linux/virtio_ids.h>
-
 #include "tests/ha/guest/board.h"
 #include "tests/ha/guest/writer.h"
 #include "tests/payload/payload.h"
@@ -11,43 +8,6 @@
 #ifndef PAUSE_MS
 #define PAUSE_MS 500
 #endif
-
-static void request(uint32_t type, uint64_t position, const void *sector)
-{
-    static struct virtio_blk_outhdr header;
-    static volatile uint8_t status;
-    struct queue *queue = virtio_find(VIRTIO_ID_BLOCK)->queues;
-    unsigned count = 0;
-    header = (struct virtio_blk_outhdr){.type = type, .sector = position};
-    status = VIRTIO_BLK_S_UNSUPP;
-    queue_put(queue, count++, &header, sizeof(header), VRING_DESC_F_NEXT);
-    if (type != VIRTIO_BLK_T_FLUSH)
-        queue_put(queue, count++, sector, LEDGER_SECTOR_BYTES,
-                  VRING_DESC_F_NEXT | (type == VIRTIO_BLK_T_IN ? VRING_DESC_F_WRITE : 0));
-    queue_put(queue, count, &status, 1, VRING_DESC_F_WRITE);
-    queue_submit(queue);
-    queue_wait(queue);
-    if (status != VIRTIO_BLK_S_OK) {
-        say("error: a request has failed\n");
-        board_hang();
-    }
-}
-
-void writer_read(uint64_t position, void *sector)
-{
-    request(VIRTIO_BLK_T_IN, position, sector);
-}
-
-void writer_write(uint64_t position, const void *sector)
-{
-    request(VIRTIO_BLK_T_OUT, position, sector);
-    request(VIRTIO_BLK_T_FLUSH, 0, sector);
-}
-
-void writer_print(const char *text)
-{
-    say(text);
-}
 
 void writer_rest(void)
 {
@@ -59,11 +19,6 @@ void writer_rest(void)
         board_panic();
     if (key == 'w')
         board_starve_watchdog();
-}
-
-void writer_hang(void)
-{
-    board_hang();
 }
 
 void payload_main(void)

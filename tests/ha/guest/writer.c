@@ -7,8 +7,14 @@ static _Alignas(LEDGER_SECTOR_BYTES) union {
     struct ledger_entry entry;
     uint8_t bytes[LEDGER_SECTOR_BYTES];
 } sector;
+static uint64_t region;
 
-static void print_number(const char *before, uint64_t number)
+uint64_t writer_get_region(void)
+{
+    return region;
+}
+
+void writer_print_number(const char *before, uint64_t number)
 {
     uint64_t place = 1;
     writer_print(before);
@@ -35,7 +41,7 @@ static uint64_t count_used(uint64_t first, uint64_t stride, uint64_t limit)
 
 void writer_run(uint32_t boot)
 {
-    uint64_t region = count_used(0, LEDGER_REGION_SECTORS, LEDGER_REGIONS);
+    region = count_used(0, LEDGER_REGION_SECTORS, LEDGER_REGIONS);
     uint64_t first = region * LEDGER_REGION_SECTORS, name = boot | 1;
     uint64_t earlier =
         region > 0 ? count_used(first - LEDGER_REGION_SECTORS, 1, LEDGER_REGION_SECTORS) : 0;
@@ -43,9 +49,9 @@ void writer_run(uint32_t boot)
         sector.entry =
             (struct ledger_entry){name, number, earlier, name + number + earlier + LEDGER_SALT};
         writer_write(first + number - 1, &sector);
-        print_number("acked ", region);
-        print_number(" ", name);
-        print_number(" ", number);
+        writer_print_number("acked ", region);
+        writer_print_number(" ", name);
+        writer_print_number(" ", number);
         writer_print("\n");
         writer_rest();
     }

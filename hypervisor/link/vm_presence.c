@@ -8,6 +8,7 @@
 #include "base/host/local_socket.h"
 #include "base/host/node_name.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/far_group.h"
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm.h"
@@ -38,4 +39,21 @@ bool vm_presence_find(const struct vm *vm, struct vm_runner *runner)
     text_copy(runner->node, sizeof(runner->node), record.node);
     text_copy(runner->group, sizeof(runner->group), record.group);
     return true;
+}
+
+bool vm_presence_check_gone(const struct vm *vm, struct text *why)
+{
+    struct vm_runner runner;
+    if (!vm_presence_find(vm, &runner))
+        return true;
+    text_fail(why, CODE_BUSY,
+              "%s: the VM is running on %s, which has left the volume; try again when that host "
+              "has rejoined, or stop the VM first",
+              vm->name, runner.node);
+    return false;
+}
+
+bool vm_presence_take_stopped(struct vm *vm, struct text *why)
+{
+    return vm_take(vm, why) && vm_presence_check_gone(vm, why);
 }

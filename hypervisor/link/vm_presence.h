@@ -5,9 +5,15 @@
 
 #include <stdbool.h>
 
+struct text;
 struct vm;
 struct vm_runner;
 
-// As vm_find_runner. Returns true if the guest is there without its lock. Whoever is about to start
-// or change a VM takes the lock instead, and lets the ownership of the disks decide.
+// As vm_find_runner. Returns true if the guest is there without its lock. A command that starts a
+// VM or replaces its disks takes the lock instead, and lets the ownership of the disks decide.
 bool vm_presence_find(const struct vm *vm, struct vm_runner *runner);
+// For a caller that has the lock, and changes the description of a stopped VM. Fails while the
+// guest is still there, because it would continue without the change.
+bool vm_presence_check_gone(const struct vm *vm, struct text *why);
+// vm_take, and that check.
+bool vm_presence_take_stopped(struct vm *vm, struct text *why);

@@ -13,6 +13,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
+#include "hypervisor/link/vm_presence.h"
 #include "hypervisor/manage/tolerance/standby.h"
 #include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/tool/tool.h"
@@ -222,7 +223,7 @@ static bool detach_running(const struct vm *vm, const struct tool_options *optio
 // are yet to come.
 static bool take_unless_running(struct vm *vm, struct text *why)
 {
-    return is_running(vm) || vm_take(vm, why);
+    return is_running(vm) || vm_presence_take_stopped(vm, why);
 }
 
 // Disks come and go on a full volume too. They then have the IDs that follow from their names.

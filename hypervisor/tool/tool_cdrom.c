@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
+#include "hypervisor/link/vm_presence.h"
 #include "hypervisor/manage/tolerance/standby.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm_drives.h"
@@ -84,7 +85,7 @@ static int change(struct vm *vm, const struct tool_options *options)
     if ((options->second != NULL) == tool_is_given(options, "eject"))
         return tool_refuse("give either a CD image or --eject");
     vm_find_runner(vm, &runner);
-    if (!runner.is_running && !vm_take(vm, &why))
+    if (!runner.is_running && !vm_presence_take_stopped(vm, &why))
         return tool_fail_why(CODE_CHANGE, &why);
     if (!vm->machine.cdroms[drive].is_present)
         return tool_fail(

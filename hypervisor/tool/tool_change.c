@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
+#include "hypervisor/link/vm_presence.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/tool/tool_engine.h"
@@ -167,7 +168,7 @@ static int set_stopped(struct vm *vm, const struct tool_options *options,
                        const struct tool_cloud_init *cloud_init)
 {
     TEXT(why, PATH_MAX + 200);
-    if (!vm_take(vm, &why)) {
+    if (!vm_presence_take_stopped(vm, &why)) {
         if (why.code == CODE_VM_RUNNING && tool_is_given(options, "vcpus"))
             text_add(&why,
                      "; only a VM with --engine qemu and --vcpus-max gets vCPUs while it runs");

@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/link/vm_presence.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_revision.h"
@@ -152,7 +153,8 @@ static bool define(const struct tool_options *options, struct text *why)
     bool is_new = path_named_mkdir(target, 0755) == 0;
     if (!vm_find(&vm, target, why))
         return false;
-    bool is_done = vm_lock(&vm, why) && vm_check_no_template(&vm, why) &&
+    bool is_done = vm_lock(&vm, why) && vm_presence_check_gone(&vm, why) &&
+                   vm_check_no_template(&vm, why) &&
                    revision_check_stored(options->call, &vm, why) &&
                    replace(vm.directory, input, file, NULL, why);
     if (is_new && !is_done)
@@ -223,7 +225,7 @@ static int edit(struct vm *vm, const struct tool_options *options)
         text_fail(&why, CODE_PROGRAM_FAILED,
                   "the editor failed; set VISUAL or EDITOR to choose another");
     CLEANUP_CLOSE int input = is_done ? vm_open_input(path, &why) : -1;
-    is_done = input >= 0 && vm_take(vm, &why) && is_as_it_was(vm, before, &why) &&
+    is_done = input >= 0 && vm_presence_take_stopped(vm, &why) && is_as_it_was(vm, before, &why) &&
               replace(vm->directory, input, path, vm, &why);
     json_object_put(before);
     if (!is_done) {

@@ -13,6 +13,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
+#include "hypervisor/link/vm_presence.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
@@ -82,7 +83,7 @@ static bool grow(struct vm *vm, const char *wish, const char *size, struct text 
     char file[PATH_MAX];
     // The lock comes first: a size that was checked before another resize could shrink the disk.
     vm_find_runner(vm, &runner);
-    if (!runner.is_running && !vm_take(vm, why))
+    if (!runner.is_running && !vm_presence_take_stopped(vm, why))
         return false;
     int index = vm_disks_select_attached(vm, wish, why);
     if (index < 0)

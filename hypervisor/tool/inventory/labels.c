@@ -6,6 +6,7 @@
 #include "base/cli/json.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/link/vm_presence.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/files/label_options.h"
@@ -72,7 +73,7 @@ static int set_template(struct vm *vm, const struct tool_options *options)
         return tool_fail_why(CODE_CHANGE, &why);
     if (labels.is_template == is_on)
         return TOOL_EXIT_OK;
-    if (is_on && (!vm_take(vm, &why) || !check_stays_off(vm, options, &why) ||
+    if (is_on && (!vm_presence_take_stopped(vm, &why) || !check_stays_off(vm, options, &why) ||
                   !vm_uses_check_unshared(vm, &why)))
         return tool_fail_why(CODE_CHANGE, &why);
     const char *outside = is_on ? vm_find_outside_disk(vm) : NULL;

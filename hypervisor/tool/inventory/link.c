@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
+#include "hypervisor/link/vm_presence.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm_parts.h"
 
@@ -27,9 +28,9 @@ static int set_link(struct vm *vm, const struct tool_options *options)
     if (!is_up && strcasecmp(options->third, "down") != 0)
         return tool_refuse("invalid link state '%.60s': use up or down", options->third);
     vm_find_runner(vm, &runner);
-    bool is_done = runner.is_running
-                       ? set_running(vm, options->second, is_up, &why)
-                       : vm_take(vm, &why) && vm_set_link(vm, options->second, is_up, &why) >= 0;
+    bool is_done = runner.is_running ? set_running(vm, options->second, is_up, &why)
+                                     : vm_presence_take_stopped(vm, &why) &&
+                                           vm_set_link(vm, options->second, is_up, &why) >= 0;
     return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_CHANGE, &why);
 }
 

@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
+#include "hypervisor/link/vm_presence.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_parts.h"
@@ -19,7 +20,7 @@ static bool move_running(const struct vm *vm, const struct tool_options *options
 static bool move_resting(struct vm *vm, const char *nic, const struct card_options *network,
                          struct text *why)
 {
-    int index = vm_take(vm, why) ? vm_find_card(vm, nic, why) : -1;
+    int index = vm_presence_take_stopped(vm, why) ? vm_find_card(vm, nic, why) : -1;
     if (index < 0 || !vm_set_network(vm, (unsigned)index, network, why))
         return false;
     tool_warn_of_saved_state(vm);

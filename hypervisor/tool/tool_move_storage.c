@@ -165,6 +165,16 @@ static void follow(const struct vm *vm, const char *directory, const char *path,
     text_add(now, "%s%s", is_inside ? directory : "", is_inside ? path + length : path);
 }
 
+// No search finds a VM in a hidden directory, so its old place comes first.
+static bool find_again(const struct vm *vm, char directory[PATH_MAX], struct text *why)
+{
+    struct persistent_id id;
+    text_copy(directory, PATH_MAX, vm->directory);
+    return *vm->id == '\0' ||
+           (persistent_id_read_path(directory, &id) == 0 && strcmp(id.text, vm->id) == 0) ||
+           vm_id_find(vm->id, NULL, directory, why);
+}
+
 // Whether the old file was removed. A running VM can be renamed at any moment after the switch, and
 // its name given to another.
 static bool release_source(const struct vm *vm, const struct mirror *mirror, const char *disk_id,
@@ -172,10 +182,7 @@ static bool release_source(const struct vm *vm, const struct mirror *mirror, con
 {
     char directory[PATH_MAX], tried[PATH_MAX] = "";
     bool is_removed = false;
-    TEXT(ignored, 1); // the VM is deleted, or the daemon tells no ID
-    text_copy(directory, sizeof(directory), vm->directory);
-    while ((*vm->id == '\0' || vm_id_find(vm->id, vm->directory, directory, &ignored)) &&
-           strcmp(directory, tried) != 0) {
+    while (find_again(vm, directory, mirror->why) && strcmp(directory, tried) != 0) {
         CLEANUP_JSON struct json_object *ids = json_object_new_object();
         TEXT(source, 2 * PATH_MAX);
         TEXT(target, 2 * PATH_MAX);

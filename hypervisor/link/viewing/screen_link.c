@@ -86,8 +86,9 @@ static bool capture_local(struct screen_link *link, struct screen_frame *frame)
 
 // --- on another node -----------------------------------------------------------------------------
 
-// Corosync's name for the VM's node, which need not be its host name.
-static bool ask_for_node(struct screen_link *link, const struct vm *vm)
+// Corosync's name for the VM's node, which need not be its host name, and the socket there. Only
+// the supervisor knows its folder (vm_run_name).
+static bool ask_for_place(struct screen_link *link, const struct vm *vm, struct text *path)
 {
     struct json_object *answer = NULL;
     int socket = vm_connect(vm, "control", link->why);
@@ -95,8 +96,13 @@ static bool ask_for_node(struct screen_link *link, const struct vm *vm)
         return false;
     const char *node = json_text_or(answer, "node", NULL);
     text_copy(link->node, sizeof(link->node), node != NULL ? node : "");
+    const char *vnc = json_text(answer, "host"), *end = strrchr(vnc, '/');
+    if (end != NULL)
+        text_add(path, "%.*s/screen", (int)(end - vnc), vnc);
+    else
+        text_fail(link->why, CODE_SCREEN, "the VM runs without a screen");
     json_object_put(answer);
-    return true;
+    return end != NULL;
 }
 
 static bool is_own_node(const char *node)
@@ -147,13 +153,12 @@ static bool capture_remote(struct screen_link *link, struct screen_frame *frame)
 
 bool screen_link_open(struct screen_link *link, const struct vm *vm, struct text *why)
 {
-    char path[VM_RUN_PATH_BYTES];
+    TEXT(path, VM_RUN_PATH_BYTES);
     *link = (struct screen_link){.why = why};
-    vm_run_path(vm, "screen", path);
-    if (!ask_for_node(link, vm))
+    if (!ask_for_place(link, vm, &path))
         return false;
-    return is_own_node(link->node) ? screen_link_open_local(link, path, why)
-                                   : open_relay(link, path);
+    return is_own_node(link->node) ? screen_link_open_local(link, path.bytes, why)
+                                   : open_relay(link, path.bytes);
 }
 
 bool screen_link_is_open(const struct screen_link *link)

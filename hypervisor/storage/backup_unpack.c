@@ -57,9 +57,8 @@ static void abandon(void *context)
 {
     struct unpacking *u = context;
     TEXT(ignored, 1);
-    if (u->is_staged)
-        backup_stage_close(&u->stage);
-    else
+    backup_stage_close(&u->stage);
+    if (!u->is_staged)
         machine_directory_remove(u->directory, &ignored);
 }
 
@@ -97,7 +96,13 @@ static bool open_locked(struct unpacking *u)
     }
     CLEANUP_CLOSE int found = path_named_find(u->directory, R_OK | W_OK);
     u->folder = found >= 0 ? path_beneath_open(found, ".", O_RDONLY | O_DIRECTORY, 0) : -1;
-    return (u->folder >= 0 && flock(u->folder, LOCK_EX) == 0) || fail(u);
+    if (u->folder < 0 || flock(u->folder, LOCK_EX) != 0)
+        return fail(u);
+    // The flock holds on this node only. A restore has the name's lock already.
+    TEXT(of_lock, PATH_MAX + 100);
+    return is_restoring(u) || name_lock_acquire(&u->stage.lock, u->directory, &of_lock) ||
+           u->stage.lock.file != -EAGAIN ||
+           section_stream_refuse(u->from, CODE_BUSY, "%s", of_lock.bytes);
 }
 
 static bool begin(struct unpacking *u)

@@ -9,7 +9,9 @@
 //   libfuse calls on_interrupt ──post──► cancel; the lock master answers -EINTR, or 0 if the grant
 //                                        was faster
 //                                        no answer within a second (a view change is under way):
-//                                        the caller gets EINTR now, and a late grant is dropped
+//                                        the caller gets EINTR now, and a late grant is dropped.
+//                                        That can cut the grant of the repeated call, so it asks
+//                                        again
 #include "fs/fuse/fuse_server_request.h"
 
 #include <errno.h>
@@ -42,6 +44,7 @@ struct lock_waiter {
     bool is_wanted;                   // its request's coroutine still looks at it
     bool is_question;                 // F_GETLK: an answer holds nothing
     bool is_done, is_cancelled, gave_up;
+    bool is_cut; // a late grant of its owner was dropped meanwhile
     int result;
 };
 
@@ -91,14 +94,24 @@ static void wake(struct lock_waiter *waiter)
     coroutine_wake(waiter->server->volume->scheduler, coroutine);
 }
 
+static void drop_late_grant(const struct lock_waiter *late)
+{
+    struct range_locks *locks = late->server->config.range_locks;
+    const struct range_lock *lock = &late->request.lock;
+    struct lock_waiter *waiter;
+    LIST_FOREACH (waiter, &late->server->lock_waiters->list, link)
+        waiter->is_cut |=
+            waiter->request.lock.inode == lock->inode && waiter->request.lock.owner == lock->owner;
+    locks->operations->unlock(locks, lock);
+}
+
 static void on_done(struct range_lock_request *request, int result)
 {
     struct lock_waiter *waiter = (struct lock_waiter *)request;
-    struct range_locks *locks = waiter->server->config.range_locks;
     waiter->is_done = true;
     if (waiter->gave_up) {
         if (result == 0 && !waiter->is_question)
-            locks->operations->unlock(locks, &request->lock);
+            drop_late_grant(waiter);
         waiter_free_if_over(waiter);
         return;
     }
@@ -220,13 +233,17 @@ bool fuse_server_locks_are_idle(const struct fuse_server *server)
 static int ask_for_lock(struct fuse_request *request)
 {
     struct range_locks *locks = request->server->config.range_locks;
-    if (request->server->is_stopping && request->in.lock.waits)
-        return -EINTR; // too late to be cancelled with the others
-    struct lock_waiter *waiter = waiter_new(request);
-    locks->operations->lock(locks, &waiter->request);
-    int result = wait_for_answer(waiter);
-    waiter_forget(waiter);
-    return result;
+    for (;;) {
+        if (request->server->is_stopping && request->in.lock.waits)
+            return -EINTR; // too late to be cancelled with the others
+        struct lock_waiter *waiter = waiter_new(request);
+        locks->operations->lock(locks, &waiter->request);
+        int result = wait_for_answer(waiter);
+        bool is_cut = waiter->is_cut;
+        waiter_forget(waiter);
+        if (result != 0 || !is_cut)
+            return result;
+    }
 }
 
 // An unlock has no answer of its own. A question to the same master travels behind it, so once that

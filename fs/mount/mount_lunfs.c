@@ -17,8 +17,10 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/cli/cli.h"
 #include "base/escape.h"
+#include "base/host/child.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/mount/mount_source.h"
@@ -203,14 +205,41 @@ static int run_mount(const struct cli_call *call)
 
 // --- unmount ---------------------------------------------------------------------------------
 
+static bool is_shutting_down(void)
+{
+    enum { ANSWER_MS = 10000, STATE_BYTES = 32 };
+    CLEANUP_CHILD struct child child = {.pid = 0};
+    const struct child_options options = {.output = CHILD_CAPTURED, .errors = CHILD_NOTHING};
+    if (child_start(&child, CHILD_ARGUMENTS("systemctl", "is-system-running"), &options) != 0 ||
+        !child_finish(&child, ANSWER_MS))
+        return false;
+    CLEANUP_FREE char *state = child_read(child.output, STATE_BYTES, NULL);
+    return strcmp(state, "stopping\n") == 0;
+}
+
+// systemd stops a mount with nofail at the same time as the services that use it, and tries only
+// once. Corosync would then stop under a mounted volume. 0 or an errno.
+static int unmount_when_free(const char *directory, int flags)
+{
+    enum { REST_US = 200000, TRIES = 500 }; // systemd kills a service after 90 s
+    int error = umount2(directory, flags) == 0 ? 0 : errno;
+    for (int left = error == EBUSY && is_shutting_down() ? TRIES : 0; left > 0 && error == EBUSY;
+         left--) {
+        usleep(REST_US);
+        error = umount2(directory, flags) == 0 ? 0 : errno;
+    }
+    return error;
+}
+
 static int unmount(const char *directory, int flags)
 {
     uint8_t volume_id[16];
     bool has_daemon = run_lock_find(directory, volume_id);
-    if (umount2(directory, flags | UMOUNT_NOFOLLOW) != 0)
+    int error = unmount_when_free(directory, flags | UMOUNT_NOFOLLOW);
+    if (error != 0)
         return fail(
-            MOUNT_EXIT_FAILURE, "cannot unmount %s: %s%s", directory, strerror(errno),
-            errno == EBUSY
+            MOUNT_EXIT_FAILURE, "cannot unmount %s: %s%s", directory, strerror(error),
+            error == EBUSY
                 ? " (stop the programs that 'fuser -vm' lists for it, and detach its loop devices)"
                 : "");
     if (!has_daemon || (flags & MNT_DETACH) != 0)

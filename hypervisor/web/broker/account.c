@@ -34,7 +34,7 @@ bool account_is_root(const char *user)
 static bool has_expired(const char *user)
 {
     const struct spwd *entry = getspnam(user);
-    return entry != NULL && entry->sp_expire > 0 && time(NULL) / DAY_S >= entry->sp_expire;
+    return entry != NULL && entry->sp_expire >= 0 && time(NULL) / DAY_S >= entry->sp_expire;
 }
 
 bool account_is_valid(const char *user)

@@ -40,8 +40,10 @@ async function testSessions(): Promise<void> {
 
     await testCase("a session ends with its time, and with its account", async () => {
         const operator = await Client.login("n1", "operator");
-        await on("n1", "usermod", "--expiredate", "1", "operator");
-        await operator.expect(401, "GET", "/session").finally(() => on("n1", "usermod", "--expiredate", "", "operator"));
+        for (const day of ["0", "1"]) {
+            await on("n1", "chage", "--expiredate", day, "operator");
+            await operator.expect(401, "GET", "/session").finally(() => on("n1", "usermod", "--expiredate", "", "operator"));
+        }
         await operator.get("/session");
         const file = await on("n1", "grep", "-rl", operator.headers["X-CSRF-Token"], "/run/lunvm-web/sessions");
         editJson((await rootOf("n1")) + file, { until_ms: 1 });

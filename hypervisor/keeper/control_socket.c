@@ -5,6 +5,7 @@
 #include <event2/event.h>
 #include <json-c/json.h>
 #include <limits.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -18,6 +19,11 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/link/side_loop.h"
+
+// A client awaits that while `handle` has its request. Its socket is not read then, nor while the
+// request is queued, so a client may send its last request and shut its end down.
+enum { HANDLED = CONTROL_SOCKET_QUEUED + 1, ABANDONED_MS = 1000 };
 
 struct client {
     struct control_socket *control;
@@ -28,6 +34,7 @@ struct client {
     bool is_over;           // will be dropped by the loop
     int awaited;            // 0: nothing; else its request is being carried out
     struct json_object *id; // of that request
+    uint64_t queued_ms;     // CLOCK_MONOTONIC, when that was queued; 0: it is not
     size_t received;
     char bytes[QMP_REQUEST_BYTES_MAX];
 };
@@ -37,7 +44,8 @@ struct control_socket {
     char path[PATH_MAX];
     int listener;
     struct event *comes;
-    uint64_t last_number, caller;
+    uint64_t last_number, resume_count;
+    const struct client *caller;
     struct client clients[CONTROL_SOCKET_CLIENTS_MAX];
 };
 
@@ -81,9 +89,33 @@ static void refuse(struct client *client, const struct qmp_request *request, int
     tell(client, qmp_error(class, code_of_number((uint64_t)-error, fallback), why, request->id));
 }
 
+// Another thread may have resumed the clients while `handle` decided that this one must wait.
+static int handle(struct client *client, const struct qmp_request *request,
+                  struct json_object **result, const char **why)
+{
+    struct control_socket *control = client->control;
+    uint64_t resume_count;
+    int status;
+    client->awaited = HANDLED;
+    do {
+        resume_count = control->resume_count;
+        control->caller = client;
+        status = control->config.handle(control->config.context, request, result, why);
+    } while (status == CONTROL_SOCKET_LATER && resume_count != control->resume_count);
+    if (status != CONTROL_SOCKET_QUEUED)
+        client->queued_ms = 0;
+    else if (client->queued_ms == 0)
+        client->queued_ms = clock_now_ms(CLOCK_MONOTONIC);
+    return status;
+}
+
+static bool is_put_off(const struct client *client)
+{
+    return client->awaited == CONTROL_SOCKET_LATER || client->awaited == CONTROL_SOCKET_QUEUED;
+}
+
 static void carry_out(struct client *client, const struct qmp_request *request)
 {
-    const struct control_socket_config *config = &client->control->config;
     struct json_object *result = NULL;
     const char *why = "the command failed";
     bool is_first = strcmp(request->command, "qmp_capabilities") == 0;
@@ -94,8 +126,7 @@ static void carry_out(struct client *client, const struct qmp_request *request)
         return;
     }
     client->is_ready = true;
-    client->control->caller = client->number;
-    int status = is_first ? 0 : config->handle(config->context, request, &result, &why);
+    int status = is_first ? 0 : handle(client, request, &result, &why);
     client->awaited = status > 0 ? status : 0;
     if (status != 0)
         json_object_put(result); // a command may fail after it has built one
@@ -103,7 +134,7 @@ static void carry_out(struct client *client, const struct qmp_request *request)
         refuse(client, request, status, why);
     else if (status == 0)
         tell(client, qmp_return(result, request->id));
-    else if (status != CONTROL_SOCKET_LATER)
+    else if (!is_put_off(client))
         client->id = json_object_get(request->id);
 }
 
@@ -127,7 +158,7 @@ static bool take_request(struct client *client)
     else
         refuse(client, &request, -EINVAL, why);
     qmp_request_deinit(&request);
-    if (client->awaited == CONTROL_SOCKET_LATER)
+    if (is_put_off(client))
         return false;
     client->received -= (size_t)taken;
     memmove(client->bytes, client->bytes + taken, client->received);
@@ -140,8 +171,8 @@ static void go_on(struct client *client)
     while (take_request(client))
         continue;
     if (client->is_over)
-        return;
-    if (client->received < sizeof(client->bytes))
+        end(client);
+    else if (client->received < sizeof(client->bytes) && client->awaited != CONTROL_SOCKET_QUEUED)
         event_add(client->readable, NULL);
     else
         event_del(client->readable);
@@ -151,6 +182,10 @@ static void on_readable(int descriptor, short what, void *context)
 {
     struct client *client = context;
     (void)what;
+    if (client->awaited == HANDLED) {
+        event_del(client->readable);
+        return;
+    }
     ssize_t got = client->is_over ? 0
                                   : recv(descriptor, client->bytes + client->received,
                                          sizeof(client->bytes) - client->received, MSG_DONTWAIT);
@@ -169,10 +204,11 @@ static bool answer_waiters(struct control_socket *control, int awaited, struct j
                            int code, const char *why)
 {
     bool was_awaited = false;
+    side_loop_enter(control->config.loop);
     for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++) {
         struct client *client = &control->clients[i];
         if (client->descriptor < 0 || client->awaited == 0 ||
-            client->awaited == CONTROL_SOCKET_LATER || (awaited != 0 && client->awaited != awaited))
+            client->awaited >= CONTROL_SOCKET_LATER || (awaited != 0 && client->awaited != awaited))
             continue;
         tell(client, why == NULL ? qmp_return(json_object_get(result), client->id)
                                  : qmp_error("GenericError", code, why, client->id));
@@ -182,6 +218,7 @@ static bool answer_waiters(struct control_socket *control, int awaited, struct j
         was_awaited = true;
         go_on(client);
     }
+    side_loop_leave(control->config.loop);
     return was_awaited;
 }
 
@@ -200,20 +237,59 @@ bool control_socket_fail(struct control_socket *control, int awaited, int code, 
     return answer_waiters(control, awaited, NULL, code, why);
 }
 
-void control_socket_resume(struct control_socket *control)
+// A command that its user has given up must not take effect minutes later.
+static bool is_abandoned(const struct client *client)
+{
+    return client->queued_ms != 0 &&
+           clock_now_ms(CLOCK_MONOTONIC) - client->queued_ms >= ABANDONED_MS &&
+           poll(&(struct pollfd){.fd = client->descriptor}, 1, 0) > 0;
+}
+
+static void offer(struct control_socket *control, int awaited)
 {
     for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++) {
         struct client *client = &control->clients[i];
-        if (client->descriptor < 0 || client->awaited != CONTROL_SOCKET_LATER)
+        if (client->descriptor < 0 || client->awaited != awaited)
             continue;
         client->awaited = 0;
+        client->is_over |= is_abandoned(client);
         go_on(client);
     }
 }
 
+void control_socket_resume(struct control_socket *control)
+{
+    side_loop_enter(control->config.loop);
+    control->resume_count++;
+    offer(control, CONTROL_SOCKET_LATER);
+    side_loop_leave(control->config.loop);
+}
+
+void control_socket_offer_queued(struct control_socket *control)
+{
+    side_loop_enter(control->config.loop);
+    offer(control, CONTROL_SOCKET_QUEUED);
+    side_loop_leave(control->config.loop);
+}
+
+uint64_t control_socket_get_waited_ms(const struct control_socket *control)
+{
+    uint64_t queued_ms = control->caller->queued_ms;
+    return queued_ms != 0 ? clock_now_ms(CLOCK_MONOTONIC) - queued_ms : 0;
+}
+
+unsigned control_socket_count_queued(const struct control_socket *control)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++)
+        count += control->clients[i].descriptor >= 0 &&
+                 control->clients[i].awaited == CONTROL_SOCKET_QUEUED;
+    return count;
+}
+
 uint64_t control_socket_get_caller(const struct control_socket *control)
 {
-    return control->caller;
+    return control->caller->number;
 }
 
 void control_socket_announce(struct control_socket *control, const char *event,
@@ -221,10 +297,12 @@ void control_socket_announce(struct control_socket *control, const char *event,
 {
     struct timespec now = clock_now(CLOCK_REALTIME);
     struct json_object *message = qmp_event(event, data, now);
+    side_loop_enter(control->config.loop);
     for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++) {
         if (control->clients[i].descriptor >= 0 && control->clients[i].is_ready)
             tell(&control->clients[i], json_object_get(message));
     }
+    side_loop_leave(control->config.loop);
     json_object_put(message);
 }
 
@@ -249,6 +327,7 @@ static void on_client(int listener, short what, void *context)
     client->number = ++control->last_number;
     client->received = 0;
     client->awaited = 0;
+    client->queued_ms = 0;
     client->is_ready = client->is_over = false;
     client->readable =
         event_new(control->config.base, descriptor, EV_READ | EV_PERSIST, on_readable, client);
@@ -266,8 +345,10 @@ int control_socket_open(const struct control_socket_config *config, struct contr
     control->config = *config;
     control->listener = listener;
     text_copy(control->path, sizeof(control->path), config->path);
-    for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++)
-        control->clients[i] = (struct client){.control = control, .descriptor = -1};
+    for (unsigned i = 0; i < CONTROL_SOCKET_CLIENTS_MAX; i++) { // leaves their buffers untouched
+        control->clients[i].control = control;
+        control->clients[i].descriptor = -1;
+    }
     control->comes = event_new(config->base, listener, EV_READ | EV_PERSIST, on_client, control);
     CHECK(control->comes != NULL && event_add(control->comes, NULL) == 0);
     *out = control;

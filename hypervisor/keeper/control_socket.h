@@ -10,8 +10,9 @@
 #include "hypervisor/link/qmp.h"
 
 struct event_base;
+struct side_loop;
 
-enum { CONTROL_SOCKET_CLIENTS_MAX = 8, CONTROL_SOCKET_LATER = 1 << 30 };
+enum { CONTROL_SOCKET_CLIENTS_MAX = 32, CONTROL_SOCKET_LATER = 1 << 30, CONTROL_SOCKET_QUEUED };
 
 struct control_socket_config {
     struct event_base *base; // its loop calls us
@@ -20,11 +21,16 @@ struct control_socket_config {
     // -CODE_x, or -errno where no code fits, and -ENOSYS if there is no such command. More: it is
     // answered by control_socket_settle or control_socket_fail with that number.
     // CONTROL_SOCKET_LATER: the request comes again after control_socket_resume.
+    // CONTROL_SOCKET_QUEUED: it is for another thread, and comes again after
+    // control_socket_offer_queued. It is dropped if its client has been gone for a while by then.
     int (*handle)(void *context, const struct qmp_request *request, struct json_object **result,
                   const char **why);
     void *context;
     // The connection of that client (control_socket_get_caller) has ended. May be NULL.
     void (*hear_leave)(void *context, uint64_t client);
+    // NULL, or the owner of `base`. The functions that tell or resume clients are then for any
+    // thread. They may call `handle`, which may leave that loop while it works.
+    struct side_loop *loop;
 };
 
 struct control_socket;
@@ -39,6 +45,10 @@ bool control_socket_answer(struct control_socket *control, int awaited, struct j
 // The same, with an error.
 bool control_socket_fail(struct control_socket *control, int awaited, int code, const char *why);
 void control_socket_resume(struct control_socket *control);
+void control_socket_offer_queued(struct control_socket *control);
+// For `handle`: how long this request has been queued, and how many others are.
+uint64_t control_socket_get_waited_ms(const struct control_socket *control);
+unsigned control_socket_count_queued(const struct control_socket *control);
 // For `handle`: the number of the client that asks, which is not 0 and is never reused.
 uint64_t control_socket_get_caller(const struct control_socket *control);
 // Tells everyone; `data` is given away and may be NULL.

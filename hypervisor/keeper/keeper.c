@@ -23,9 +23,8 @@
 #include "hypervisor/keeper/keeper_exports.h"
 #include "hypervisor/keeper/keeper_screen.h"
 #include "hypervisor/keeper/keeper_state.h"
-#include "hypervisor/keeper/keeper_vcpus.h"
-#include "hypervisor/link/far_line.h"
 #include "hypervisor/link/moving/arrival.h"
+#include "hypervisor/link/side_loop.h"
 #include "hypervisor/vm/events/vm_event.h"
 #include "hypervisor/vm/files/vm_generation.h"
 #include "hypervisor/vm/log/vm_log.h"
@@ -38,32 +37,22 @@ static struct event *watch(struct keeper *keeper, int file, event_callback_fn ca
     return event;
 }
 
-// Other nodes reach it again when corosync, which was ended, is back.
-static void meet_other_nodes(int none, short what, void *context)
-{
-    struct keeper *keeper = context;
-    char folder[VM_RUN_PATH_BYTES];
-    (void)none, (void)what;
-    if (far_lines_work(keeper->far))
-        return;
-    far_lines_free(keeper->far);
-    vm_run_path(keeper->vm, "", folder);
-    keeper->far = far_lines_new(keeper->base, keeper->runner.group, folder);
-}
-
 static void tick(int none, short what, void *keeper)
 {
     (void)none, (void)what;
     keeper_lock_tick(keeper);
     keeper_devices_tick(keeper);
     keeper_description_tick(keeper);
-    keeper_freeze_tick(keeper);
+    keeper_deputy_tick(keeper);
     keeper_pulse_tick(keeper);
 }
 
-static void hear_leave(void *keeper, uint64_t client)
+// The deputy may have answered `quit` before it knew of this VM process.
+void keeper_take_turn(struct keeper *keeper)
 {
-    keeper_freeze_hear_leave(keeper, client);
+    keeper_deputy_publish(keeper);
+    keeper_deputy_catch_up(keeper);
+    event_base_loop(keeper->base, EVLOOP_ONCE);
 }
 
 // --- signals -------------------------------------------------------------------------------------
@@ -137,6 +126,7 @@ static void on_signal(int signals, short what, void *context)
     (void)what;
     if (read(signals, &signal, sizeof(signal)) != sizeof(signal))
         return;
+    keeper_deputy_catch_up(keeper);
     if (signal.ssi_signo == SIGTERM)
         keeper_outcome_crash(keeper, RUN_CRASHED, "its supervisor was terminated");
     // The receiver writes to that process by its ID, which must not go to another one.
@@ -166,7 +156,8 @@ bool keeper_life_is_alive(const struct keeper *keeper)
 
 bool keeper_has_next_life(const struct keeper *keeper)
 {
-    return keeper->is_cut ? keeper->begins : keeper->status == LIFE_RESET;
+    return !keeper->deputy.has_quit &&
+           (keeper->is_cut ? keeper->begins : keeper->status == LIFE_RESET);
 }
 
 bool keeper_is_standby(const struct keeper *keeper)
@@ -223,6 +214,7 @@ static void take_state(struct keeper *keeper, uint8_t report)
     keeper->state = report == REPORT_PAUSED ? KEEPER_PAUSED : KEEPER_RUNS;
     if (before == KEEPER_STARTS)
         keeper->is_stopped = report == REPORT_PAUSED;
+    keeper_deputy_publish(keeper);
     keeper_move_hear_state(keeper);
     if (keeper->move.arrival == NULL)
         keeper_outcome_begin(keeper);
@@ -263,6 +255,7 @@ static void on_report(int channel, short what, void *context)
     struct keeper *keeper = context;
     struct message report;
     (void)what;
+    keeper_deputy_catch_up(keeper);
     if (poll(&(struct pollfd){channel, POLLRDHUP, 0}, 1, 0) > 0) // the engine kills what is left
         limit_exit(keeper);
     while (keeper->life.engine->hear(&keeper->life, &report)) {
@@ -325,7 +318,7 @@ static void live(struct keeper *keeper)
     memset(keeper->memory, 0, sizeof(keeper->memory));
     memset(keeper->is_slot_full, 0, sizeof(keeper->is_slot_full));
     keeper_pulse_hear(keeper);
-    keeper_pulse_publish(keeper);
+    keeper_deputy_publish(keeper);
     find_generation(keeper);
     keeper_devices_begin(keeper);
     keeper_freeze_begin_life(keeper);
@@ -345,12 +338,12 @@ static void live(struct keeper *keeper)
         keeper_move_receive(keeper);
     if (!keeper_move_is_receiving(&keeper->move))
         CHECK(event_add(keeper->reports, NULL) == 0);
-    while (keeper->life.process > 0 || keeper_move_is_receiving(&keeper->move)) {
-        keeper_pulse_publish(keeper);
-        event_base_loop(keeper->base, EVLOOP_ONCE);
-    }
+    while (keeper->life.process > 0 || keeper_move_is_receiving(&keeper->move))
+        keeper_take_turn(keeper);
     on_report(keeper->life.channel, EV_READ, keeper); // what it said last
     keeper->status = keeper->life.engine->status(&keeper->life, keeper->waited);
+    keeper->is_over = !keeper_has_next_life(keeper);
+    keeper_deputy_publish(keeper);
     event_free(keeper->reports);
     keeper_freeze_end_life(keeper);
     keeper_hold_end(keeper);
@@ -369,6 +362,7 @@ static void live(struct keeper *keeper)
 // True: another one follows.
 static bool tell_end(struct keeper *keeper)
 {
+    keeper_deputy_catch_up(keeper);
     bool begins = keeper_has_next_life(keeper);
     const char *why = keeper->move.has_left      ? "host-moved"
                       : begins && keeper->is_cut ? "host-qmp-system-reset"
@@ -416,6 +410,14 @@ static bool prepare(struct keeper *keeper, struct text *why)
     return true;
 }
 
+static bool is_still_wanted(const struct keeper *keeper, struct text *why)
+{
+    bool has_quit = keeper->deputy.has_quit;
+    if (has_quit)
+        text_fail(why, CODE_CANCELLED, "the VM was powered off while it was starting");
+    return !has_quit;
+}
+
 static void keep(struct keeper *keeper)
 {
     TEXT(why, PATH_MAX + 500);
@@ -423,14 +425,10 @@ static void keep(struct keeper *keeper)
         CHECK(vm_choose_runner(&keeper->runner));
     else
         vm_find_runner(keeper->vm, &keeper->runner);
-    meet_other_nodes(-1, 0, keeper);
-    struct event *again = event_new(keeper->base, -1, EV_PERSIST, meet_other_nodes, keeper);
-    CHECK(again != NULL &&
-          (keeper->far == NULL || event_add(again, &(struct timeval){.tv_sec = 2}) == 0));
+    keeper_deputy_meet_nodes(keeper);
     struct event *ticks = event_new(keeper->base, -1, EV_PERSIST, tick, keeper);
     CHECK(ticks != NULL && event_add(ticks, &(struct timeval){.tv_sec = 1}) == 0);
-    keeper_pulse_publish(keeper);
-    if (prepare(keeper, &why)) {
+    if (prepare(keeper, &why) && is_still_wanted(keeper, &why)) {
         live(keeper);
         while (tell_end(keeper)) {
             if (keeper_exports_await(keeper))
@@ -440,7 +438,8 @@ static void keep(struct keeper *keeper)
         vm_log_failure(&why);
         keeper_move_refuse(keeper, &why);
     }
-    event_free(again);
+    keeper->is_over = true;
+    keeper_deputy_publish(keeper);
     event_free(ticks);
     keeper_description_end(keeper);
     keeper_lock_end(keeper);
@@ -451,6 +450,15 @@ static void keep(struct keeper *keeper)
         disk_exports_end(&keeper->exports);
     keeper_outcome_end(keeper);
     keeper_cdrom_end(keeper);
+}
+
+static int open_console(struct keeper *keeper, const char *path)
+{
+    struct side_loop *loop = keeper->deputy.loop;
+    side_loop_enter(loop);
+    int error = console_line_open(&keeper->line, side_loop_get_base(loop), path);
+    side_loop_leave(loop);
+    return error;
 }
 
 _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started)
@@ -471,18 +479,15 @@ _Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started)
     vm_run_path(vm, "agent", agent);
     vm->machine.name = vm->name;
     vm->machine.ports[0] = (struct virtio_console_options){KEEPER_AGENT_PORT, agent};
-    const struct control_socket_config config = {keeper.base, control, keeper_command, &keeper,
-                                                 hear_leave};
     watch(&keeper, take_signals(), on_signal);
-    if (report_socket(console, console_line_open(&keeper.line, keeper.base, console))) {
-        if (report_socket(control, control_socket_open(&config, &keeper.control)) &&
-            keeper_screen_open(&keeper))
-            keep(&keeper);
-        keeper_screen_close(&keeper);
-        far_lines_free(keeper.far);
-        control_socket_close(keeper.control);
+    bool has_control = report_socket(control, keeper_deputy_begin(&keeper, control));
+    bool has_console = has_control && report_socket(console, open_console(&keeper, console));
+    if (has_console && keeper_screen_open(&keeper))
+        keep(&keeper);
+    keeper_screen_close(&keeper);
+    keeper_deputy_end(&keeper);
+    if (has_console)
         console_line_close(&keeper.line, console);
-    }
     unlink(agent);
     unlinkat(vm->here, VM_RUN_LINK, 0);
     unlinkat(vm->here, VM_RUN_STATUS, 0);

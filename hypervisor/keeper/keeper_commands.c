@@ -13,13 +13,11 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_screen.h"
-#include "hypervisor/keeper/keeper_shares.h"
 #include "hypervisor/keeper/keeper_state.h"
-#include "hypervisor/keeper/keeper_vcpus.h"
 #include "hypervisor/storage/disk_switch.h"
 #include "hypervisor/vm/vm_parts.h"
 
-enum { DIRECT_LOOK_MS = 5, DIRECT_PATIENCE_MS = 10000 };
+enum { DIRECT_LOOK_MS = 5, DIRECT_PATIENCE_MS = 10000, NS_PER_S = 1000000000 };
 
 static int give_number(const struct keeper *keeper, enum order order, uint64_t number,
                        const char **why)
@@ -37,6 +35,7 @@ static int query_status(struct keeper *keeper, struct json_object **result, cons
 {
     (void)why;
     *result = keeper_pulse_describe(keeper);
+    keeper_pulse_add_freeze(keeper, *result);
     return 0;
 }
 
@@ -64,42 +63,63 @@ static struct json_object *count_disks(const struct keeper *keeper)
     return disk_exports_count(&keeper->exports, is_full);
 }
 
-static int query_usage(struct keeper *keeper, struct json_object **result, const char **why)
+int keeper_add_usage(pid_t process, struct json_object *result, const char **why)
 {
     clockid_t clock;
-    if (clock_getcpuclockid(keeper->life.process, &clock) != 0) {
-        *why = "the VM process has exited";
+    struct timespec used;
+    *why = "the VM process has exited";
+    if (process <= 0 || clock_getcpuclockid(process, &clock) != 0 ||
+        clock_gettime(clock, &used) != 0)
         return -CODE_VM_OFF;
-    }
-    query_status(keeper, result, why);
-    json_add_number(*result, "clock_ns", clock_now_ns(CLOCK_MONOTONIC));
-    json_add_number(*result, "cpu_ns", clock_now_ns(clock));
-    json_add_signed(*result, "memory_bytes", resident_bytes(keeper->life.process));
-    json_object_object_add(*result, "disks", count_disks(keeper));
+    json_add_number(result, "clock_ns", clock_now_ns(CLOCK_MONOTONIC));
+    json_add_signed(result, "cpu_ns", used.tv_sec * NS_PER_S + used.tv_nsec);
+    json_add_signed(result, "memory_bytes", resident_bytes(process));
     return 0;
 }
 
-// Unlike query-usage it does not ask lunfsd about the disks, so it is cheap and never waits.
-static int query_resources(struct keeper *keeper, struct json_object **result, const char **why)
+static int query_usage(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    query_status(keeper, result, why);
+    int error = keeper_add_usage(keeper->life.process, *result, why);
+    if (error == 0)
+        json_object_object_add(*result, "disks", count_disks(keeper));
+    return error;
+}
+
+static struct json_object *describe_resources(const struct keeper *keeper)
 {
     const struct machine_options *machine = &keeper->vm->machine;
-    clockid_t clock;
-    *why = "the VM process has exited";
-    if (keeper->life.process <= 0 || clock_getcpuclockid(keeper->life.process, &clock) != 0)
-        return -CODE_VM_OFF;
-    *result = json_object_new_object();
-    json_add_number(*result, "cpu_ns", clock_now_ns(clock));
-    json_add_text(*result, "engine", keeper->life.engine->name);
-    json_add_number(*result, "vcpus", machine->vcpu_count);
-    json_add_signed(*result, "memory_bytes", resident_bytes(keeper->life.process));
-    json_add_number(*result, "memory_size_bytes", machine->memory_bytes);
-    struct json_object *taps = json_add_array(*result, "taps");
+    struct json_object *result = json_object_new_object();
+    json_add_text(result, "engine", engine_of(machine)->name);
+    json_add_number(result, "vcpus", machine->vcpu_count);
+    json_add_number(result, "memory_size_bytes", machine->memory_bytes);
+    struct json_object *taps = json_add_array(result, "taps");
     for (unsigned i = 0; i < machine->card_count; i++) {
         char tap[CARD_NAME_BYTES];
         if (card_find_tap(&machine->cards[i], tap))
             json_append_text(taps, tap);
     }
-    return 0;
+    return result;
+}
+
+// Unlike query-usage it does not ask lunfsd about the disks, so it is cheap and never waits.
+static int query_resources(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    *result = describe_resources(keeper);
+    return keeper_add_usage(keeper->life.process, *result, why);
+}
+
+struct json_object *keeper_describe_queries(struct keeper *keeper)
+{
+    struct json_object *answers = json_object_new_object(), *drives, *tolerance;
+    const char *why;
+    keeper_cdrom_query(keeper, &drives, &why);
+    keeper_primary_query(keeper, &tolerance, &why);
+    json_object_object_add(answers, "query-status", keeper_pulse_describe(keeper));
+    json_object_object_add(answers, "query-resources", describe_resources(keeper));
+    json_object_object_add(answers, "query-block", drives);
+    json_object_object_add(answers, "query-ft", tolerance);
+    return answers;
 }
 
 static int stop(struct keeper *keeper, struct json_object **result, const char **why)
@@ -271,24 +291,27 @@ static int set_host_shutdown(struct keeper *keeper, struct json_object *argument
     return -code;
 }
 
+void keeper_power_off(struct keeper *keeper)
+{
+    keeper_outcome_request_stop(keeper);
+    keeper->begins = false;
+    keeper_cut(keeper);
+}
+
 static int quit(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
     (void)why;
-    keeper_outcome_request_stop(keeper);
-    keeper->begins = false;
-    keeper_cut(keeper);
+    keeper_power_off(keeper);
     return 0;
 }
-
-static int query_commands(struct keeper *keeper, struct json_object **result, const char **why);
 
 static const struct {
     const char *name;
     int (*run)(struct keeper *keeper, struct json_object **result, const char **why);
     int (*run_with)(struct keeper *keeper, struct json_object *arguments, const char **why);
 } commands[] = {
-    {"query-commands", query_commands, NULL},
+    {"query-commands", keeper_query_commands, NULL},
     {"query-status", query_status, NULL},
     {"query-usage", query_usage, NULL},
     {"query-resources", query_resources, NULL},
@@ -335,7 +358,7 @@ static const struct {
 
 enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
 
-static int query_commands(struct keeper *keeper, struct json_object **result, const char **why)
+int keeper_query_commands(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)keeper;
     (void)why;
@@ -398,10 +421,9 @@ static int find_refusal(const struct keeper *keeper, const char *command, const 
                : 0;
 }
 
-int keeper_command(void *context, const struct qmp_request *request, struct json_object **result,
-                   const char **why)
+int keeper_command(struct keeper *keeper, const struct qmp_request *request,
+                   struct json_object **result, const char **why)
 {
-    struct keeper *keeper = context;
     for (size_t i = 0; i < COMMANDS; i++) {
         if (strcmp(commands[i].name, request->command) != 0)
             continue;

@@ -33,6 +33,11 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
 int keeper_set_link(struct keeper *keeper, struct json_object *arguments, const char **why);
 // keeper_network.c. {"name": such a card, "network": "bridge=NAME[,vlan=N]"}
 int keeper_set_network(struct keeper *keeper, struct json_object *arguments, const char **why);
+// keeper_shares.c. {"shares": as --disk-shares}: changes vm.json and the exports.
+int keeper_shares_set(struct keeper *keeper, struct json_object *arguments, const char **why);
+// keeper_vcpus.c. {"count": N}
+int keeper_vcpus_set(struct keeper *keeper, struct json_object *arguments, const char **why);
+void keeper_vcpus_hear(struct keeper *keeper, uint64_t count); // REPORT_VCPUS
 
 // Before a life: each disk and card gets its slot.
 void keeper_devices_begin(struct keeper *keeper);

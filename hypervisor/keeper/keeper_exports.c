@@ -26,7 +26,7 @@ static bool await_readable(struct keeper *keeper, int socket, const char *path)
                                    socket >= 0 ? EV_READ : 0, note_wake, &reason);
     CHECK(wake != NULL && event_add(wake, &(struct timeval){.tv_sec = 1}) == 0);
     while (reason == 0 && keeper_has_next_life(keeper))
-        event_base_loop(keeper->base, EVLOOP_ONCE);
+        keeper_take_turn(keeper);
     event_free(wake);
     if (reason == EV_TIMEOUT && !keeper->awaits_export)
         vm_log("%s: the disk's back end does not answer; the VM boots when it does", path);

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/keeper/keeper_freeze.h"
 
+#include <event2/event.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/link/moving/arrival.h"
+#include "hypervisor/link/side_loop.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 enum { LIMIT_S = 60, RETRY_S = 3, CHECK_KEPT_S = 30, FAILOVER_CHECKS = 3 };
@@ -22,6 +25,14 @@ enum {
 
 static const char busy[] = "another command is freezing or thawing the guest; try again";
 
+static void keep_ticking(const struct keeper_freeze *freeze)
+{
+    bool has_work =
+        freeze->stage != FREEZE_IDLE || freeze->is_owed || freeze->is_kept || freeze->doubts > 0;
+    if (has_work && !evtimer_pending(freeze->ticks, NULL))
+        CHECK(evtimer_add(freeze->ticks, &(struct timeval){.tv_sec = 1}) == 0);
+}
+
 static void enter(struct keeper *keeper, enum freeze_stage stage)
 {
     static const char *const commands[] = {[FREEZE_PROBING] = "guest-fsfreeze-status",
@@ -29,12 +40,14 @@ static void enter(struct keeper *keeper, enum freeze_stage stage)
                                            [FREEZE_THAWING] = "guest-fsfreeze-thaw",
                                            [FREEZE_CHECKING] = "guest-fsfreeze-status"};
     struct keeper_freeze *freeze = &keeper->freeze;
-    char path[VM_RUN_PATH_BYTES];
+    const struct keeper_view view = keeper_deputy_get_view(keeper);
+    TEXT(path, VM_RUN_PATH_BYTES + 10);
     freeze->stage = stage;
     freeze->seconds = 0;
-    vm_run_path(keeper->vm, "agent", path);
+    keep_ticking(freeze);
+    text_add(&path, "%s/agent", view.folder);
     if (commands[stage] != NULL)
-        agent_line_ask(&freeze->agent, path, commands[stage]);
+        agent_line_ask(&freeze->agent, path.bytes, commands[stage]);
     else if (stage == FREEZE_IDLE)
         agent_line_close(&freeze->agent);
 }
@@ -42,7 +55,7 @@ static void enter(struct keeper *keeper, enum freeze_stage stage)
 static void begin_thaw(struct keeper *keeper)
 {
     struct keeper_freeze *freeze = &keeper->freeze;
-    freeze->is_owed |= freeze->is_kept;
+    freeze->is_owed = freeze->is_owed || freeze->is_kept;
     freeze->is_kept = false;
     freeze->client = 0;
     enter(keeper, FREEZE_THAWING);
@@ -172,6 +185,11 @@ static void hear_agent(void *context, struct json_object *result, const struct t
 
 // --- commands ------------------------------------------------------------------------------------
 
+bool keeper_freeze_has_command(const char *command)
+{
+    return strcmp(command, "fs-freeze") == 0 || strcmp(command, "fs-thaw") == 0;
+}
+
 int keeper_freeze_begin(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     struct keeper_freeze *freeze = &keeper->freeze;
@@ -217,10 +235,41 @@ bool keeper_freeze_is_pending(const struct keeper_freeze *freeze)
                                (freeze->stage == FREEZE_FREEZING && freeze->client == 0));
 }
 
-void keeper_freeze_describe(const struct keeper_freeze *freeze, struct manifest *manifest)
+void keeper_freeze_describe(const struct keeper *keeper, struct manifest *manifest)
 {
-    manifest->owes_thaw = freeze->is_owed;
-    manifest->is_kept_frozen = freeze->is_kept;
+    side_loop_enter(keeper->deputy.loop);
+    manifest->owes_thaw = keeper->freeze.is_owed;
+    manifest->is_kept_frozen = keeper->freeze.is_kept;
+    side_loop_leave(keeper->deputy.loop);
+}
+
+// The guest itself, or an earlier release, may end a freeze that is kept.
+static void tick(int none, short what, void *context)
+{
+    struct keeper *keeper = context;
+    struct keeper_freeze *freeze = &keeper->freeze;
+    (void)none, (void)what;
+    freeze->seconds++;
+    keep_ticking(freeze);
+    if (freeze->stage == FREEZE_FROZEN && freeze->seconds > LIMIT_S) {
+        vm_log("a command has kept the guest frozen for %d s; it is thawed", LIMIT_S);
+        begin_thaw(keeper);
+    }
+    if (freeze->stage != FREEZE_IDLE || !keeper_deputy_get_view(keeper).is_running)
+        return;
+    if (freeze->is_owed && (!freeze->is_overdue || freeze->seconds > RETRY_S))
+        begin_thaw(keeper);
+    else if (freeze->doubts > 0 || (freeze->is_kept && freeze->seconds >= CHECK_KEPT_S))
+        enter(keeper, FREEZE_CHECKING);
+}
+
+static void forget_all(struct keeper *keeper)
+{
+    struct event_base *base = side_loop_get_base(keeper->deputy.loop);
+    struct event *ticks = keeper->freeze.ticks ?: evtimer_new(base, tick, keeper);
+    CHECK(ticks != NULL);
+    agent_line_close(&keeper->freeze.agent);
+    keeper->freeze = (struct keeper_freeze){.agent = {base, hear_agent, keeper}, .ticks = ticks};
 }
 
 // A checkpoint does not say what the primary owed, so a standby that takes over asks the agent.
@@ -228,36 +277,23 @@ void keeper_freeze_begin_life(struct keeper *keeper)
 {
     const struct arrival *arrival = keeper->move.arrival;
     struct keeper_freeze *freeze = &keeper->freeze;
-    *freeze = (struct keeper_freeze){.agent = {keeper->base, hear_agent, keeper}};
+    side_loop_enter(keeper->deputy.loop);
+    forget_all(keeper);
     if (keeper_is_standby(keeper)) {
         freeze->doubts = FAILOVER_CHECKS;
     } else if (arrival != NULL) {
         freeze->is_owed = arrival->manifest.owes_thaw;
         freeze->is_kept = arrival->manifest.is_kept_frozen;
     }
+    keep_ticking(freeze);
+    side_loop_leave(keeper->deputy.loop);
 }
 
 void keeper_freeze_end_life(struct keeper *keeper)
 {
-    agent_line_close(&keeper->freeze.agent);
-    keeper->freeze = (struct keeper_freeze){.agent = {keeper->base, hear_agent, keeper}};
-}
-
-// The guest itself, or an earlier release, may end a freeze that is kept.
-void keeper_freeze_tick(struct keeper *keeper)
-{
-    struct keeper_freeze *freeze = &keeper->freeze;
-    freeze->seconds++;
-    if (freeze->stage == FREEZE_FROZEN && freeze->seconds > LIMIT_S) {
-        vm_log("a command has kept the guest frozen for %d s; it is thawed", LIMIT_S);
-        begin_thaw(keeper);
-    }
-    if (freeze->stage != FREEZE_IDLE || keeper->state != KEEPER_RUNS || keeper->is_cut)
-        return;
-    if (freeze->is_owed && (!freeze->is_overdue || freeze->seconds > RETRY_S))
-        begin_thaw(keeper);
-    else if (freeze->doubts > 0 || (freeze->is_kept && freeze->seconds >= CHECK_KEPT_S))
-        enter(keeper, FREEZE_CHECKING);
+    side_loop_enter(keeper->deputy.loop);
+    forget_all(keeper);
+    side_loop_leave(keeper->deputy.loop);
 }
 
 void keeper_freeze_hear_leave(struct keeper *keeper, uint64_t client)

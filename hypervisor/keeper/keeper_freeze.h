@@ -9,6 +9,8 @@
 //
 // A freeze with `keep` lasts until fs-thaw once its client has been answered. A migration, save or
 // snapshot with memory waits for a freeze and for the first attempt to thaw, and carries the rest.
+//
+// All of this runs on the deputy's thread (keeper_deputy.h), so no thaw waits for a volume.
 #pragma once
 
 #include "hypervisor/link/agent_line.h"
@@ -26,20 +28,24 @@ enum freeze_stage {
 };
 
 struct keeper_freeze {
-    enum freeze_stage stage;
-    bool is_owed;      // the guest may be frozen, and must be thawed
-    bool is_overdue;   // an attempt at that has failed
-    bool is_kept;      // it is frozen until fs-thaw
-    bool is_to_keep;   // the freeze that is under way
-    uint64_t client;   // that has asked for it; 0: it has gone
-    int count;         // of the file systems that it has frozen
-    unsigned seconds;  // in this stage
-    unsigned doubts;   // checks that are left after a failover
-    char failure[500]; // of the last thaw
+    // The main thread reads the atomic members for the status.
+    _Atomic enum freeze_stage stage;
+    _Atomic bool is_owed;    // the guest may be frozen, and must be thawed
+    _Atomic bool is_overdue; // an attempt at that has failed
+    _Atomic bool is_kept;    // it is frozen until fs-thaw
+    _Atomic uint64_t client; // that has asked for the freeze that is under way; 0: it has gone
+    bool is_to_keep;         // that freeze
+    int count;               // of the file systems that it has frozen
+    unsigned seconds;        // in this stage
+    unsigned doubts;         // checks that are left after a failover
+    char failure[500];       // of the last thaw
     struct agent_line agent;
+    struct event *ticks; // once a second, while there is something to do
 };
 
-// Handlers of control_socket_config. Both answer with "count", of the file systems.
+// Handlers of control_socket_config, for a thread that is in the deputy's loop. Both answer with
+// "count", of the file systems.
+bool keeper_freeze_has_command(const char *command);
 // {"keep": true}. Without that, the answer is "frozen_before" if the guest was.
 int keeper_freeze_begin(struct keeper *keeper, struct json_object *arguments, const char **why);
 // {"own": true}: only this client's freeze, and it fails unless that has held until now.
@@ -49,9 +55,8 @@ int keeper_freeze_thaw(struct keeper *keeper, struct json_object *arguments, con
 bool keeper_freeze_is_busy(const struct keeper_freeze *freeze);
 // Whether a thaw is owed that no command is waiting to ask for.
 bool keeper_freeze_is_pending(const struct keeper_freeze *freeze);
-void keeper_freeze_describe(const struct keeper_freeze *freeze, struct manifest *manifest);
+void keeper_freeze_describe(const struct keeper *keeper, struct manifest *manifest);
 
 void keeper_freeze_begin_life(struct keeper *keeper);
 void keeper_freeze_end_life(struct keeper *keeper);
-void keeper_freeze_tick(struct keeper *keeper); // once a second
 void keeper_freeze_hear_leave(struct keeper *keeper, uint64_t client);

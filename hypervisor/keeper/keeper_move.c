@@ -332,7 +332,7 @@ static void describe(const struct keeper *keeper, struct manifest *manifest)
     text_copy(manifest->group, sizeof(manifest->group), keeper->runner.group);
     keeper_devices_get_slots(keeper, &manifest->slots);
     manifest->ejecting_slots = keeper->ejecting;
-    keeper_freeze_describe(&keeper->freeze, manifest);
+    keeper_freeze_describe(keeper, manifest);
     manifest->lent_bytes = keeper->memory[VIRTIO_BALLOON_LENT];
     manifest->plugged_bytes = keeper->memory[VIRTIO_MEM_PLUGGED];
 }

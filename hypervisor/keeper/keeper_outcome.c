@@ -20,13 +20,20 @@ static bool is_recent(const struct keeper_stop *stop, uint64_t limit_ns)
     return stop->by != RUN_BY_UNKNOWN && clock_now_ns(CLOCK_MONOTONIC) - stop->at_ns < limit_ns;
 }
 
+bool keeper_is_stop_cause(struct json_object *arguments)
+{
+    enum run_actor by = run_actor_parse(json_text_or(arguments, "by", NULL));
+    return (by == RUN_BY_HA || by == RUN_BY_HOST) &&
+           json_text_or(arguments, "reason", NULL) != NULL;
+}
+
 int keeper_set_stop_cause(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     struct keeper_stop *stop = &keeper->outcome.announced;
-    const char *reason = json_text_or(arguments, "reason", NULL);
+    const char *reason = json_text(arguments, "reason");
     enum run_actor by = run_actor_parse(json_text_or(arguments, "by", NULL));
     *why = "expected the arguments by (ha or host) and reason";
-    if ((by != RUN_BY_HA && by != RUN_BY_HOST) || reason == NULL)
+    if (!keeper_is_stop_cause(arguments))
         return -EINVAL;
     *stop = (struct keeper_stop){.by = by, .at_ns = clock_now_ns(CLOCK_MONOTONIC)};
     text_copy(stop->reason, sizeof(stop->reason), reason);

@@ -37,5 +37,6 @@ int keeper_set_action(struct keeper *keeper, struct json_object *arguments, cons
 // QMP: {"by": "ha" or "host", "reason": a phrase}. Says who sends the next command that stops or
 // saves the VM. Otherwise that is a user's.
 int keeper_set_stop_cause(struct keeper *keeper, struct json_object *arguments, const char **why);
+bool keeper_is_stop_cause(struct json_object *arguments); // they are valid
 // Such a command has come.
 void keeper_outcome_request_stop(struct keeper *keeper);

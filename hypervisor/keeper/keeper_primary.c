@@ -213,7 +213,7 @@ void keeper_primary_end(struct keeper *keeper)
     if (primary->departure->may_have_gone && (primary->fails_over || has_crashed(keeper)))
         leave_to_standby(keeper);
     while (primary->state != PRIMARY_OFF && keeper_has_next_life(keeper))
-        event_base_loop(keeper->base, EVLOOP_ONCE);
+        keeper_take_turn(keeper);
     if (primary->state != PRIMARY_OFF) // the end of the ownership tells the standby
         turn_off(keeper);
 }

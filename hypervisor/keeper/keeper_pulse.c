@@ -34,8 +34,6 @@ static void add_pending(const struct keeper *keeper, struct json_object *result)
 {
     CLEANUP_JSON struct json_object *pending = json_object_new_array();
     CLEANUP_JSON struct json_object *devices = keeper_devices_list_pending(keeper);
-    if (keeper_freeze_is_pending(&keeper->freeze))
-        json_append_text(pending, "thaw");
     if (keeper->awaits_export)
         json_append_text(pending, "reset");
     if (keeper->description.is_due)
@@ -59,24 +57,28 @@ struct json_object *keeper_pulse_describe(const struct keeper *keeper)
         json_add_flag(result, "emulated", true);
     if (is_silent(&keeper->pulse))
         json_add_number(result, "silent_seconds", keeper->pulse.seconds);
-    if (keeper->freeze.is_kept)
-        json_add_flag(result, "frozen", true);
     add_pending(keeper, result);
     return result;
 }
 
-static void write_status(struct keeper *keeper)
+void keeper_pulse_add_freeze(const struct keeper *keeper, struct json_object *status)
 {
-    CLEANUP_JSON struct json_object *status = keeper_pulse_describe(keeper);
-    json_object_object_del(status, "detaching"); // its paths may not fit the record
-    keeper->pulse.published = name_status(keeper);
-    run_status_write(keeper->vm->here, status);
+    if (keeper->freeze.is_kept)
+        json_add_flag(status, "frozen", true);
+    if (keeper_freeze_is_pending(&keeper->freeze))
+        json_append_text(
+            json_object_object_get(status, "pending") ?: json_add_array(status, "pending"), "thaw");
 }
 
-void keeper_pulse_publish(struct keeper *keeper)
+void keeper_pulse_publish(struct keeper *keeper, struct json_object *status)
 {
-    if (keeper->pulse.published != name_status(keeper))
-        write_status(keeper);
+    CLEANUP_JSON struct json_object *copy = NULL;
+    if (keeper->pulse.published == name_status(keeper) ||
+        json_object_deep_copy(status, &copy, NULL) != 0)
+        return;
+    keeper->pulse.published = name_status(keeper);
+    keeper_pulse_add_freeze(keeper, copy);
+    run_status_write(keeper->vm->here, copy);
 }
 
 // A migration has its own time limits, and a guest that waits for a disk is reported as such.
@@ -90,7 +92,7 @@ void keeper_pulse_tick(struct keeper *keeper)
 {
     struct keeper_pulse *pulse = &keeper->pulse;
     pulse->seconds += should_answer(keeper);
-    write_status(keeper);
+    pulse->published = NULL;
     if (!should_answer(keeper))
         return;
     if (pulse->is_awaited && pulse->seconds == SILENCE_S) {

@@ -12,14 +12,15 @@ struct keeper;
 struct keeper_pulse {
     bool is_awaited;
     unsigned seconds;      // since the order if an answer is awaited, else since the answer
-    const char *published; // the status
+    const char *published; // the status; NULL: it is due again
 };
 
 // Once a second.
 void keeper_pulse_tick(struct keeper *keeper);
 // REPORT_ALIVE, or a new life.
 void keeper_pulse_hear(struct keeper *keeper);
-// Before the supervisor waits. Does nothing unless the status has changed.
-void keeper_pulse_publish(struct keeper *keeper);
-// The answer to query-status; the caller's.
+// Writes `status`, which is from keeper_pulse_describe, if it has changed or a tick has passed.
+void keeper_pulse_publish(struct keeper *keeper, struct json_object *status);
+// The answer to query-status, the caller's, without what the second adds. That is for any thread.
 struct json_object *keeper_pulse_describe(const struct keeper *keeper);
+void keeper_pulse_add_freeze(const struct keeper *keeper, struct json_object *status);

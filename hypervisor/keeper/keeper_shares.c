@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/keeper/keeper_shares.h"
-
+// Changes the disk shares of a running VM.
 #include <errno.h>
 
 #include "base/cli/value_shares.h"

@@ -9,6 +9,7 @@
 #include "hypervisor/engine/engine.h"
 #include "hypervisor/keeper/console_line.h"
 #include "hypervisor/keeper/control_socket.h"
+#include "hypervisor/keeper/keeper_deputy.h"
 #include "hypervisor/keeper/keeper_description.h"
 #include "hypervisor/keeper/keeper_freeze.h"
 #include "hypervisor/keeper/keeper_hold.h"
@@ -60,6 +61,7 @@ struct keeper {
     struct keeper_change change;
     unsigned vcpus_before;     // while more are being added; else 0
     struct event *clock_pause; // between two writes of the RTC's offset; NULL: none is kept
+    struct keeper_deputy deputy;
     struct keeper_lock lock;
     struct keeper_pulse pulse;
     struct keeper_description description;
@@ -81,11 +83,21 @@ struct keeper {
     bool awaits_export;       // between two lives, and for longer than usual
     bool is_cut;              // its end is our doing,
     bool begins;              // and another one follows
+    bool is_over;             // the last life has ended
 };
 
-// The handler of control_socket_config; `context` is a struct keeper.
-int keeper_command(void *context, const struct qmp_request *request, struct json_object **result,
-                   const char **why);
+// The handler of control_socket_config, on the main thread.
+int keeper_command(struct keeper *keeper, const struct qmp_request *request,
+                   struct json_object **result, const char **why);
+// The answers that the deputy can give in its place, by the name of the query; the caller's.
+struct json_object *keeper_describe_queries(struct keeper *keeper);
+// For any thread. The second adds what the VM process uses: 0, or what a command answers.
+int keeper_query_commands(struct keeper *keeper, struct json_object **result, const char **why);
+int keeper_add_usage(pid_t process, struct json_object *result, const char **why);
+// Waits for events, and handles them.
+void keeper_take_turn(struct keeper *keeper);
+// What `quit` does.
+void keeper_power_off(struct keeper *keeper);
 // False: the machine's process does not listen.
 bool keeper_order(const struct keeper *keeper, enum order order, uint64_t number);
 // After ORDER_EXPECT_LOSS: waits until no request is on the direct path, where it would fail with

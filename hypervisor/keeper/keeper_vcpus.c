@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/keeper/keeper_vcpus.h"
-
+// vCPUs that are added to a running VM:
+//
+//   set-vcpus ─► vm.json has the number ─► the engine adds them ─► the answer
+//
+// A life that ends in between is followed by one with what vm.json says.
 #include <errno.h>
 
 #include "base/json.h"
@@ -9,6 +12,8 @@
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/log/vm_log.h"
+
+enum { KEEPER_VCPUS_ANSWER = 700 }; // what `set-vcpus` waits for (control_socket_config)
 
 static bool check_count(const struct machine_options *machine, int64_t count, struct text *why)
 {

@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct event;
 struct event_base;
 
 enum { FAR_LINE_BYTES_MAX = 4096, FAR_LINES_MAX = 16 };
@@ -33,8 +34,9 @@ struct far_lines;
 
 // Lines end at the sockets in `folder`. NULL: there is no corosync, and no other node that asks.
 struct far_lines *far_lines_new(struct event_base *base, const char *group, const char *folder);
-bool far_lines_work(const struct far_lines *lines); // false: corosync has gone, or NULL
-void far_lines_free(struct far_lines *lines);       // NULL is ignored
+// `loss` is made active when corosync has gone. The lines are of no use from then on.
+void far_lines_report_loss(struct far_lines *lines, struct event *loss);
+void far_lines_free(struct far_lines *lines); // NULL is ignored
 
 // --- the other side ------------------------------------------------------------------------------
 

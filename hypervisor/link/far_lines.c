@@ -29,7 +29,7 @@ struct line {
 struct far_lines {
     struct far_group group;
     struct event_base *base;
-    struct event *news;
+    struct event *news, *loss;
     char folder[108];
     struct line each[FAR_LINES_MAX];
 };
@@ -185,8 +185,11 @@ static void on_news(int file, short what, void *context)
 {
     struct far_lines *lines = context;
     (void)file, (void)what;
-    if (!far_group_dispatch(&lines->group))
-        event_del(lines->news);
+    if (far_group_dispatch(&lines->group))
+        return;
+    event_del(lines->news);
+    if (lines->loss != NULL)
+        event_active(lines->loss, EV_TIMEOUT, 0);
 }
 
 struct far_lines *far_lines_new(struct event_base *base, const char *group, const char *folder)
@@ -206,9 +209,9 @@ struct far_lines *far_lines_new(struct event_base *base, const char *group, cons
     return lines;
 }
 
-bool far_lines_work(const struct far_lines *lines)
+void far_lines_report_loss(struct far_lines *lines, struct event *loss)
 {
-    return lines != NULL && event_pending(lines->news, EV_READ, NULL) != 0;
+    lines->loss = loss;
 }
 
 void far_lines_free(struct far_lines *lines)

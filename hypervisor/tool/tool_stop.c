@@ -208,9 +208,12 @@ static int power_off_here(const struct cli_call *call)
         return tool_fail(geteuid() == 0 ? CODE_NO_VM : CODE_PERMISSION, "%s: %s", name,
                          geteuid() == 0 ? "no VM with this name or absolute path runs on this host"
                                         : "permission denied: run as root to control the VM");
-    return local_vm_power_off(found, &why)
-               ? TOOL_EXIT_OK
-               : tool_fail(code_or(&why, CODE_FAILED), "%s: %s", name, why.bytes);
+    if (local_vm_power_off(found, &why))
+        return TOOL_EXIT_OK;
+    if (!local_vm_is_powered_off(found))
+        return tool_fail(code_or(&why, CODE_FAILED), "%s: %s", name, why.bytes);
+    tool_say_warning("%s is powered off. It can be started again when its volume responds.", name);
+    return TOOL_EXIT_OK;
 }
 
 static int run_stop(const struct cli_call *call)

@@ -12,6 +12,7 @@
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/vm_survey.h"
 #include "hypervisor/manage/host/local_vms.h"
+#include "hypervisor/vm/status/run_status.h"
 #include "hypervisor/vm/vm.h"
 
 enum { QUICK_MS = 500, ANSWER_MS = 5000, BUSY_S_MAX = 30 };
@@ -62,8 +63,12 @@ static void add_unfinished(struct json_object *answer, struct text *trouble)
          "its vm.json is out of date, and is written as soon as the volume allows it"},
         {"detach", "a detach is pending until the guest releases the device"},
     };
+    if (json_number(answer, "waiting_seconds") > 0)
+        text_add(trouble, "its supervisor has waited for a volume for %llu s",
+                 json_number(answer, "waiting_seconds"));
     if (json_flag(answer, "frozen"))
-        text_add(trouble, "its file systems are frozen until `lunvm thaw`");
+        text_add(trouble, "%sits file systems are frozen until `lunvm thaw`",
+                 trouble->length > 0 ? "; " : "");
     for (unsigned i = 0; i < json_count(answer, "pending"); i++) {
         const char *name = json_object_get_string(json_element(answer, "pending", i));
         for (size_t k = 0; name != NULL && k < sizeof(kinds) / sizeof(kinds[0]); k++) {
@@ -90,9 +95,12 @@ void vm_state_find(struct json_object *survey, const struct vm *vm, struct vm_ru
     const char *status = json_string(answer, "status");
     unsigned long long silent_s = json_number(answer, "silent_seconds");
     bool is_mute = status == NULL || json_number(answer, "busy_seconds") >= BUSY_S_MAX;
-    text_add(state, "%s", is_mute || silent_s > 0 ? "unknown" : status);
+    bool is_ending = !is_mute && strcmp(status, RUN_STATUS_OFF) == 0;
+    text_add(state, "%s", is_mute || is_ending || silent_s > 0 ? "unknown" : status);
     if (is_mute)
         text_add(trouble, "its supervisor does not answer");
+    else if (is_ending)
+        text_add(trouble, "it is powered off, and counts as stopped as soon as its volume answers");
     else if (silent_s > 0)
         text_add(trouble, "it hangs: its process has not responded for %llu s", silent_s);
     else if (lacks_lock)

@@ -255,6 +255,12 @@ void local_vm_announce_stop(const char *folder, enum run_actor by, const char *r
     json_object_put(arguments);
 }
 
+bool local_vm_is_powered_off(const char *folder)
+{
+    CLEANUP_JSON struct json_object *last = run_status_read(folder);
+    return strcmp(json_text(last, "status"), RUN_STATUS_OFF) == 0;
+}
+
 bool local_vm_power_off(const char *folder, struct text *why)
 {
     TEXT(problem, PATH_MAX);

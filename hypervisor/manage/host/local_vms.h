@@ -53,5 +53,7 @@ struct json_object *local_vm_describe(const char *folder, uint64_t deadline_ms);
 void local_vm_find_status(const char *folder, uint64_t deadline_ms, struct text *status);
 // Before each command that stops or saves it and is not a user's: has the run record say so.
 void local_vm_announce_stop(const char *folder, enum run_actor by, const char *reason);
+// Whether its guest is off, while its supervisor waits for a volume in order to end.
+bool local_vm_is_powered_off(const char *folder);
 // Returns when the VM is gone, or false after a few seconds.
 bool local_vm_power_off(const char *folder, struct text *why);

@@ -17,6 +17,7 @@ enum { RECORD_BYTES = 1024 };
 void run_status_write(int folder, struct json_object *status)
 {
     char record[RECORD_BYTES + 1];
+    json_object_object_del(status, "detaching"); // its paths may not fit the record
     json_add_number(status, "at_s", clock_now_s(CLOCK_MONOTONIC));
     const char *text = json_object_to_json_string_ext(status, JSON_C_TO_STRING_PLAIN);
     CLEANUP_CLOSE int file = openat(folder, VM_RUN_STATUS, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);

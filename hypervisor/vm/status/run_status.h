@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The supervisor's answer to query-status, which it also writes into its run folder when that
-// changes, and once a second. So a listing need not wait while the supervisor waits for the volume.
+// changes, and once a second. So a listing need not wait for a supervisor that is held up.
 #pragma once
 
 struct json_object;
 
-// `folder` is a descriptor. Best effort; `status` gets the time.
+// Only here: the guest is powered off, and the supervisor cannot end before a volume answers.
+#define RUN_STATUS_OFF "shutdown"
+
+// `folder` is a descriptor. Best effort; `status` is changed.
 void run_status_write(int folder, struct json_object *status);
 // The last status, with its age in "busy_seconds"; the caller's. NULL if there is none, as from a
 // supervisor of release 0.3.0.

@@ -69,7 +69,7 @@ int main(int argc, char **argv)
     mkdir("/run/lunvm", 0700);
     mkdir(folder, 0700);
     base = event_base_new();
-    const struct control_socket_config config = {base, path, handle, NULL, NULL};
+    const struct control_socket_config config = {base, path, handle, NULL, NULL, NULL};
     CHECK(console_line_open(&line, base, console) == 0);
     CHECK(control_socket_open(&config, &control) == 0);
     struct far_lines *far = far_lines_new(base, runner.group, folder);

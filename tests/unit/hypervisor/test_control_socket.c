@@ -55,7 +55,8 @@ static int set_up(void **state)
     assert_non_null(mkdtemp(world->directory));
     snprintf(world->path, sizeof(world->path), "%s/socket", world->directory);
     world->base = event_base_new();
-    const struct control_socket_config config = {world->base, world->path, handle, world, NULL};
+    const struct control_socket_config config = {world->base, world->path, handle,
+                                                 world,       NULL,        NULL};
     assert_int_equal(control_socket_open(&config, &world->control), 0);
     *state = world;
     return 0;

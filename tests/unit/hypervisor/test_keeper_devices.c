@@ -111,7 +111,7 @@ static int set_up(void **state)
                               .state = KEEPER_RUNS};
     text_init(&path, path.bytes, path.capacity);
     text_add(&path, "%s/control", world->directory);
-    const struct control_socket_config config = {keeper->base, path.bytes, NULL, NULL, NULL};
+    const struct control_socket_config config = {.base = keeper->base, .path = path.bytes};
     assert_int_equal(control_socket_open(&config, &keeper->control), 0);
     assert_true(disk_exports_begin(&keeper->exports, &world->vm, &why));
     keeper_devices_begin(keeper);

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// The supervisor's second thread, which never touches a volume (rule 117). It has the control
+// socket, the console, the lines of other nodes and the guest's freeze. The main thread carries out
+// the commands, and may wait for a volume anywhere.
+//
+//   client ─► deputy ─► queue ─► main thread ─► answer
+//                         └─ not taken in time: the deputy answers a query from what the main
+//                            thread has last published, thaws the guest, or kills the VM process
+//
+// It also keeps the status in the run folder current while the main thread misses its ticks.
+#pragma once
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "hypervisor/vm/vm.h"
+
+struct keeper;
+struct side_loop;
+
+// What the main thread has published.
+struct keeper_view {
+    struct json_object *answers; // by the name of the query
+    char folder[VM_RUN_PATH_BYTES];
+    pid_t process;    // of the life; 0: there is none
+    int process_file; // its pidfd
+    bool has_guest;   // that is this host's to run
+    bool is_running;  // that guest
+    bool is_over;     // no life follows
+    uint64_t tick_ms; // CLOCK_MONOTONIC
+};
+
+struct keeper_deputy {
+    struct side_loop *loop;
+    int bell;     // an eventfd: the main thread has commands to take
+    int watchdog; // a timerfd, which each tick of the main thread postpones
+    struct event *again, *rejoin;
+    atomic_bool has_quit; // the deputy has answered `quit`
+    pthread_mutex_t lock; // of what follows
+    struct keeper_view view;
+    struct json_object *stop_cause; // the arguments of a set-stop-cause that it has answered
+};
+
+// Opens the control socket at `path`: 0 or -errno. The end is due in either case; after it the
+// caller has the deputy's sockets to itself.
+int keeper_deputy_begin(struct keeper *keeper, const char *path);
+void keeper_deputy_end(struct keeper *keeper);
+// Other nodes reach the supervisor in the group of `keeper->runner` from now on.
+void keeper_deputy_meet_nodes(struct keeper *keeper);
+
+// For the main thread:
+void keeper_deputy_publish(struct keeper *keeper); // after a change, and before it waits
+void keeper_deputy_tick(struct keeper *keeper);    // once a second
+// Before the end of a VM process is judged: takes over a `quit` that the deputy has answered.
+void keeper_deputy_catch_up(struct keeper *keeper);
+
+// For the deputy: a copy without `answers`.
+struct keeper_view keeper_deputy_get_view(struct keeper *keeper);

@@ -37,22 +37,29 @@ static struct event *watch(struct keeper *keeper, int file, event_callback_fn ca
     return event;
 }
 
-static void tick(int none, short what, void *keeper)
+static void tick(int none, short what, void *context)
 {
+    struct keeper *keeper = context;
     (void)none, (void)what;
+    bool has_duties = keeper->ejecting != 0 || keeper->released != 0 ||
+                      keeper->description.is_due || keeper->description.has_waiters;
     keeper_lock_tick(keeper);
     keeper_devices_tick(keeper);
     keeper_description_tick(keeper);
     keeper_deputy_tick(keeper);
-    keeper_pulse_tick(keeper);
+    keeper->is_quiet = keeper_pulse_tick(keeper) && !has_duties;
 }
 
-// The deputy may have answered `quit` before it knew of this VM process.
+// The deputy may have answered `quit` before it knew of this VM process. To publish after each tick
+// would double the CPU time of an idle supervisor.
 void keeper_take_turn(struct keeper *keeper)
 {
-    keeper_deputy_publish(keeper);
+    if (!keeper->is_quiet)
+        keeper_deputy_publish(keeper);
+    keeper->is_quiet = false;
     keeper_deputy_catch_up(keeper);
     event_base_loop(keeper->base, EVLOOP_ONCE);
+    keeper->is_quiet &= event_base_get_max_events(keeper->base, EVENT_BASE_COUNT_ACTIVE, true) == 1;
 }
 
 // --- signals -------------------------------------------------------------------------------------
@@ -312,7 +319,7 @@ static void live(struct keeper *keeper)
                                      true,
                                      keeper->move.arrival};
     keeper->state = KEEPER_STARTS;
-    keeper->is_held = keeper->is_cut = keeper->begins = false;
+    keeper->is_held = keeper->is_cut = keeper->begins = keeper->is_quiet = false;
     keeper->waited = W_EXITCODE(EXIT_FAILURE, 0);
     keeper->vcpus_before = 0;
     memset(keeper->memory, 0, sizeof(keeper->memory));

@@ -11,7 +11,7 @@
 #include "hypervisor/vm/status/run_status.h"
 
 // Seconds are counted in ticks, so a supervisor that was held up does not blame the VM process.
-enum { ASK_EVERY_S = 5, SILENCE_S = 30 };
+enum { ASK_EVERY_S = RUN_STATUS_EVERY_S, SILENCE_S = 30 };
 
 static bool is_silent(const struct keeper_pulse *pulse)
 {
@@ -88,13 +88,13 @@ static bool should_answer(const struct keeper *keeper)
            !keeper->is_held && !keeper_move_is_under_way(&keeper->move);
 }
 
-void keeper_pulse_tick(struct keeper *keeper)
+bool keeper_pulse_tick(struct keeper *keeper)
 {
     struct keeper_pulse *pulse = &keeper->pulse;
     pulse->seconds += should_answer(keeper);
     pulse->published = NULL;
     if (!should_answer(keeper))
-        return;
+        return false;
     if (pulse->is_awaited && pulse->seconds == SILENCE_S) {
         vm_log("the VM process has not responded for %d s", SILENCE_S);
         vm_event(keeper->vm->directory, keeper->vm->id, EVENT_ERROR, "vm.hang",
@@ -103,6 +103,7 @@ void keeper_pulse_tick(struct keeper *keeper)
         pulse->is_awaited = keeper_order(keeper, ORDER_ANSWER, 0);
         pulse->seconds = 0;
     }
+    return !pulse->is_awaited && pulse->seconds > 0;
 }
 
 void keeper_pulse_hear(struct keeper *keeper)

@@ -15,8 +15,8 @@ struct keeper_pulse {
     const char *published; // the status; NULL: it is due again
 };
 
-// Once a second.
-void keeper_pulse_tick(struct keeper *keeper);
+// Once a second. True if the answer to the next order will renew the status soon enough.
+bool keeper_pulse_tick(struct keeper *keeper);
 // REPORT_ALIVE, or a new life.
 void keeper_pulse_hear(struct keeper *keeper);
 // Writes `status`, which is from keeper_pulse_describe, if it has changed or a tick has passed.

@@ -83,6 +83,7 @@ struct keeper {
     bool awaits_export;       // between two lives, and for longer than usual
     bool is_cut;              // its end is our doing,
     bool begins;              // and another one follows
+    bool is_quiet;            // the last turn was only a tick, which has changed nothing
     bool is_over;             // the last life has ended
 };
 

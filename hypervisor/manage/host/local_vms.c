@@ -227,7 +227,7 @@ struct json_object *local_vm_ask(const char *folder, const char *command, uint64
 
 struct json_object *local_vm_describe(const char *folder, uint64_t deadline_ms)
 {
-    enum { BUSY_S = 3 };
+    enum { BUSY_S = RUN_STATUS_EVERY_S + 3 };
     CLEANUP_JSON struct json_object *last = is_running(folder) ? run_status_read(folder) : NULL;
     struct json_object *answer =
         json_number(last, "busy_seconds") < BUSY_S && clock_now_ms(CLOCK_MONOTONIC) < deadline_ms

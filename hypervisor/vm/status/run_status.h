@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The supervisor's answer to query-status, which it also writes into its run folder when that
-// changes, and once a second. So a listing need not wait for a supervisor that is held up.
+// changes, and every few seconds. So a listing need not wait for a supervisor that is held up.
 #pragma once
 
 struct json_object;
+
+enum { RUN_STATUS_EVERY_S = 10 }; // at least
 
 // Only here: the guest is powered off, and the supervisor cannot end before a volume answers.
 #define RUN_STATUS_OFF "shutdown"

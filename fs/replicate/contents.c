@@ -265,7 +265,8 @@ bool contents_check_same(const struct replicated *replicated, const struct tool_
         return false;
     CLEANUP_JSON struct json_object *members = tool_members_read(state);
     for (size_t i = 0; i < json_length(new); i++) {
-        if (faccessat(state->fd, names_at(new, i), F_OK, AT_SYMLINK_NOFOLLOW) != 0)
+        if (faccessat(state->fd, names_at(new, i), F_OK, AT_SYMLINK_NOFOLLOW) != 0 &&
+            !tool_clone_is_of_storage_move(tree, names_at(new, i)))
             return refuse_changed(replicated, "the list of files");
     }
     for (size_t i = 0; i < json_length(old); i++) {

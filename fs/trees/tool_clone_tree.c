@@ -14,10 +14,12 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
+#include "base/text.h"
 #include "fs/protocol/annex/annex.h"
 #include "fs/protocol/clone_request.h"
 #include "fs/protocol/copying/file_copy.h"
 #include "fs/trees/tool_attributes.h"
+#include "vhd/host/name.h"
 
 // --- names and checks ----------------------------------------------------------------------------
 
@@ -40,6 +42,17 @@ bool tool_clone_is_left_out(const char *name)
     return strcmp(name, TOOL_SNAPSHOTS) == 0 || strcmp(name, TOOL_CLONE_MEMBERS) == 0 ||
            tool_clone_is_hidden_name(name, TOOL_CLONE_PARTIAL) ||
            tool_clone_is_hidden_name(name, TOOL_CLONE_LOCK);
+}
+
+bool tool_clone_is_of_storage_move(const struct tool_directory *directory, const char *name)
+{
+    char disk[NAME_MAX + 1];
+    if (!tool_clone_is_hidden_name(name, ".clone-1") &&
+        !tool_clone_is_hidden_name(name, ".clone-2"))
+        return false;
+    text_copy(disk, strlen(name) - strlen(".clone-1"), name + 1);
+    return vhd_format_of_name(disk) != VHD_FORMAT_AUTO ||
+           faccessat(directory->fd, "vm.json", F_OK, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
 bool tool_clone_check_free(const struct tool_directory *parent, const char *name, struct text *why)
@@ -348,7 +361,8 @@ static bool add_entry(void *context, const struct tool_directory *directory, con
     if (tool_clone_is_left_out(name))
         return true;
     if (type == DT_REG)
-        return add_file(level, &entry);
+        return (level->clone->only == NULL && tool_clone_is_of_storage_move(directory, name)) ||
+               add_file(level, &entry);
     if (type == DT_LNK && !level->clone->keeps_links && annex_is_link(directory->fd, name))
         return add_annexed(level, &entry);
     return type == DT_DIR ? add_directory(level, &entry) : add_special(level, &entry);

@@ -72,6 +72,9 @@ struct tool_clone_name tool_clone_hidden_name(const char *name, const char *suff
 bool tool_clone_is_hidden_name(const char *name, const char *suffix);
 // Whether the name is reserved, so that no clone or snapshot of a directory includes it.
 bool tool_clone_is_left_out(const char *name);
+// The same for a clone that `lunvm move-storage` keeps beside a disk, .DISK.clone-1 or -2. It would
+// hold its space for good. Snapshots and replicas of release 0.3.0 may have one.
+bool tool_clone_is_of_storage_move(const struct tool_directory *directory, const char *name);
 // True if the directory has no such entry.
 bool tool_clone_check_free(const struct tool_directory *parent, const char *name, struct text *why);
 // True if the directory may be on a lunfs mount.

@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/vm/catalog/snapshot.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
@@ -196,36 +194,6 @@ static void add_members(struct snapshot_order *order, const struct vm *vm,
     vm_gathered_deinit(&gathered);
 }
 
-static bool is_attached(const struct vm *vm, const char *name)
-{
-    for (unsigned i = 0; i < vm->disk_count; i++) {
-        if (strcmp(vm_inside(vm, vm->disks[i]) ?: "", name) == 0)
-            return true;
-    }
-    return false;
-}
-
-// What a storage migration keeps in order to continue (hypervisor/storage/mirror.h), and other
-// drafts. In a snapshot they would hold their space for good, and return with a revert.
-static void leave_out_drafts(struct snapshot_order *order, const struct vm *vm)
-{
-    static const char *const patterns[] = {".*.clone-[12]", ".*.partial"};
-    int folder = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
-    DIR *entries = folder >= 0 ? fdopendir(folder) : NULL;
-    if (entries == NULL) { // lunfs says why
-        cleanup_close_descriptor(&folder);
-        return;
-    }
-    for (const struct dirent *entry; (entry = readdir(entries)) != NULL;) {
-        for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++) {
-            if (entry->d_type == DT_REG && fnmatch(patterns[i], entry->d_name, 0) == 0 &&
-                !is_attached(vm, entry->d_name))
-                add_option(order, "without", entry->d_name, NULL);
-        }
-    }
-    closedir(entries);
-}
-
 bool snapshot_order_make(struct snapshot_order *order, const struct vm *vm, const char *name,
                          struct text *why)
 {
@@ -240,7 +208,6 @@ bool snapshot_order_make(struct snapshot_order *order, const struct vm *vm, cons
         paths_add(&order->arguments, *word);
     if (!order->is_plain)
         add_members(order, vm, &disks);
-    leave_out_drafts(order, vm);
     return true;
 }
 

@@ -10,6 +10,7 @@
 #include "hypervisor/manage/dependents/dependents.h"
 #include "hypervisor/operations/jobs.h"
 #include "hypervisor/storage/disk_writers.h"
+#include "hypervisor/storage/mirror.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_transfer.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
@@ -25,6 +26,16 @@ static bool check_not_written(const struct vm *vm, struct text *why)
     return written == NULL;
 }
 
+static void discard_storage_moves(const struct vm *vm)
+{
+    VM_DISKS(disks);
+    TEXT(ignored, 1); // a damaged list must not keep the VM
+    if (!vm_disks_read(vm, &disks, &ignored))
+        return;
+    for (unsigned i = 0; i < disks.count; i++)
+        mirror_discard(disks.each[i].path, NULL);
+}
+
 bool delete_run(struct vm *vm, bool skips_ha, struct text *why)
 {
     struct persistent_id id = {.text = ""};
@@ -33,6 +44,7 @@ bool delete_run(struct vm *vm, bool skips_ha, struct text *why)
         !disk_exports_prove_idle(vm, why) || !check_not_written(vm, why) ||
         !vm_disks_return_all(vm, why))
         return false;
+    discard_storage_moves(vm);
     (void)persistent_id_read_path(vm->directory, &id); // an older daemon may not tell it
     jobs_prepare(vm, &ignored);
     // If the command is killed once the directory is gone, its repeat no longer knows the VM.
@@ -85,6 +97,7 @@ bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *
     CLEANUP_CLOSE int lock = disk_lock_to_delete(disk->path);
     if (!check_idle(disk->path, lock, why))
         return false;
+    mirror_discard(disk->path, NULL);
     if (path_named_unlink(disk->path) != 0) {
         text_fail(why, code_of_errno(errno), "%s: %s", disk->path, path_beneath_error_text(-errno));
         return false;

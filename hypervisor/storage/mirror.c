@@ -26,7 +26,8 @@
 #include "vhd/host/file_posix.h"
 #include "vhd/host/name.h"
 
-#define MARK "user.lunvm.mirror"
+#define MARK   "user.lunvm.mirror"
+#define TARGET "user.lunvm.mirror-target" // of a clone
 
 enum { MARK_EVERY_BYTES = 64 << 20, PATH_BYTES = PATH_MAX + 16 };
 
@@ -237,6 +238,8 @@ static bool clone_source(struct round *r, uint64_t round)
     path_named_unlink(clone);
     int status = program_run_for_status(
         (const char *const[]){"lunfs", "clone", mirror->source, clone, NULL}, &problem);
+    if (status == 0) // without it, only a command that names the target finds the partial file
+        (void)lsetxattr(clone, TARGET, mirror->target, strlen(mirror->target), 0);
     r->mark.born_ns[round % 2] = le64_make(status == 0 ? born_ns(clone) : 0);
     if (status == 0)
         return true;
@@ -371,11 +374,40 @@ bool mirror_complete(struct mirror *mirror)
     return run(mirror, true);
 }
 
-bool mirror_is_unfinished(const char *source)
+bool mirror_is_unfinished(const char *source, char target[PATH_MAX])
 {
     struct round r;
+    ssize_t length = 0;
     name_files(&r, &(struct mirror){.source = source, .target = source});
+    for (unsigned i = 0; i < 2 && length <= 0; i++)
+        length = lgetxattr(r.clones[i], TARGET, target, PATH_MAX - 1);
+    target[length > 0 && *target == '/' ? length : 0] = '\0';
     return access(r.clones[0], F_OK) == 0 || access(r.clones[1], F_OK) == 0;
+}
+
+// A user can write the clone's attribute, and the target's name may have been used again. So the
+// partial file must name one of these clones in turn. One without a mark holds little space.
+static bool is_copy_of_clones(struct round *r)
+{
+    return fgetxattr(r->file, MARK, &r->mark, sizeof(r->mark)) == sizeof(r->mark) &&
+           (has_clone(r, 1) || has_clone(r, 2));
+}
+
+void mirror_discard(const char *source, const char *kept)
+{
+    char target[PATH_MAX];
+    struct round r;
+    if (!mirror_is_unfinished(source, target) ||
+        (kept != NULL && (*target == '\0' || strcmp(target, kept) == 0)))
+        return;
+    name_files(&r, &(struct mirror){.source = source, .target = *target != '\0' ? target : source});
+    CLEANUP_CLOSE int file = r.file = path_named_open(r.partial, O_RDONLY, 0);
+    if (file >= 0 && flock(file, LOCK_EX | LOCK_NB) != 0) // a command is copying
+        return;
+    if (file >= 0 && is_copy_of_clones(&r))
+        path_named_unlink(r.partial);
+    path_named_unlink(r.clones[0]);
+    path_named_unlink(r.clones[1]);
 }
 
 void mirror_clear(const struct mirror *mirror)

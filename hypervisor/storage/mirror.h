@@ -17,6 +17,8 @@
 // What returns false has put one sentence into `why`.
 #pragma once
 
+#include <limits.h>
+
 #include "vhd/edit/copy.h"
 
 struct mirror {
@@ -33,7 +35,10 @@ struct mirror {
 bool mirror_catch_up(struct mirror *mirror);
 // The same, of a source that nobody writes to any more; then the target is there.
 bool mirror_complete(struct mirror *mirror);
-// Whether a clone of that disk shows that a copy of it has begun, and has not ended.
-bool mirror_is_unfinished(const char *source);
+// Whether a clone of that disk shows that a copy of it has begun, and has not ended. `target` is
+// empty if the clone does not name it, as one of release 0.3.0.
+bool mirror_is_unfinished(const char *source, char target[PATH_MAX]);
+// Removes such a copy and the clones, unless its target is `kept`, which may be NULL.
+void mirror_discard(const char *source, const char *kept);
 // Removes all that stands beside source and target.
 void mirror_clear(const struct mirror *mirror);

@@ -234,6 +234,7 @@ static int move_disk(struct moving *moving, unsigned index)
                          target.bytes);
     if (vm_access_check(moving->vm, source.bytes, &why) == VM_ACCESS_DENIED)
         return tool_fail_why(CODE_STORAGE, &why);
+    mirror_discard(source.bytes, target.bytes);
     if (tool_is_given(moving->options, "abandon")) {
         mirror_clear(&mirror);
         return TOOL_EXIT_OK;

@@ -180,10 +180,11 @@ static int show(struct vm *vm, const struct tool_options *options)
         if (is_emulated)
             printf("warning  its vCPUs are emulated: it was booted on a host without KVM\n");
         for (unsigned i = 0; i < vm->disk_count; i++) {
-            if (mirror_is_unfinished(vm->disks[i]))
-                escape_printf("warning  the move of %s is unfinished and holds space; repeat "
+            char target[PATH_MAX];
+            if (mirror_is_unfinished(vm->disks[i], target))
+                escape_printf("warning  the move of %s%s%s is unfinished and holds space; repeat "
                               "`lunvm move-storage`, or add --abandon\n",
-                              vm->disks[i]);
+                              vm->disks[i], *target != '\0' ? " to " : "", target);
         }
         if (*notes.text != '\0')
             escape_printf("notes    %s\n", vm_notes_summarize(&notes));

@@ -95,6 +95,14 @@ static void write_inventory(uint64_t ignored)
     virtio_write_first_disk(text, sizeof(text));
 }
 
+static void say_capacity(uint64_t ignored)
+{
+    struct device *disk = virtio_find(VIRTIO_ID_BLOCK);
+    (void)ignored;
+    say_number(" sectors ", *(volatile uint32_t *)disk->config);
+    say_number(" announced ", virtio_has_news(disk));
+}
+
 static void count_pages(uint64_t count)
 {
     patterns.page_count = count;
@@ -226,6 +234,7 @@ static const struct order {
     {"order", inventory_boot_order},
     {"generation", inventory_generation},
     {"unmastered", virtio_try_without_mastering},
+    {"capacity", say_capacity},
     {"screen", screen_start},
     {"paint", screen_paint},
     {"move", screen_move},

@@ -114,6 +114,8 @@ void virtio_write_first_disk(const void *bytes, uint32_t length);
 void virtio_try_without_mastering(uint64_t ignored);
 // For a driver with queues of its own.
 void virtio_drive(unsigned slot, struct queue *queues, uint16_t queue_count, uint32_t features);
+// Whether the device has announced a change of its configuration since the first call.
+bool virtio_has_news(struct device *device);
 // Drives what has come to the bus, and forgets what has gone.
 void virtio_scan(void);
 // The first one of a kind; NULL: there is none.

@@ -201,6 +201,19 @@ void virtio_try_without_mastering(uint64_t ignored)
     pci_bus = 0;
 }
 
+// The vector stays masked, so its interrupt is seen as pending.
+bool virtio_has_news(struct device *device)
+{
+    enum { VECTOR = 1 };
+    unsigned slot = (unsigned)(device - devices);
+    uint32_t place = config_read(slot, find_capability(slot, PCI_CAP_ID_MSIX, 0) + PCI_MSIX_PBA);
+    const volatile uint32_t *pending =
+        (void *)(map(slot, place & PCI_MSIX_PBA_BIR) + (place & PCI_MSIX_PBA_OFFSET));
+    if (device->common->msix_config != VECTOR)
+        device->common->msix_config = VECTOR;
+    return (*pending >> VECTOR & 1) != 0;
+}
+
 struct device *virtio_find(uint16_t id)
 {
     for (unsigned slot = 0; slot < SLOTS; slot++) {

@@ -432,6 +432,7 @@ static void keep(struct keeper *keeper)
         CHECK(vm_choose_runner(&keeper->runner));
     else
         vm_find_runner(keeper->vm, &keeper->runner);
+    keeper->vm->runner = &keeper->runner;
     keeper_deputy_meet_nodes(keeper);
     struct event *ticks = event_new(keeper->base, -1, EV_PERSIST, tick, keeper);
     CHECK(ticks != NULL && event_add(ticks, &(struct timeval){.tv_sec = 1}) == 0);

@@ -24,6 +24,7 @@ struct json_object;
 struct stat;
 struct text;
 struct vm_glance;
+struct vm_runner;
 
 enum {
     VM_VERSION = 3, // of vm.json; each is written with the lowest version that has its members
@@ -83,6 +84,7 @@ struct vm {
     int here;       // a lock of this node's, which stays when the volume goes; -1: not held
     bool is_pinned; // by vm_load_briefly: `folder` is open
     int folder;
+    const struct vm_runner *runner; // in a supervisor, its run; else NULL
     const struct vm_glance *glance; // NULL, except after vm_glance_load
     struct json_object *json;
     char *strings[VM_STRINGS_MAX]; // that `machine` and `disks` point to
@@ -117,6 +119,7 @@ bool vm_load_file(struct vm *vm, const char *directory, const char *name, struct
 struct json_object *vm_describe(const struct vm *vm);
 // Writes vm.json into `directory`, the machine's or one that will become it: after a crash the old
 // one is there or the new one. It also works on a full volume (base/space/full_volume.h).
+// A supervisor is refused unless its run holds the lock (rule 115).
 bool vm_save(const struct vm *vm, const char *directory, struct text *why);
 // vm_save does this too. It is for a VM that an earlier release, a clone or a revert has written.
 void vm_prepare_for_full_volume(const struct vm *vm);

@@ -179,11 +179,28 @@ void vm_prepare_for_full_volume(const struct vm *vm)
         full_volume_prepare(folder, VM_DESCRIPTION);
 }
 
+// The folder is opened before, so the write fails too if the mount and its locks go in between.
+static bool check_runner(const struct vm *vm, struct text *why)
+{
+    struct vm_runner holder;
+    if (vm->runner == NULL)
+        return true;
+    vm_find_runner(vm, &holder);
+    if (holder.error == 0 && holder.is_running && strcmp(holder.group, vm->runner->group) == 0)
+        return true;
+    text_fail(why, CODE_VOLUME_UNAVAILABLE,
+              "%s/" VM_DESCRIPTION ": this host does not hold the VM's lock at the moment",
+              vm->directory);
+    return false;
+}
+
 bool vm_save(const struct vm *vm, const char *directory, struct text *why)
 {
     CLEANUP_CLOSE int found = path_named_find(directory, R_OK | W_OK);
     CLEANUP_CLOSE int folder =
         found >= 0 ? path_beneath_open(found, ".", O_RDONLY | O_DIRECTORY, 0) : -1;
+    if (folder >= 0 && !check_runner(vm, why))
+        return false;
     bool is_saved = folder >= 0 && write_to(folder, vm);
     if (is_saved)
         vm_access_update(vm, folder);

@@ -62,10 +62,16 @@ static struct json_object *ask_in_turn(struct control_session *session, const st
     }
 }
 
-static bool is_supervised(const struct vm *vm)
+// Only a supervisor that says it cannot freeze is bypassed: nothing would thaw the guest if this
+// command were killed then. False with a sentence in `why` if it does not say.
+static bool ask_whether_supervised(const struct vm *vm, bool *is_supervised, struct text *why)
 {
-    TEXT(ignored, 1); // the attempt to reach the agent fails for the same reason
-    return hold_has_command(vm, "fs-freeze", &ignored);
+    TEXT(problem, WHY_BYTES);
+    *is_supervised = hold_has_command(vm, "fs-freeze", &problem);
+    if (*is_supervised || problem.code == CODE_OTHER_RELEASE)
+        return true;
+    text_fail(why, problem.code, "%s", problem.bytes);
+    return false;
 }
 
 // --- through the agent ---------------------------------------------------------------------------
@@ -101,7 +107,7 @@ static bool begin_with_agent(struct freeze *freeze, struct text *why)
 static bool end_with_agent(struct freeze *freeze, struct text *why)
 {
     TEXT(cause, WHY_BYTES);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // of the attempts after the first, whose failure is the one to report
     CLEANUP_JSON struct json_object *count =
         ask_agent(freeze->agent, "guest-fsfreeze-thaw", &cause);
     if (count == NULL && cause.code == CODE_GUEST_SILENT) {
@@ -127,7 +133,10 @@ static bool end_with_agent(struct freeze *freeze, struct text *why)
 bool freeze_begin(struct freeze *freeze, const struct vm *vm, struct text *why)
 {
     *freeze = (struct freeze){.vm = vm, .agent = -1, .count = -1};
-    if (!is_supervised(vm))
+    bool is_supervised;
+    if (!ask_whether_supervised(vm, &is_supervised, why))
+        return false;
+    if (!is_supervised)
         return begin_with_agent(freeze, why);
     CLEANUP_JSON struct json_object *result =
         ask_in_turn(&freeze->session, vm, "fs-freeze", NULL, why);
@@ -163,7 +172,10 @@ static bool switch_freeze(const struct vm *vm, bool freezes, int *count, struct 
 {
     TEXT(cause, WHY_BYTES);
     CLEANUP_JSON struct json_object *result = NULL;
-    if (is_supervised(vm)) {
+    bool is_supervised;
+    if (!ask_whether_supervised(vm, &is_supervised, why))
+        return false;
+    if (is_supervised) {
         struct control_session session = {.answers = NULL};
         result = ask_in_turn(&session, vm, freezes ? "fs-freeze" : "fs-thaw",
                              freezes ? "keep" : NULL, &cause);

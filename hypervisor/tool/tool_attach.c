@@ -250,7 +250,7 @@ static int lock_wish(const struct vm *vm, const char *wish)
 {
     char path[PATH_MAX];
     uint64_t bytes;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the attach interprets the wish again, and reports this
     return machine_disk_interpret(vm->directory, wish, &bytes, path, &ignored) && *path != '\0'
                ? disk_lock_to_attach(path)
                : -1;

@@ -29,6 +29,10 @@ static int handle(void *context, const struct qmp_request *request, struct json_
         json_object_object_add(*result, "status", json_object_new_string("running"));
         return 0;
     }
+    if (strcmp(request->command, "query-commands") == 0) { // as every release does
+        *result = json_object_new_array();
+        return 0;
+    }
     *why = "it only pretends";
     return strcmp(request->command, "quit") == 0 ? event_base_loopbreak(base) : -ENOSYS;
 }

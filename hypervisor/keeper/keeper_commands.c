@@ -17,7 +17,7 @@
 #include "hypervisor/storage/disk_switch.h"
 #include "hypervisor/vm/vm_parts.h"
 
-enum { DIRECT_LOOK_MS = 5, DIRECT_PATIENCE_MS = 10000, NS_PER_S = 1000000000 };
+enum { DIRECT_LOOK_MS = 5, DIRECT_PATIENCE_MS = 10000 };
 
 static int give_number(const struct keeper *keeper, enum order order, uint64_t number,
                        const char **why)
@@ -66,13 +66,11 @@ static struct json_object *count_disks(const struct keeper *keeper)
 int keeper_add_usage(pid_t process, struct json_object *result, const char **why)
 {
     clockid_t clock;
-    struct timespec used;
     *why = "the VM process has exited";
-    if (process <= 0 || clock_getcpuclockid(process, &clock) != 0 ||
-        clock_gettime(clock, &used) != 0)
+    if (process <= 0 || clock_getcpuclockid(process, &clock) != 0)
         return -CODE_VM_OFF;
     json_add_number(result, "clock_ns", clock_now_ns(CLOCK_MONOTONIC));
-    json_add_signed(result, "cpu_ns", used.tv_sec * NS_PER_S + used.tv_nsec);
+    json_add_number(result, "cpu_ns", clock_now_ns(clock));
     json_add_signed(result, "memory_bytes", resident_bytes(process));
     return 0;
 }

@@ -285,7 +285,8 @@ static int attach(struct vm *vm, const struct tool_options *options)
         return tool_fail_why(CODE_CHANGE, &why);
     char directory[PATH_MAX];
     text_copy(directory, sizeof(directory), vm->directory);
-    bool is_listed = record_disks(directory, options, (struct vm_disks_change){.has_new = false});
+    bool is_listed =
+        record_disks(directory, options, (struct vm_disks_change){.expects_new = true});
     bool is_done = attach_locked(vm, options, &why);
     record_disks(directory, options, (struct vm_disks_change){.has_new = is_listed});
     if (is_done && options->disk_count > 0)

@@ -75,6 +75,14 @@ static bool has_id(const struct vm_disks *disks, const char *id)
     return false;
 }
 
+static void derive_unlisted(const char *owner, struct json_object *list, const char *name,
+                            char id[PERSISTENT_ID_BYTES])
+{
+    TEXT(salted, PERSISTENT_ID_BYTES + PATH_MAX);
+    text_add(&salted, "%.*s%s", PERSISTENT_ID_BYTES - 1, json_text(list, "salt"), name);
+    persistent_id_derive(owner, salted.bytes, id);
+}
+
 // The list of a clone or a restored backup names another VM, and its disks are other disks.
 static void choose_id(const struct reading *reading, struct json_object *entry,
                       struct vm_disk *disk)
@@ -93,7 +101,7 @@ static void choose_id(const struct reading *reading, struct json_object *entry,
     } else if (reading->has_new) {
         persistent_id_make(disk->id);
     } else {
-        persistent_id_derive(owner, name, disk->id);
+        derive_unlisted(owner, reading->stored, name, disk->id);
     }
     if (has_id(reading->disks, disk->id)) { // the file from which it was moved
         persistent_id_derive(disk->id, name, disk->id);
@@ -439,6 +447,12 @@ static bool record_locked(const struct vm *vm, const struct vm_disks_change *cha
     if (!read_all(&(struct reading){vm, &disks, stored, change->has_new}, why))
         return false;
     CLEANUP_JSON struct json_object *list = new_list(&disks);
+    char salt[PERSISTENT_ID_BYTES];
+    text_copy(salt, sizeof(salt), json_text(stored, "salt"));
+    if (change->expects_new)
+        persistent_id_make(salt);
+    if (*salt != '\0')
+        json_add_text(list, "salt", salt);
     if (change->ids != NULL)
         impose_ids(vm, &disks, change->ids, list);
     for (const struct vm_disk *disk = disks.each; disk < disks.each + disks.count; disk++) {
@@ -479,7 +493,7 @@ bool vm_disks_id_in(const struct vm_disks *disks, struct json_object *list, cons
 {
     const char *listed = json_text(find_entry(list, name), "id");
     if (!persistent_id_parse(listed, id))
-        persistent_id_derive(disks->vm_id, name, id);
+        derive_unlisted(disks->vm_id, list, name, id);
     else if (strcmp(json_text(list, "vm"), disks->vm_id) != 0) // it has come with a copy
         persistent_id_derive(disks->vm_id, listed, id);
     return *listed != '\0';

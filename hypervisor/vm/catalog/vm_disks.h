@@ -2,13 +2,13 @@
 // The disks that a VM owns, wherever they lie (rule 100): those of its description, and the unused
 // ones that it has had. Snapshots, clones, backups, replication and moves follow this list.
 //
-//   DIRECTORY/disks.json   {"version": 1, "vm": ID, "disks": [{"id", "file", "member"}]}
+//   DIRECTORY/disks.json   {"version": 1, "vm": ID, "salt", "disks": [{"id", "file", "member"}]}
 //
 // "file" is as in vm.json; "member" is the name that a disk from outside has in a snapshot. A disk
-// that the file lacks has an ID that follows from the VM's, so VMs of earlier releases need no
-// step. A user may be able to write the file. So an unused disk outside the directory counts only
-// with an extended attribute that names the VM, and the same attribute keeps a disk that was handed
-// to another VM from counting here.
+// that the file lacks has an ID that follows from the VM's, its name and the optional "salt", so
+// VMs of earlier releases need no step. A user may be able to write the file. So an unused disk
+// outside the directory counts only with an extended attribute that names the VM, and the same
+// attribute keeps a disk that was handed to another VM from counting here.
 //
 // What returns false has put one sentence into `why`.
 #pragma once
@@ -69,6 +69,9 @@ int vm_disks_select_attached(const struct vm *vm, const char *wish, struct text 
 struct vm_disks_change {
     // The list was recorded before the description changed, so the disks that it lacks are new.
     bool has_new;
+    // Disks are going to be made. If the command is killed before it lists them, they must not get
+    // the IDs of deleted disks that have had their names.
+    bool expects_new;
     bool detaches;               // some disks are going to become unused
     const char *source, *target; // the disk `source` is going to be moved to `target`
     const char *released;        // this unused disk is the VM's no more

@@ -2,6 +2,7 @@
 #include "hypervisor/keeper/keeper_deputy.h"
 
 #include <event2/event.h>
+#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -94,9 +95,16 @@ static uint64_t count_overdue_s(struct keeper *keeper)
     return seconds >= WATCHDOG_S ? seconds : 0;
 }
 
+// The main thread is quick to begin the next life after a reset, unless it waits.
 static bool is_off(struct keeper *keeper)
 {
-    return keeper->deputy.has_quit || keeper_deputy_get_view(keeper).is_over;
+    struct keeper_deputy *deputy = &keeper->deputy;
+    pthread_mutex_lock(&deputy->lock);
+    bool is_over = deputy->view.is_over;
+    bool has_ended = deputy->view.process != 0 &&
+                     poll(&(struct pollfd){deputy->view.process_file, POLLIN, 0}, 1, 0) > 0;
+    pthread_mutex_unlock(&deputy->lock);
+    return deputy->has_quit || is_over || (has_ended && count_overdue_s(keeper) > 0);
 }
 
 static struct json_object *recall_status(struct keeper *keeper)
@@ -166,7 +174,7 @@ static int answer_query(struct keeper *keeper, const char *query, uint64_t waite
                         struct json_object **result, const char **why)
 {
     bool is_usage = strcmp(query, "query-usage") == 0;
-    *why = "the VM is powered off";
+    *why = "the guest has stopped";
     if (is_off(keeper))
         return -CODE_VM_OFF;
     if (is_usage && waited_ms < LATE_USAGE_MS)

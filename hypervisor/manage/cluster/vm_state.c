@@ -100,7 +100,7 @@ void vm_state_find(struct json_object *survey, const struct vm *vm, struct vm_ru
     if (is_mute)
         text_add(trouble, "its supervisor does not answer");
     else if (is_ending)
-        text_add(trouble, "it is powered off, and counts as stopped as soon as its volume answers");
+        text_add(trouble, "its guest has stopped, and its supervisor waits for a volume");
     else if (silent_s > 0)
         text_add(trouble, "it hangs: its process has not responded for %llu s", silent_s);
     else if (lacks_lock)

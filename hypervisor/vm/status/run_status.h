@@ -7,7 +7,7 @@ struct json_object;
 
 enum { RUN_STATUS_EVERY_S = 10 }; // at least
 
-// Only here: the guest is powered off, and the supervisor cannot end before a volume answers.
+// Only here: the guest has stopped, and the supervisor waits for a volume.
 #define RUN_STATUS_OFF "shutdown"
 
 // `folder` is a descriptor. Best effort; `status` is changed.

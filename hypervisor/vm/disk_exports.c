@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -11,6 +12,7 @@
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "fs/protocol/detailed_status.h"
 #include "fs/protocol/export_link.h"
@@ -23,14 +25,36 @@
 #include "hypervisor/vm/vm_access.h"
 
 // The one at our socket, whoever else has the file. `file` stands on the same volume.
-static bool end_export(const char *file, const char *socket)
+static bool end_export(const char *file, const char *socket, struct text *why)
 {
     const char *const arguments[] = {"lunfs", "export", "delete", file, "--socket", socket, NULL};
-    TEXT(why, 500);
-    bool is_done = program_run_quietly(arguments, &why);
-    if (!is_done && access(socket, F_OK) == 0) // else it was handed over
-        vm_log("%s", why.bytes);
-    return is_done;
+    return program_run_quietly(arguments, why);
+}
+
+// `file` is NULL if that socket has no leftover.
+static void set_leftover(struct disk_exports *exports, const char *socket, const char *file)
+{
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
+        if (exports->sockets[i] != socket)
+            continue;
+        free(exports->leftovers[i]);
+        exports->leftovers[i] = file != NULL ? strdup(file) : NULL;
+    }
+}
+
+bool disk_exports_has_leftovers(const struct disk_exports *exports)
+{
+    return !memory_is_zero((const void *)exports->leftovers, sizeof(exports->leftovers));
+}
+
+void disk_exports_end_leftovers(struct disk_exports *exports)
+{
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
+        const char *file = exports->leftovers[i], *socket = exports->sockets[i];
+        TEXT(ignored, 1); // the first failure was logged
+        if (file != NULL && (access(socket, F_OK) != 0 || end_export(file, socket, &ignored)))
+            set_leftover(exports, socket, NULL);
+    }
 }
 
 // A keeper that was just killed has left its exports, and which disk was at which socket is
@@ -173,8 +197,11 @@ bool disk_exports_add(struct disk_exports *exports, struct text *why)
     // A VM also starts on a full volume. Unrecorded disks then have their default numbers.
     TEXT(ignored, 1);
     disk_serials_record(exports->vm, &ignored);
+    disk_exports_end_leftovers(exports);
     exports->used[exports->count] = choose_socket(exports);
     bool is_done = disk_exports_resume(exports, exports->count, why);
+    if (is_done)
+        set_leftover(exports, exports->used[exports->count], NULL);
     exports->count += is_done;
     // The export may have waited for `lunvm disk delete`.
     if (is_done && access(exports->vm->disks[exports->count - 1], F_OK) != 0 && errno == ENOENT) {
@@ -333,8 +360,15 @@ void disk_exports_name(const struct disk_exports *exports, struct machine_option
 
 void disk_exports_remove(struct disk_exports *exports, unsigned index)
 {
-    if (end_export(volume_of(exports, index), exports->used[index]) && exports->is_foreign[index])
+    const char *file = volume_of(exports, index), *socket = exports->used[index];
+    TEXT(why, 500);
+    bool is_ended = end_export(file, socket, &why);
+    if (is_ended && exports->is_foreign[index])
         foreign_disk_remove(exports->vm, exports->vm->disks[index]);
+    if (!is_ended && access(socket, F_OK) == 0) { // else it was handed over
+        vm_log("%s", why.bytes);
+        set_leftover(exports, socket, file);
+    }
     for (exports->count--; index < exports->count; index++) {
         exports->used[index] = exports->used[index + 1];
         exports->is_foreign[index] = exports->is_foreign[index + 1];
@@ -345,6 +379,9 @@ void disk_exports_end(struct disk_exports *exports)
 {
     while (exports->count > 0)
         disk_exports_remove(exports, exports->count - 1);
+    // These end with the lock of the folder.
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++)
+        set_leftover(exports, exports->sockets[i], NULL);
 }
 
 bool disk_exports_resize(const struct disk_exports *exports, const char *file, const char *size)

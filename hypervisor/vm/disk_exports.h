@@ -19,6 +19,9 @@ struct disk_exports {
     bool is_foreign[MACHINE_DISKS_MAX];  // the same: hypervisor/vm/foreign_disk.h
     unsigned count;
     unsigned last; // socket that was chosen
+    // For each socket whose disk was removed while lunfsd could not end its export: a path on its
+    // volume, else NULL.
+    char *leftovers[MACHINE_DISKS_MAX];
 };
 
 // All disks of `vm`. False: `why` has what lunfs says, and what was exported so far still is.
@@ -44,6 +47,9 @@ uint64_t disk_exports_find_claim(const char *file);
 bool disk_exports_prove_idle(struct vm *vm, struct text *why);
 // Before vm->disks[index] is taken from there.
 void disk_exports_remove(struct disk_exports *exports, unsigned index);
+bool disk_exports_has_leftovers(const struct disk_exports *exports);
+// Tries again to end the exports of disks that were removed.
+void disk_exports_end_leftovers(struct disk_exports *exports);
 // For a machine's next life: the socket of each slot. Unless the slots are recorded, its disks have
 // the first ones, in their order.
 void disk_exports_name(const struct disk_exports *exports, struct machine_options *machine);

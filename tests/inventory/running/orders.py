@@ -161,6 +161,9 @@ def detach_nic(at):
 @command(3, "running paused stopped")
 def move_storage(at):
     os.mkdir(seen_by(at.host, target := f"{MOUNT}/disks{next(_numbers)}"))
+    volume = os.open(seen_by(at.host, MOUNT), os.O_RDONLY)
+    os.fsync(volume)  # or a crash of that host takes the directory with it
+    os.close(volume)
     arguments = f"move-storage {at.name} {target}"
     return Order(arguments, abandon=f"{arguments} --abandon")
 

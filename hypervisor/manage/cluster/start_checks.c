@@ -21,7 +21,7 @@ static bool suits_engine(const struct vm *vm, struct text *why)
 {
     const struct machine_options *machine = &vm->machine;
     struct machine_options on_qemu = *machine;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the engine gives its own reason
     if (machine->hardware.engine == HARDWARE_ENGINE_QEMU)
         return (machine->pages != GUEST_PAGES_KSM ||
                 engine_can(engine_of(machine), machine, ENGINE_MERGED_PAGES, why)) &&

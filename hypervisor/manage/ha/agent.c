@@ -422,10 +422,8 @@ int agent_run(const char *action)
     static char directory[PATH_MAX];
     TEXT(why, AGENT_WHY_BYTES);
     vm_event_act_as_ha();
-    if (strcmp(action, "watch") == 0) { // of the host, so it has no parameters
-        watcher_ensure();
-        return OCF_SUCCESS;
-    }
+    if (strcmp(action, "watch") == 0) // of the host, so it has no parameters
+        return watcher_ensure(&why) ? OCF_SUCCESS : agent_fail(OCF_ERROR, "%s", why.bytes);
     bool is_valid = read_parameters(&agent, directory, &why);
     for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++) {
         if (strcmp(actions[i].name, action) != 0)

@@ -2,7 +2,6 @@
 // All work is done in child processes. One that hangs on a volume then delays no plan.
 #include "hypervisor/manage/ha/watcher.h"
 
-#include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,12 +10,14 @@
 #include <unistd.h>
 
 #include "base/crc32c.h"
+#include "base/host/child.h"
 #include "base/host/clock.h"
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/event_post.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/command.h"
@@ -89,11 +90,14 @@ static void report(struct cib *cib, void *context)
     json_object_object_add(result, "warnings", coordinates ? ha_warnings_find(cib) : NULL);
 }
 
-static void check_coordinator(const char *coordinator)
+static void check_coordinator(const char *coordinator, struct json_object *result)
 {
     TEXT(message, 2 * NAME_MAX);
-    if (*coordinator == '\0' || !cib_renew_coordinator(coordinator))
+    TEXT(why, PATH_MAX);
+    if (*coordinator == '\0' || !cib_renew_coordinator(coordinator, &why)) {
+        json_add_text(result, "lag", why.bytes);
         return;
+    }
     text_add(
         &message,
         "Pacemaker's coordinator %s had missed a change, and now has this host's configuration",
@@ -115,7 +119,7 @@ static struct json_object *renew(const void *context)
         return json_object_new_string(why.bytes);
     }
     if (json_flag(result, "enabled"))
-        check_coordinator(json_text(result, "follows"));
+        check_coordinator(json_text(result, "follows"), result);
     if (json_flag(result, "converts") && !watcher->is_stand_in)
         command_run((const char *[]){CHILD_SELF, "ha", "enable", NULL}, NULL, NULL, &why);
     return result;
@@ -177,7 +181,12 @@ static void plan_if_due(struct watcher *watcher, const struct xml *version)
         vm_log_once(&watcher->failure, "cannot renew the restart plan: %s",
                     result != NULL ? json_object_get_string(result) : "Pacemaker does not answer");
     } else {
-        watcher->failure = (struct vm_log_once){0};
+        if (*json_text(result, "lag") != '\0')
+            vm_log_once(&watcher->failure,
+                        "cannot give Pacemaker's coordinator the change that it has missed: %s",
+                        json_text(result, "lag"));
+        else
+            watcher->failure = (struct vm_log_once){0};
         // The facts of a host say that its service is upgraded, which a stand-in cannot know.
         watcher->is_enabled = json_flag(result, watcher->is_stand_in ? "planned" : "enabled");
         text_copy(watcher->plan_stamp, STAMP_BYTES, stamp.bytes);
@@ -275,10 +284,8 @@ void watcher_run(void)
 _Noreturn static void stand_in(void)
 {
     struct watcher watcher = {.is_stand_in = true, .warnings = json_object_new_object()};
-    int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
     int presence = watcher_presence_take(WATCHER_STAND_IN);
-    if (presence < 0 || setsid() < 0 || chdir("/") != 0 || dup2(nothing, STDIN_FILENO) < 0 ||
-        dup2(nothing, STDOUT_FILENO) < 0 || dup2(presence, STDERR_FILENO) < 0)
+    if (presence < 0 || dup2(presence, STDERR_FILENO) < 0)
         _exit(EXIT_FAILURE);
     for (uint64_t rest_ms;
          !watcher_is_present(WATCHER_OF_SERVICE) && (rest_ms = run_round(&watcher)) != 0;) {
@@ -290,9 +297,19 @@ _Noreturn static void stand_in(void)
     _exit(EXIT_SUCCESS);
 }
 
-void watcher_ensure(void)
+bool watcher_ensure(struct text *why)
 {
-    if (!watcher_is_present(WATCHER_OF_SERVICE) && !watcher_is_present(WATCHER_STAND_IN) &&
-        fork() == 0)
+    const struct child_options options = {
+        .input = CHILD_NOTHING, .output = CHILD_NOTHING, .directory = "/", .has_session = true};
+    if (watcher_is_present(WATCHER_OF_SERVICE) || watcher_is_present(WATCHER_STAND_IN))
+        return true;
+    CLEANUP_CHILD struct child child;
+    int result = child_fork(&child, &options);
+    if (result == 0 && child.pid == 0)
         stand_in();
+    child_detach(&child);
+    if (result != 0)
+        text_fail(why, CODE_HOST_RESOURCES,
+                  "cannot start a process that renews the restart plan: %s", strerror(-result));
+    return result == 0;
 }

@@ -4,8 +4,12 @@
 // warnings as events. A restart does not wait for it.
 #pragma once
 
+#include <stdbool.h>
+
+struct text;
+
 _Noreturn void watcher_run(void);
 // Pacemaker's monitor of a volume calls this, so on each host that could run a VM (rule 83).
 // If no watcher works here, it starts one in the background. That stand-in ends with Pacemaker, or
-// when the service's watcher returns.
-void watcher_ensure(void);
+// when the service's watcher returns. False with a sentence in `why`.
+bool watcher_ensure(struct text *why);

@@ -46,14 +46,14 @@ bool cib_read(struct cib *cib, struct text *why)
 
 struct xml *cib_read_version(void)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // most clusters have no Pacemaker, so that is no failure
     return read_output((const char *[]){"cibadmin", "--query", "--no-children", NULL}, &ignored);
 }
 
 struct xml *cib_read_location(const char *id)
 {
     TEXT(path, PATH_MAX);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // cibadmin also fails if there is no such constraint
     text_add(&path, "/cib/configuration/constraints/rsc_location[@id='%s']", id);
     return read_output((const char *[]){"cibadmin", "--query", "--xpath", path.bytes, NULL},
                        &ignored);
@@ -101,10 +101,10 @@ static bool is_behind(const struct xml *version, const struct xml *own)
 
 // The query reaches the coordinator after every change that this host has seen. The higher version
 // wins, as it does at Pacemaker's elections.
-bool cib_renew_coordinator(const char *coordinator)
+bool cib_renew_coordinator(const char *coordinator, struct text *why)
 {
     CLEANUP_FREE char *copy = NULL;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a coordinator that is busy or has just failed does not answer in time
     struct xml *own = cib_read_version();
     struct xml *theirs = read_output((const char *[]){"cibadmin", "--query", "--no-children",
                                                       "--timeout=2", "--node", coordinator, NULL},
@@ -112,15 +112,18 @@ bool cib_renew_coordinator(const char *coordinator)
     bool is_needed = own != NULL && theirs != NULL && is_behind(theirs, own);
     xml_free(own);
     xml_free(theirs);
-    if (!is_needed ||
-        !command_run((const char *[]){"cibadmin", "--query", NULL}, NULL, &copy, &ignored))
+    if (!is_needed || !command_run((const char *[]){"cibadmin", "--query", NULL}, NULL, &copy, why))
         return false;
     // To all hosts, because Pacemaker 2.1.5 does not answer a replacement on one other host. Those
     // that have a later version by now refuse it.
     struct command_end end;
-    return command_run_with_end((const char *[]){"cibadmin", "--replace", "--xml-pipe", NULL}, copy,
-                                NULL, &end, &ignored) ||
-           (end.has_run && end.status == CIBADMIN_OLD);
+    TEXT(problem, WHY_BYTES);
+    if (command_run_with_end((const char *[]){"cibadmin", "--replace", "--xml-pipe", NULL}, copy,
+                             NULL, &end, &problem) ||
+        (end.has_run && end.status == CIBADMIN_OLD))
+        return true;
+    text_fail(why, problem.code, "%s", problem.bytes);
+    return false;
 }
 
 // --- the patch -----------------------------------------------------------------------------------

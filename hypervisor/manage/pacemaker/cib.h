@@ -33,8 +33,8 @@ enum cib_outcome { CIB_DONE, CIB_OUTDATED, CIB_REFUSED };
 enum cib_outcome cib_commit_exactly(struct cib *cib, struct text *why);
 // Each host applies an exact commit to its own copy, and one that is behind refuses it. Pacemaker
 // renews such a copy, unless it is the coordinator's (rule 83). Returns whether that one was behind
-// this host's, and has been replaced with it.
-bool cib_renew_coordinator(const char *coordinator);
+// this host's, and has been replaced with it. `why` gets a sentence only if that has failed.
+bool cib_renew_coordinator(const char *coordinator, struct text *why);
 
 // A new child, which is committed with everything below it. Its id is the second attribute string.
 struct xml *cib_add(struct xml *parent, const char *name, const char *const *attributes);

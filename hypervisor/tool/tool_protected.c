@@ -12,7 +12,6 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/host_request.h"
 #include "hypervisor/manage/cluster/shared_files.h"
-#include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/manage/placement/layout.h"
 #include "hypervisor/tool/tool_engine.h"
@@ -206,8 +205,7 @@ static int start_placed(struct start *start, tool_work *launch)
     TEXT(why, WHY_BYTES);
     TEXT(ignored, 1);
     store_lock_take(&start->lock, STORE_LOCK_PLACEMENT, &ignored); // not on a full or absent volume
-    protection_close(protection);
-    if (has_pacemaker && (!protection_open(protection, start->vm, &why) ||
+    if (has_pacemaker && (!protection_reopen(protection, start->vm, &why) ||
                           !protection_claim(protection, start->vm, &why)))
         return tool_fail_why(CODE_HA, &why);
     protect(start);
@@ -294,7 +292,7 @@ int tool_protected_stop(struct vm *vm, const struct tool_options *options, tool_
     int status = cancels_restart ? TOOL_EXIT_OK : stop(vm, options);
     if (status != TOOL_EXIT_OK)
         return status;
-    if (!ha_update_off(resources_get_key(protection.resource), "user", &why))
+    if (!protection_tell_off(&protection.cib, protection.resource, &why))
         return tool_fail(code_or(&why, CODE_HA), "%s may be restarted: %s", vm->name, why.bytes);
     bool has_caught_up = protection_await(protection.resource, NULL, &why);
     vm_presence_find(vm, &runner);

@@ -201,6 +201,26 @@ static void admit(struct cib *cib, void *context)
     admission->is_admitted = ha_plan_admit(cib, resource, admission->host, admission->why);
 }
 
+// A plan keeps a VM where it has counted it, unless that host has closed. Without this, each start
+// after a host's failure would read and plan all VMs.
+static bool is_counted_here(struct admission *admission)
+{
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    TEXT(ignored, 1); // the whole configuration is read instead
+    if (!cib_read_excerpt(&cib, admission->agent->id, admission->host, &ignored))
+        return false;
+    const struct xml *resource = resources_find_vm(&cib, admission->agent->key);
+    struct resource_plan plan = resources_get_plan(&cib, resource);
+    const char *position = plan.is_leaving ? plan.next : plan.home;
+    const char *closed =
+        cib_get(xml_child(cib.status, "transient_attributes"), CIB_PARAMETERS, RESOURCE_CLOSED);
+    if (position == NULL || strcmp(position, admission->host) != 0 ||
+        (closed != NULL && *closed != '\0') || cib_get(resource, CIB_META, RESOURCE_OFF) != NULL)
+        return false;
+    admission->is_ours = cib_get(resource, CIB_META, RESOURCE_DEMAND) != NULL;
+    return true;
+}
+
 // Pacemaker acts on the plan that it had when the host failed. That may be out of date, as when a
 // second host has failed with it. If the plan cannot be made, a start is better than none.
 static bool is_admitted(struct admission *admission)
@@ -208,7 +228,7 @@ static bool is_admitted(struct admission *admission)
     TEXT(ignored, 1);
     admission->host = agent_parameter("CRM_meta_on_node");
     admission->is_admitted = true;
-    if (*admission->host != '\0')
+    if (*admission->host != '\0' && !is_counted_here(admission))
         ha_update(admit, admission, &ignored);
     return admission->is_admitted;
 }
@@ -396,7 +416,7 @@ static bool identify_vm(struct agent *agent, struct text *why)
     CLEANUP_CIB struct cib cib = {.root = NULL};
     const char *id = agent_parameter(*agent_parameter("vm_id") ? "vm_id" : "CRM_meta_vm_id");
     if (*id == '\0' && !is_recurring() && *agent_parameter("CRM_meta_on_node") != '\0') {
-        if (!cib_read(&cib, why))
+        if (!cib_read_excerpt(&cib, agent->id, NULL, why))
             return false;
         id = cib_get(xml_find(cib.resources, "primitive", "id", agent->id), CIB_META,
                      RESOURCE_VM_ID);

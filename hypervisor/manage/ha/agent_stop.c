@@ -46,7 +46,7 @@ static enum intent find_intent(const struct agent *agent)
     TEXT(ignored, 1);
     if (*agent_parameter("CRM_meta_on_node") == '\0')
         return ASKED;
-    if (!cib_read(&cib, &ignored))
+    if (!cib_read_excerpt(&cib, agent->id, NULL, &ignored))
         return LET_GO;
     const struct xml *resource = xml_find(cib.resources, "primitive", "id", agent->id);
     if (resource != NULL && resources_is_stopped(&cib, resource))

@@ -9,8 +9,6 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 
-enum { DECIMAL = 10 };
-
 size_t ha_plan_find_vm(const struct ha_plan *plan, const struct xml *resource)
 {
     size_t vm = 0;
@@ -126,27 +124,13 @@ static void read_volumes(struct ha_plan *plan, const struct cib *cib, int host)
     }
 }
 
-// Pacemaker keeps the last migration of each direction, the last of the other actions that do not
-// recur, and a copy of the last failure. It records an action while that is pending too.
 static void read_history(struct ha_plan *plan, const struct xml *history, size_t vm, int host)
 {
-    const struct xml *last = NULL;
-    bool is_pending = false;
-    for (const struct xml *action = xml_child(history, "lrm_rsc_op"); action != NULL;
-         action = action->next) {
-        if (!xml_has(action, "interval", "0"))
-            continue;
-        is_pending = is_pending || (xml_has(action, "op-status", "-1") &&
-                                    !xml_has(action, "operation", "monitor"));
-        plan->each[vm].is_starting |=
-            xml_has(action, "op-status", "-1") && xml_has(action, "operation", "start");
-        if (last == NULL || strtol(xml_get(action, "call-id"), NULL, DECIMAL) >
-                                strtol(xml_get(last, "call-id"), NULL, DECIMAL))
-            last = action;
-    }
-    if (is_pending || (xml_has(last, "rc-code", "0") && !xml_has(last, "operation", "stop")))
+    struct resource_activity activity = resources_read_activity(history);
+    plan->each[vm].is_starting |= activity.is_starting;
+    if (activity.is_active)
         plan->each[vm].active_hosts |= model_host_bit(host);
-    plan->is_busy = plan->is_busy || is_pending;
+    plan->is_busy = plan->is_busy || activity.is_pending;
 }
 
 static void read_status(struct ha_plan *plan, const struct cib *cib, int host)

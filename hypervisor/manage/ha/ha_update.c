@@ -28,15 +28,21 @@ bool ha_update_yields(const struct cib *cib)
            clock_now_s(CLOCK_REALTIME) - (uint64_t)found.st_mtime < YIELD_S;
 }
 
-static bool update(ha_change *change, void *context, bool yields_to_fence, struct text *why)
+// `copy` may be NULL.
+static bool update(struct cib *copy, ha_change *change, void *context, bool yields_to_fence,
+                   struct text *why)
 {
     uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + PATIENCE_MS;
     for (unsigned attempt = 1;; attempt++) {
         CLEANUP_CIB struct cib cib = {.root = NULL};
         struct members members;
         TEXT(problem, WHY_BYTES);
-        if (!cib_read(&cib, why))
+        if (copy != NULL && copy->root != NULL) {
+            cib = *copy;
+            *copy = (struct cib){.root = NULL};
+        } else if (!cib_read(&cib, why)) {
             return false;
+        }
         if (change != NULL)
             change(&cib, context);
         if (yields_to_fence && ha_update_yields(&cib))
@@ -59,12 +65,29 @@ static bool update(ha_change *change, void *context, bool yields_to_fence, struc
 
 bool ha_update(ha_change *change, void *context, struct text *why)
 {
-    return update(change, context, false, why);
+    return update(NULL, change, context, false, why);
 }
 
-bool ha_update_unless_fencing(ha_change *change, void *context, struct text *why)
+bool ha_update_unless_fencing(struct cib *copy, ha_change *change, void *context, struct text *why)
 {
-    return update(change, context, true, why);
+    return update(copy, change, context, true, why);
+}
+
+// The plan goes into a copy, so that the caller can still commit its own changes alone.
+bool ha_update_at_once(struct cib *cib)
+{
+    CLEANUP_CIB struct cib planned = {.root = NULL};
+    struct members members;
+    TEXT(ignored, 1); // the caller's own commit fails for the same cause, or succeeds
+    members_read(&members);
+    if (!members.is_quorate)
+        return false;
+    cib_copy(&planned, cib);
+    ha_plan_renew(&planned);
+    if (cib_commit_exactly(&planned, &ignored) != CIB_DONE)
+        return false;
+    cib_forget_changes(cib);
+    return true;
 }
 
 struct news {

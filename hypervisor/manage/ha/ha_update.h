@@ -14,7 +14,11 @@ bool ha_update(ha_change *change, void *context, struct text *why);
 // The same for periodic work, but while ha_update_yields it commits nothing and returns true. A
 // change would make Pacemaker drop the starts that it has scheduled after the fence, and schedule
 // them again, which takes a second or more. The agent of the first start renews the plan.
-bool ha_update_unless_fencing(ha_change *change, void *context, struct text *why);
+// The first attempt takes over `copy`, unless that is unread.
+bool ha_update_unless_fencing(struct cib *copy, ha_change *change, void *context, struct text *why);
+// Commits the changes of a configuration that cib_is_current, and their plan, as one change. With
+// two, each host's watcher would try to make the second. False if nothing has been committed.
+bool ha_update_at_once(struct cib *cib);
 
 // In the first minute of a fence. One that fails can stay pending until an administrator acts.
 bool ha_update_yields(const struct cib *cib);

@@ -216,7 +216,7 @@ static void record(struct cib *cib, void *context)
     facts->is_recorded = true;
 }
 
-struct json_object *host_facts_record(struct json_object *checked)
+struct json_object *host_facts_record(struct cib *copy, struct json_object *checked)
 {
     static struct nodes nodes;
     struct facts facts = {.before = checked};
@@ -224,7 +224,7 @@ struct json_object *host_facts_record(struct json_object *checked)
     if (!nodes_read(&nodes, &ignored))
         return NULL;
     facts.host = nodes.each[nodes.own].name;
-    if (ha_update_unless_fencing(record, &facts, &ignored) && facts.is_recorded)
+    if (ha_update_unless_fencing(copy, record, &facts, &ignored) && facts.is_recorded)
         return facts.checked;
     json_object_put(facts.checked);
     return NULL;

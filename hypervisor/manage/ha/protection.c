@@ -17,6 +17,7 @@
 
 enum {
     CATCH_UP_MS = 60000,
+    GLANCES_MS = 15000,
     LOOK_EVERY_MS = 100,
     REST_FACTOR = 3,
     REST_MS_MAX = 5000,
@@ -63,6 +64,16 @@ bool protection_open(struct protection *protection, const struct vm *vm, struct 
               problem.bytes,
               geteuid() == 0 ? ". Use another host, or --no-ha if Pacemaker runs on none" : "");
     return false;
+}
+
+bool protection_reopen(struct protection *protection, const struct vm *vm, struct text *why)
+{
+    if (cib_is_current(&protection->cib)) {
+        find_resource(protection, vm);
+        return true;
+    }
+    protection_close(protection);
+    return protection_open(protection, vm, why);
 }
 
 void protection_close(struct protection *protection)
@@ -324,28 +335,96 @@ static bool mark_host(const char *id, const char *host, const char *score, struc
     return cib_set_transient(host, name.bytes, score, why);
 }
 
+// Where Pacemaker has a resource.
+struct whereabouts {
+    unsigned host_count;
+    struct resource_activity activity; // on the last of those hosts
+    bool is_marked, is_managed;
+};
+
+// Asks only for that resource, and runs no scheduler. `host` may be NULL.
+static bool glance(const char *id, const char *host, struct cib *excerpt, struct whereabouts *found,
+                   struct text *why)
+{
+    TEXT(mark, NAME_BYTES);
+    text_add(&mark, RESOURCE_AT "%s", id);
+    *found = (struct whereabouts){.host_count = 0};
+    if (!cib_read_excerpt(excerpt, id, host, why))
+        return false;
+    for (const struct xml *history = excerpt->status->first; history != NULL;
+         history = history->next) {
+        struct resource_activity activity = resources_read_activity(history);
+        if (!activity.is_active)
+            continue;
+        found->host_count++;
+        found->activity = activity;
+    }
+    found->is_marked = cib_get(xml_child(excerpt->status, "transient_attributes"), CIB_PARAMETERS,
+                               mark.bytes) != NULL;
+    found->is_managed =
+        resources_is_managed(excerpt, xml_find(excerpt->resources, "primitive", "id", id));
+    return true;
+}
+
+static bool is_only_on(const struct whereabouts *found, const char *host)
+{
+    return found->host_count == 1 && strcmp(found->activity.host, host) == 0 &&
+           !found->activity.is_pending && !found->activity.has_failed;
+}
+
+// Whether nothing but the plan gives hosts a score for the VM.
+static bool goes_home(const struct cib *cib, const struct xml *resource)
+{
+    for (const struct xml *each = cib->constraints->first; each != NULL; each = each->next) {
+        const char *id = xml_get(each, "id"), *owner = xml_get(each, "rsc");
+        if (!xml_is(each, "rsc_order") &&
+            (strncmp(id, owner, strlen(owner)) != 0 || id[strlen(owner)] != '.'))
+            return false;
+    }
+    return resources_are_planned(cib) && resource->parent == cib->resources &&
+           cib_get_option(cib, "node-health-strategy") == NULL;
+}
+
 // Pacemaker may not have noticed that the VM was off. Then it runs no action that would unmark.
+// If it has stopped the VM, the plan is enough, and that saves two runs of its scheduler.
+static bool needs_mark(const struct cib *cib, const struct xml *resource, const char *host)
+{
+    CLEANUP_CIB struct cib excerpt = {.root = NULL};
+    struct whereabouts found;
+    TEXT(ignored, 1); // the mark fails for the same cause
+    return !glance(xml_get(resource, "id"), NULL, &excerpt, &found, &ignored) ||
+           !(found.host_count == 0 ? resources_is_stopped(cib, resource) && goes_home(cib, resource)
+                                   : is_only_on(&found, host));
+}
+
 bool protection_tell_running(struct cib *cib, struct xml *resource, const char *host,
                              struct text *why)
 {
     CLEANUP_PATHS struct paths no_volumes = {.count = 0};
     const char *id = xml_get(resource, "id"), *ticket = resources_get_ticket(cib, resource);
+    bool is_current = ticket == NULL && cib_is_current(cib); // the plan reads the tickets
     TEXT(preference, NAME_BYTES);
-    TEXT(ignored, 1);
-    struct xml *monitor = cib_read_monitor(&ignored);
-    bool is_known = is_shown_at(monitor, id, host);
-    xml_free(monitor);
     // An earlier `crm_resource --move` would take it back.
     text_add(&preference, "cli-prefer-%s", id);
     struct xml *earlier = xml_find(cib->constraints, "rsc_location", "id", preference.bytes);
     if (!xml_has(earlier, "node", host))
         cib_remove(cib, earlier);
     resources_attach_vm(cib, resource, &no_volumes);
+    bool marks = needs_mark(cib, resource, host);
     resources_set_running(cib, resource, host);
+    if ((marks && !mark_host(id, host, RESOURCE_AT_SCORE, why)) ||
+        (ticket != NULL && !protection_grant_ticket(ticket, why)))
+        return false;
     // Again afterwards: the agent may have changed what this copy has right.
-    return (is_known || mark_host(id, host, RESOURCE_AT_SCORE, why)) &&
-           (ticket == NULL || protection_grant_ticket(ticket, why)) && cib_commit(cib, why) &&
-           ha_update_running(resources_get_key(resource), host, why);
+    return (is_current && ha_update_at_once(cib)) ||
+           (cib_commit(cib, why) && ha_update_running(resources_get_key(resource), host, why));
+}
+
+bool protection_tell_off(struct cib *cib, struct xml *resource, struct text *why)
+{
+    resources_set_off(cib, resource, "user");
+    return (cib_is_current(cib) && ha_update_at_once(cib)) ||
+           ha_update_off(resources_get_key(resource), "user", why);
 }
 
 bool protection_commit(struct cib *cib, struct text *why)
@@ -404,8 +483,23 @@ size_t protection_await_all(const struct protection_place *places, size_t count,
     }
 }
 
+// The history shows the usual outcome. Only the scheduler knows all others.
 bool protection_await(const struct xml *resource, const char *host, struct text *why)
 {
+    uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
+    for (uint64_t waited_ms = 0; resource != NULL && waited_ms < GLANCES_MS;
+         waited_ms = clock_now_ms(CLOCK_MONOTONIC) - begun_ms) {
+        CLEANUP_CIB struct cib excerpt = {.root = NULL};
+        struct whereabouts found;
+        usleep((useconds_t)(MAX(waited_ms / REST_FACTOR, LOOK_EVERY_MS) * US_PER_MS));
+        if (!glance(xml_get(resource, "id"), host, &excerpt, &found, why))
+            return false;
+        if (!found.is_managed ||
+            (host == NULL
+                 ? found.host_count == 0
+                 : is_only_on(&found, host) && found.activity.is_monitored && !found.is_marked))
+            return true;
+    }
     return protection_await_all(&(struct protection_place){resource, host}, 1, why) == 1;
 }
 

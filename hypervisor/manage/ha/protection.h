@@ -21,6 +21,8 @@ struct protection {
 
 // Fails only for a protected VM when Pacemaker cannot be asked.
 bool protection_open(struct protection *protection, const struct vm *vm, struct text *why);
+// The same for one that is open, but may be out of date.
+bool protection_reopen(struct protection *protection, const struct vm *vm, struct text *why);
 void protection_close(struct protection *protection);
 #define CLEANUP_PROTECTION __attribute__((cleanup(protection_close)))
 
@@ -59,12 +61,14 @@ bool protection_probe_again(const struct cib *cib, const char *host);
 // The VM now runs on that host. Commits the configuration.
 bool protection_tell_running(struct cib *cib, struct xml *resource, const char *host,
                              struct text *why);
+// The user has stopped it.
+bool protection_tell_off(struct cib *cib, struct xml *resource, struct text *why);
 // Commits the configuration, and then the plan that follows from it.
 bool protection_commit(struct cib *cib, struct text *why);
 // Whether Pacemaker takes a VM that runs for stopped, as after a start that was killed or had
 // --no-ha. protection_tell_running corrects that.
 bool protection_is_outdated(const struct cib *cib, const struct xml *resource);
-// Waits, for a minute at most, until Pacemaker has caught up. `host` is NULL for off.
+// Waits, for about a minute at most, until Pacemaker has caught up. `host` is NULL for off.
 bool protection_await(const struct xml *resource, const char *host, struct text *why);
 // The same for several VMs, and the minute begins again with each that has caught up. Returns
 // `count`, or after a failure the index of one that has not.

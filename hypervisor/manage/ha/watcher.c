@@ -40,6 +40,8 @@ enum {
     FOLLOWER_MS = 10000,   // between two plans on a host that is not the coordinator
     FACTS_MS = 30000,      // between two checks of all VMs
     WARN_AFTER_MS = 20000, // a restart in progress is no warning
+    SETTLE_FACTOR = 40,    // for each millisecond that reading the CIB takes, it may wait so long
+    SETTLE_MS_MAX = 10000, // ... for a series of changes to end
     HANG_MS = 120000,
     STAMP_BYTES = 100,
 };
@@ -48,11 +50,48 @@ struct watcher {
     char plan_stamp[STAMP_BYTES], facts_stamp[STAMP_BYTES]; // of what each has last seen
     uint64_t plan_due_ms, checked_ms, begun_ms;
     bool is_stand_in, is_enabled, is_recording;
+    struct cib cib;               // as last read; each child gets it by its fork
+    uint64_t read_ms, behind_ms;  // how long that took; since when it is outdated, or 0
+    char last_stamp[STAMP_BYTES]; // of the previous round
     struct vm_log_once failure;
     struct background facts;
     struct json_object *checked;  // host_facts_record
     struct json_object *warnings; // by kind and directory; with "since_ms" until they are posted
 };
+
+// --- the CIB -------------------------------------------------------------------------------------
+
+static void make_stamp(const struct xml *version, struct text *stamp)
+{
+    text_add(stamp, "%s %s", xml_get(version, "epoch"), xml_get(version, "num_updates"));
+}
+
+// One start makes several changes. Where reading is expensive, one look after the last is enough.
+static bool is_settling(struct watcher *watcher, const struct xml *version)
+{
+    uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
+    TEXT(stamp, STAMP_BYTES);
+    make_stamp(version, &stamp);
+    if (strcmp(stamp.bytes, watcher->last_stamp) == 0)
+        return false;
+    text_copy(watcher->last_stamp, STAMP_BYTES, stamp.bytes);
+    if (watcher->behind_ms == 0)
+        watcher->behind_ms = now_ms;
+    return now_ms - watcher->behind_ms + LOOK_EVERY_MS <=
+           MIN(SETTLE_FACTOR * watcher->read_ms, SETTLE_MS_MAX);
+}
+
+static void refresh(struct watcher *watcher, bool is_current)
+{
+    uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
+    TEXT(ignored, 1); // the child then reads it, and reports why it cannot
+    watcher->behind_ms = 0;
+    if (is_current)
+        return;
+    cib_release(&watcher->cib);
+    cib_read(&watcher->cib, &ignored);
+    watcher->read_ms = clock_now_ms(CLOCK_MONOTONIC) - begun_ms;
+}
 
 // --- the plan ------------------------------------------------------------------------------------
 
@@ -113,8 +152,9 @@ static struct json_object *renew(const void *context)
 {
     const struct watcher *watcher = context;
     struct json_object *result = json_object_new_object();
+    struct cib copy = watcher->cib;
     TEXT(why, PATH_MAX);
-    if (!ha_update_unless_fencing(report, result, &why)) {
+    if (!ha_update_unless_fencing(&copy, report, result, &why)) {
         json_object_put(result);
         return json_object_new_string(why.bytes);
     }
@@ -168,10 +208,11 @@ static void post_warnings(const struct watcher *watcher)
 static void plan_if_due(struct watcher *watcher, const struct xml *version)
 {
     TEXT(stamp, STAMP_BYTES);
-    text_add(&stamp, "%s %s", xml_get(version, "epoch"), xml_get(version, "num_updates"));
+    make_stamp(version, &stamp);
     if (strcmp(stamp.bytes, watcher->plan_stamp) == 0 ||
         clock_now_ms(CLOCK_MONOTONIC) < watcher->plan_due_ms)
         return;
+    refresh(watcher, cib_has_version(&watcher->cib, version));
     struct json_object *result = background_run(renew, watcher, HANG_MS);
     struct json_object *warnings = json_object_object_get(result, "warnings");
     take_warnings(watcher, warnings);
@@ -209,7 +250,8 @@ static uint32_t sum_paths(void (*list)(struct paths *paths))
 static struct json_object *record_facts(const void *context)
 {
     const struct watcher *watcher = context;
-    return host_facts_record(watcher->checked);
+    struct cib copy = watcher->cib;
+    return host_facts_record(&copy, watcher->checked);
 }
 
 static void end_facts(struct watcher *watcher)
@@ -239,6 +281,7 @@ static void record_if_due(struct watcher *watcher, const struct xml *version)
         return;
     }
     text_copy(watcher->facts_stamp, STAMP_BYTES, stamp.bytes);
+    refresh(watcher, cib_is_current(&watcher->cib)); // the plan may just have changed it
     watcher->begun_ms = now_ms;
     watcher->is_recording = true;
     background_begin(&watcher->facts, record_facts, watcher);
@@ -257,12 +300,16 @@ static uint64_t run_round(struct watcher *watcher)
     uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
     struct xml *version = cib_read_version();
     uint64_t rest_ms = MIN(REST_FACTOR * (clock_now_ms(CLOCK_MONOTONIC) - begun_ms), FACTS_MS);
-    if (version == NULL)
+    if (version == NULL) {
+        cib_release(&watcher->cib); // the next Pacemaker counts its updates from 0 again
         return 0;
-    plan_if_due(watcher, version);
-    post_warnings(watcher);
-    if (watcher->is_enabled && !watcher->is_recording)
-        record_if_due(watcher, version);
+    }
+    if (!is_settling(watcher, version)) {
+        plan_if_due(watcher, version);
+        post_warnings(watcher);
+        if (watcher->is_enabled && !watcher->is_recording)
+            record_if_due(watcher, version);
+    }
     xml_free(version);
     return MAX(rest_ms, LOOK_EVERY_MS);
 }

@@ -59,6 +59,78 @@ struct xml *cib_read_location(const char *id)
                        &ignored);
 }
 
+static struct xml *find_section(const struct cib *cib, const struct xml *element)
+{
+    if (xml_is(element, "crm_config"))
+        return cib->options;
+    if (xml_is(element, "lrm_resource") || xml_is(element, "transient_attributes"))
+        return cib->status;
+    return *xml_get(element, "rsc") != '\0' ? cib->constraints : cib->resources;
+}
+
+// cibadmin fails without a match, and wraps only several. So it is also asked for the properties,
+// which always exist.
+bool cib_read_excerpt(struct cib *cib, const char *id, const char *host, struct text *why)
+{
+    TEXT(path, PATH_MAX);
+    text_add(&path, "/cib/configuration/crm_config");
+    text_add(&path, "|/cib/configuration/resources/*[@id='%s' or */@id='%s']", id, id);
+    text_add(&path, "|/cib/configuration/resources/clone[group/primitive/@id='%s']", id);
+    text_add(&path, "|/cib/configuration/constraints/*[@rsc='%s']", id);
+    text_add(&path, "|/cib/status/node_state/lrm/lrm_resources/lrm_resource[@id='%s']", id);
+    if (host != NULL)
+        text_add(&path, "|/cib/status/node_state[@uname='%s']/transient_attributes", host);
+    struct xml *found =
+        read_output((const char *[]){"cibadmin", "--query", "--xpath", path.bytes, NULL}, why);
+    *cib = (struct cib){.root = NULL};
+    if (found == NULL)
+        return false;
+    cib->root = xml_add(NULL, "cib", NULL);
+    cib->options = xml_add(cib->root, "options", NULL);
+    cib->nodes = xml_add(cib->root, "nodes", NULL);
+    cib->resources = xml_add(cib->root, "resources", NULL);
+    cib->constraints = xml_add(cib->root, "constraints", NULL);
+    cib->status = xml_add(cib->root, "status", NULL);
+    for (const struct xml *each = xml_is(found, "xpath-query") ? found->first : found; each != NULL;
+         each = each->next)
+        xml_copy(find_section(cib, each), each);
+    cib->options = xml_child(cib->options, "crm_config");
+    xml_free(found);
+    return true;
+}
+
+bool cib_has_version(const struct cib *cib, const struct xml *version)
+{
+    static const char *const parts[] = {"admin_epoch", "epoch", "num_updates", "dc-uuid"};
+    bool is_same = version != NULL;
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+        is_same = is_same && xml_has(cib->root, parts[i], xml_get(version, parts[i]));
+    return is_same;
+}
+
+bool cib_is_current(const struct cib *cib)
+{
+    struct xml *version = cib_read_version();
+    bool is_current = cib_has_version(cib, version);
+    xml_free(version);
+    return is_current;
+}
+
+void cib_copy(struct cib *copy, const struct cib *cib)
+{
+    TEXT(ignored, 1); // the original is complete
+    CHECK(cib_adopt(copy, xml_copy(NULL, cib->root), &ignored));
+    copy->patch = xml_copy(NULL, cib->patch);
+}
+
+void cib_forget_changes(struct cib *cib)
+{
+    xml_free(cib->patch);
+    cib->patch = NULL;
+    for (struct xml *element = cib->root; element != NULL; element = xml_walk(cib->root, element))
+        element->mark = UNCHANGED;
+}
+
 bool cib_adopt(struct cib *cib, struct xml *root, struct text *why)
 {
     *cib = (struct cib){.root = root};
@@ -214,10 +286,7 @@ static enum cib_outcome commit(struct cib *cib, bool is_exact, struct text *why)
                   is_outdated
                       ? "another command has changed the same part of its configuration; try again"
                       : problem.bytes);
-    xml_free(cib->patch);
-    cib->patch = NULL;
-    for (struct xml *element = cib->root; element != NULL; element = xml_walk(cib->root, element))
-        element->mark = UNCHANGED;
+    cib_forget_changes(cib);
     return is_done ? CIB_DONE : is_outdated ? CIB_OUTDATED : CIB_REFUSED;
 }
 

@@ -18,7 +18,20 @@ struct cib {
 
 // All that return false, or NULL, put a sentence into `why`.
 bool cib_read(struct cib *cib, struct text *why);
-// The same for a document that has been parsed, which it takes over. False for NULL.
+// Only the cluster's properties, and what is about one resource: it and its group or clone, the
+// constraints whose `rsc` it is, and, as the children of `status`, its history on each host and the
+// transient attributes of `host`, which may be NULL. It must not be committed. Pacemaker prints and
+// compresses all that is asked for, so with many VMs this is far cheaper than cib_read.
+bool cib_read_excerpt(struct cib *cib, const char *id, const char *host, struct text *why);
+// Whether neither the configuration nor the status has changed since `cib` was read. Cheap.
+bool cib_is_current(const struct cib *cib);
+// The same, by a result of cib_read_version.
+bool cib_has_version(const struct cib *cib, const struct xml *version);
+// With the changes that are not committed.
+void cib_copy(struct cib *copy, const struct cib *cib);
+// For changes that a copy has committed.
+void cib_forget_changes(struct cib *cib);
+// cib_read for a document that has been parsed, which it takes over. False for NULL.
 bool cib_adopt(struct cib *cib, struct xml *root, struct text *why);
 // Only the root element, with the version, for xml_free; NULL if Pacemaker does not run.
 struct xml *cib_read_version(void);

@@ -136,6 +136,15 @@ void resources_convert_rules(struct cib *cib);
 // What Pacemaker has done with a resource on a host that is up, or NULL; `next` leads to the
 // others.
 struct xml *resources_first_history(const struct cib *cib, const char *host);
+// What a history, which may be NULL, says about the resource on its host.
+struct resource_activity {
+    const char *host;
+    bool is_active;               // it runs there, or an action other than a probe is pending
+    bool is_pending, is_starting; // such an action; a start
+    bool is_monitored;            // its recurring monitor has succeeded since the last action
+    bool has_failed;              // ... or has failed
+};
+struct resource_activity resources_read_activity(const struct xml *history);
 // Whether an agent of lunfs or lunvm was missing. Pacemaker never looks again by itself.
 bool resources_lacks_agent(const struct xml *history);
 // Why Pacemaker would not start that VM, or any VM, on the host; or NULL.

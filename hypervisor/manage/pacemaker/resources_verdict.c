@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// Bans that Pacemaker's scheduler derives from the status section, and that no constraint shows.
+// What Pacemaker's scheduler derives from the status section: where a resource is active, and bans
+// that no constraint shows.
 // See unpack_rsc_op and pe__unpack_node_health_scores in its source.
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "hypervisor/manage/pacemaker/resources.h"
 
+#define STATUS_PENDING     "-1"
 #define STATUS_NO_AGENT    "7" // PCMK_EXEC_NOT_INSTALLED
 #define EXIT_NOT_INSTALLED "5"
 
@@ -13,6 +16,39 @@ struct xml *resources_first_history(const struct cib *cib, const char *host)
 {
     const struct xml *all = xml_child(xml_child(cib_find_state(cib, host), "lrm"), "lrm_resources");
     return cib_node_is_up(cib, host) ? xml_child(all, "lrm_resource") : NULL;
+}
+
+static long call_of(const struct xml *action)
+{
+    enum { DECIMAL = 10 };
+    return strtol(xml_get(action, "call-id"), NULL, DECIMAL);
+}
+
+// Pacemaker keeps the last migration of each direction, the last of the other actions that do not
+// recur, and a copy of the last failure. It records an action while that is pending too.
+struct resource_activity resources_read_activity(const struct xml *history)
+{
+    struct resource_activity activity = {.is_active = false};
+    const struct xml *first = xml_child(history, "lrm_rsc_op"), *last = NULL;
+    for (const struct xml *action = first; action != NULL; action = action->next) {
+        if (!xml_has(action, "interval", "0"))
+            continue;
+        bool is_pending = xml_has(action, "op-status", STATUS_PENDING);
+        activity.is_pending |= is_pending && !xml_has(action, "operation", "monitor");
+        activity.is_starting |= is_pending && xml_has(action, "operation", "start");
+        if (last == NULL || call_of(action) > call_of(last))
+            last = action;
+    }
+    for (const struct xml *action = first; action != NULL; action = action->next) {
+        if (xml_has(action, "interval", "0") || call_of(action) <= call_of(last))
+            continue;
+        activity.is_monitored |= xml_has(action, "rc-code", "0");
+        activity.has_failed |= !xml_has(action, "rc-code", "0");
+    }
+    activity.host = xml_get(last, "on_node");
+    activity.is_active = activity.is_pending ||
+                         (xml_has(last, "rc-code", "0") && !xml_has(last, "operation", "stop"));
+    return activity;
 }
 
 bool resources_lacks_agent(const struct xml *history)

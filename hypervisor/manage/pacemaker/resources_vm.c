@@ -227,9 +227,12 @@ struct xml *resources_add_vm(struct cib *cib, const char *directory, const struc
     for (size_t i = 0; i < sizeof(operations) / sizeof(operations[0]); i++) {
         TEXT(operation_id, ID_BYTES);
         text_add(&operation_id, "%s.%s", id, operations[i].name);
-        xml_add(list, "op",
-                XML_ATTRIBUTES("id", operation_id.bytes, "name", operations[i].name, "interval",
-                               operations[i].interval, "timeout", operations[i].timeout));
+        struct xml *op =
+            xml_add(list, "op",
+                    XML_ATTRIBUTES("id", operation_id.bytes, "name", operations[i].name, "interval",
+                                   operations[i].interval, "timeout", operations[i].timeout));
+        if (xml_has(op, "name", "monitor")) // as for the probe
+            xml_set(op, "record-pending", "false");
     }
     resources_attach_vm(cib, vm, volumes);
     return vm;

@@ -142,6 +142,29 @@ struct xml *xml_add(struct xml *parent, const char *name, const char *const *att
     return element;
 }
 
+static struct xml *copy_element(struct xml *parent, const struct xml *element)
+{
+    struct xml *copied = xml_add(parent, element->name, NULL);
+    for (size_t i = 0; i < element->attribute_count; i++)
+        xml_set(copied, element->attributes[2 * i], element->attributes[2 * i + 1]);
+    copied->mark = element->mark;
+    return copied;
+}
+
+struct xml *xml_copy(struct xml *parent, const struct xml *element)
+{
+    if (element == NULL)
+        return NULL;
+    struct xml *root = copy_element(parent, element), *copied = root;
+    for (const struct xml *from = element, *next; (next = xml_walk(element, from)) != NULL;
+         from = next) {
+        for (; from != next->parent; from = from->parent)
+            copied = copied->parent;
+        copied = copy_element(copied, next);
+    }
+    return root;
+}
+
 void xml_free(struct xml *root)
 {
     for (struct xml *element = root; element != NULL;) {

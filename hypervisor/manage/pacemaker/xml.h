@@ -41,6 +41,8 @@ struct xml *xml_find(const struct xml *root, const char *name, const char *attri
 struct xml *xml_add(struct xml *parent, const char *name, const char *const *attributes);
 #define XML_ATTRIBUTES(...) ((const char *const[]){__VA_ARGS__, NULL})
 void xml_set(struct xml *element, const char *name, const char *value);
+// A new last child of `parent`, or a root, with all that is below `element`, and with the marks.
+struct xml *xml_copy(struct xml *parent, const struct xml *element);
 // Takes the element out of its tree and frees it.
 void xml_remove(struct xml *element);
 

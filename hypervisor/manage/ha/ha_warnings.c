@@ -12,6 +12,7 @@
 #include "base/plural.h"
 #include "base/text.h"
 #include "hypervisor/manage/ha/ha_plan.h"
+#include "hypervisor/manage/pacemaker/message_size.h"
 #include "hypervisor/manage/placement/admission.h"
 
 enum { TEXT_BYTES = 2048 };
@@ -173,6 +174,9 @@ struct json_object *ha_warnings_find(const struct cib *cib)
 
 void ha_warnings_of_options(const struct cib *cib, struct paths *sentences)
 {
+    TEXT(why, TEXT_BYTES);
+    if (!message_size_is_ample(cib, &why))
+        paths_add(sentences, why.bytes);
     if (cib_is_false(cib_get_option(cib, "stonith-enabled")))
         paths_add(sentences, "Pacemaker's fencing is switched off; run `lunvm ha enable`");
     if (cib_is_true(cib_get_option(cib, "maintenance-mode")))

@@ -12,6 +12,7 @@
 #include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/manage/ha/resource_owner.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
+#include "hypervisor/manage/pacemaker/message_size.h"
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm_uuid.h"
 
@@ -213,7 +214,8 @@ bool protection_add(struct protection *protection, const struct vm *vm, struct t
                   "its path has control characters or is not UTF-8; rename the VM");
         return false;
     }
-    if (!protection_list_volumes(cib, vm, &volumes, why))
+    if (!protection_list_volumes(cib, vm, &volumes, why) ||
+        (protection->resource == NULL && !message_size_admits(cib, &protection->buffer_bytes, why)))
         return false;
     vm_find_runner(vm, &runner);
     if (protection->resource == NULL) {

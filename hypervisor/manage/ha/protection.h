@@ -13,8 +13,9 @@
 #include "hypervisor/manage/ha/inventory.h"
 
 struct protection {
-    struct cib cib;       // unread if Pacemaker does not run here
-    struct xml *resource; // NULL: the VM is not protected
+    struct cib cib;        // unread if Pacemaker does not run here
+    struct xml *resource;  // NULL: the VM is not protected
+    uint64_t buffer_bytes; // for message_size_admits
 };
 
 // All that return false put a sentence into `why`.
@@ -43,7 +44,7 @@ bool protection_list_volumes(const struct cib *cib, const struct vm *vm, struct 
                              struct text *why);
 
 // Adds the VM to the configuration in memory, as started if it runs. Fails if it cannot be
-// restarted safely on another host.
+// restarted safely on another host, or if Pacemaker has no space for it.
 bool protection_add(struct protection *protection, const struct vm *vm, struct text *why);
 // Takes the resource out of Pacemaker at once, and leaves the VM as it is.
 bool protection_remove(struct protection *protection, struct text *why);

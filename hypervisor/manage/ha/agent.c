@@ -445,6 +445,7 @@ int agent_run(const char *action)
     if (strcmp(action, "watch") == 0) // of the host, so it has no parameters
         return watcher_ensure(&why) ? OCF_SUCCESS : agent_fail(OCF_ERROR, "%s", why.bytes);
     bool is_valid = read_parameters(&agent, directory, &why);
+    quick_monitor_forbid(agent.id);
     for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++) {
         if (strcmp(actions[i].name, action) != 0)
             continue;

@@ -32,8 +32,6 @@
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_drives.h"
 
-#define NOTES_FOLDER VM_RUN "/.notes"
-
 enum { GONE_MS = 3000, NUMBER_BYTES = 24, DECIMAL = 10, STATUS_BYTES = 32 };
 
 const char *agent_parameter(const char *name)
@@ -88,7 +86,7 @@ static void link_old_instance(const struct agent *agent, const char *folder)
 // A link to where the last action has found the instance.
 static void name_shortcut(const struct agent *agent, struct text *path)
 {
-    text_add(path, NOTES_FOLDER "/%s.folder", basename(agent->id));
+    text_add(path, AGENT_NOTES "/%s.folder", basename(agent->id));
 }
 
 // Without it, each monitor would look at each VM of the host.
@@ -108,6 +106,7 @@ static void renew_shortcut(const struct agent *agent)
     TEXT(path, PATH_MAX);
     name_shortcut(agent, &path);
     unlink(path.bytes);
+    mkdir(AGENT_NOTES, S_IRWXU);
     if (agent->folder[0] != '\0')
         (void)!symlink(agent->folder, path.bytes);
 }
@@ -131,22 +130,30 @@ bool agent_find_instance(struct agent *agent)
     return agent->folder[0] != '\0';
 }
 
-// The supervisor leads a process group. Its exit may hang on the volume long after the guest has
-// ended, so the folder is then renamed to no VM.
-void agent_kill(struct agent *agent)
+pid_t agent_find_supervisor(const struct agent *agent)
 {
     struct ucred peer = {0};
     socklen_t length = sizeof(peer);
     TEXT(control, PATH_MAX);
-    TEXT(link, PATH_MAX);
     text_add(&control, "%s/control", agent->folder);
+    CLEANUP_CLOSE int socket = local_socket_connect(control.bytes);
+    return socket >= 0 && getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &length) == 0 &&
+                   peer.pid > 1
+               ? peer.pid
+               : 0;
+}
+
+// The supervisor leads a process group. Its exit may hang on the volume long after the guest has
+// ended, so the folder is then renamed to no VM.
+void agent_kill(struct agent *agent)
+{
+    pid_t supervisor = agent_find_supervisor(agent);
+    TEXT(link, PATH_MAX);
     TEXT(id, PATH_MAX);
     text_add(&link, "%s/" VM_RUN_LINK, agent->folder);
     text_add(&id, "%s/" VM_RUN_ID, agent->folder);
-    CLEANUP_CLOSE int socket = local_socket_connect(control.bytes);
-    if (socket >= 0 && getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &length) == 0 &&
-        peer.pid > 1)
-        kill(-peer.pid, SIGKILL);
+    if (supervisor != 0)
+        kill(-supervisor, SIGKILL);
     if (!local_vm_wait_gone(agent->folder, clock_now_ms(CLOCK_MONOTONIC) + GONE_MS)) {
         unlink(id.bytes);
         unlink(link.bytes);
@@ -170,7 +177,7 @@ bool agent_has_standby(const struct agent *agent)
     return strcmp(state, "ready") == 0 || strcmp(state, "deciding") == 0;
 }
 
-void agent_pass_policies(const struct agent *agent)
+bool agent_pass_policies(const struct agent *agent)
 {
     struct json_object *actions = json_object_new_object();
     bool resets = agent->policies[POLICY_ON_WATCHDOG] == POLICY_GUEST_IN_PLACE;
@@ -178,9 +185,10 @@ void agent_pass_policies(const struct agent *agent)
     TEXT(ignored, 1);
     json_add_text(actions, "watchdog", resets ? "reset" : "poweroff");
     json_add_text(actions, "panic", ignores ? "none" : "shutdown");
-    local_vm_call(agent->folder, "set-action", actions,
-                  clock_now_ms(CLOCK_MONOTONIC) + AGENT_ANSWER_MS, &ignored);
+    bool is_passed = local_vm_call(agent->folder, "set-action", actions,
+                                   clock_now_ms(CLOCK_MONOTONIC) + AGENT_ANSWER_MS, &ignored);
     json_object_put(actions);
+    return is_passed;
 }
 
 bool agent_waits_for_space(const struct agent *agent)
@@ -218,18 +226,23 @@ void agent_read_health(struct agent *agent, struct mount_health *health)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     *health = (struct mount_health){.state = MOUNT_ABSENT};
+    mount_type_list_volumes(&volumes);
+    agent->volumes = quick_monitor_begin(&volumes);
     if (cpu_volume_of(agent->directory, agent->volume))
         mount_health_read(agent->volume, health);
-    mount_type_list_volumes(&volumes);
+    bool do_all_run = health->state == MOUNT_RUNNING;
     for (size_t i = 0; i < volumes.count && health->state == MOUNT_RUNNING; i++) {
         struct mount_health other = *health;
         if (strcmp(volumes.each[i], agent->volume) != 0)
             mount_health_read(volumes.each[i], &other);
+        do_all_run = do_all_run && other.state == MOUNT_RUNNING;
         if (other.state != MOUNT_RUNNING && uses_volume(agent, volumes.each[i])) {
             *health = other;
             text_copy(agent->volume, sizeof(agent->volume), volumes.each[i]);
         }
     }
+    if (!do_all_run)
+        agent->volumes.seen_ms = 0;
 }
 
 void agent_leave_stalled_volumes(const struct agent *agent, const char *host)
@@ -403,7 +416,7 @@ static void name_note(const struct agent *agent, enum agent_note note, struct te
                                         [NOTE_TROUBLE] = "trouble",
                                         [NOTE_MOVED] = "moved",
                                         [NOTE_ENDED] = "ended"};
-    text_add(path, NOTES_FOLDER "/%s.%s", basename(agent->id), names[note]);
+    text_add(path, AGENT_NOTES "/%s.%s", basename(agent->id), names[note]);
 }
 
 uint64_t agent_note_age_ms(const struct agent *agent, enum agent_note note)
@@ -415,7 +428,7 @@ uint64_t agent_note_age_ms(const struct agent *agent, enum agent_note note)
     if (readlink(path.bytes, made, sizeof(made) - 1) > 0)
         return clock_now_ms(CLOCK_MONOTONIC) - strtoull(made, NULL, DECIMAL);
     mkdir(VM_RUN, S_IRWXU);
-    mkdir(NOTES_FOLDER, S_IRWXU);
+    mkdir(AGENT_NOTES, S_IRWXU);
     text_add(&now, "%" PRIu64, clock_now_ms(CLOCK_MONOTONIC));
     (void)!symlink(now.bytes, path.bytes);
     return 0;

@@ -208,9 +208,11 @@ int agent_monitor(struct agent *agent)
                    : monitor_without_disks(agent);
     agent_drop_note(agent, NOTE_TROUBLE);
     agent_drop_note(agent, NOTE_MOVED);
-    agent_pass_policies(agent);
+    bool is_passed = agent_pass_policies(agent);
     if (!agent_has_note(agent, NOTE_SETTLED) && set_mark(agent, NULL, NULL))
         agent_note_age_ms(agent, NOTE_SETTLED);
+    if (is_passed && agent_has_note(agent, NOTE_SETTLED))
+        quick_monitor_allow(agent->id, agent_find_supervisor(agent), agent->volumes);
     return OCF_SUCCESS;
 }
 

@@ -5,9 +5,12 @@
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/ha/policy.h"
+#include "hypervisor/manage/ha/quick_monitor.h"
 #include "hypervisor/manage/pacemaker/resources.h"
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm.h"
+
+#define AGENT_NOTES VM_RUN "/.notes"
 
 enum ocf_status {
     OCF_SUCCESS = 0,
@@ -28,6 +31,7 @@ struct agent {
     uint64_t policies[POLICIES];
     char volume[PATH_MAX]; // that has the directory, or see agent_read_health; empty: none
     char folder[PATH_MAX]; // of the instance on this host (local_vms.h); empty: there is none
+    struct quick_volumes volumes; // as agent_read_health has found them
 };
 
 // What the volume says about the VM.
@@ -73,10 +77,12 @@ bool agent_has_standby(const struct agent *agent);
 // Whether a supervisor on the host that `seen` names has the guest. The lock of a fault-tolerant VM
 // still names its failed primary until the standby has taken over.
 bool agent_reaches_guest(const struct agent *agent, const struct sighting *seen);
-// Gives the supervisor the policies for the watchdog and for a panic.
-void agent_pass_policies(const struct agent *agent);
+// Gives the supervisor the policies for the watchdog and for a panic. False without its answer.
+bool agent_pass_policies(const struct agent *agent);
 // Whether a disk of the instance waits because its volume or its quota is full.
 bool agent_waits_for_space(const struct agent *agent);
+// The instance's supervisor, or 0.
+pid_t agent_find_supervisor(const struct agent *agent);
 // Ends the guest at once, whatever the volume does. The run counts as crashed.
 void agent_kill(struct agent *agent);
 // Starts the VM here, or live-migrates it to `host`, with lunvm's own commands.

@@ -39,6 +39,7 @@ enum {
     US_PER_MS = 1000,
     FOLLOWER_MS = 10000,   // between two plans on a host that is not the coordinator
     FACTS_MS = 30000,      // between two checks of all VMs
+    FACTS_MS_PER_VM = 600, // ... if that is longer, so that their cost stays the same
     WARN_AFTER_MS = 20000, // a restart in progress is no warning
     SETTLE_FACTOR = 40,    // for each millisecond that reading the CIB takes, it may wait so long
     SETTLE_MS_MAX = 10000, // ... for a series of changes to end
@@ -273,7 +274,8 @@ static void record_if_due(struct watcher *watcher, const struct xml *version)
     text_add(&stamp, "%s %x %x %x %llu %d", xml_get(version, "epoch"), sum_paths(local_vms_list),
              sum_paths(local_standbys_list), sum_paths(mount_type_list_volumes),
              (unsigned long long)memory_pool_bytes(), host_shutdown_has_begun());
-    if (now_ms - watcher->checked_ms >= FACTS_MS) {
+    uint64_t vm_count = watcher->checked != NULL ? json_object_object_length(watcher->checked) : 0;
+    if (now_ms - watcher->checked_ms >= MAX(FACTS_MS, vm_count * FACTS_MS_PER_VM)) {
         json_object_put(watcher->checked);
         watcher->checked = NULL;
         watcher->checked_ms = now_ms;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The supervisor's answer to query-status, which it also writes into its run folder when that
 // changes, and every few seconds. So a listing need not wait for a supervisor that is held up.
+// The script of Pacemaker's agent reads it too, and expects "status" first and "at_s" last.
 #pragma once
 
 struct json_object;

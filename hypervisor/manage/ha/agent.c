@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/ha/agent.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -23,11 +24,11 @@
 
 enum {
     RETRY_US = 200000,
-    JOIN_MS = 10000,      // a rejoin after the death of the daemon's worker takes less
-    TAKE_OVER_MS = 30000, // for the fence and the recovery of a host that has lost the LUN
-    STANDBY_MS = 60000,   // the same, and for the standby to get the disks
-    REFUSED_MS = 5000,    // a migration may be refused while another one ends
-    VOLUME_MS = 300000,
+    JOIN_MS = 10000,   // a rejoin after the death of the daemon's worker takes less
+    REFUSED_MS = 5000, // a migration may be refused while another one ends
+    // Beyond the time that the volumes' settings allow for a fence:
+    TAKE_OVER_SPARE_MS = 30000, // for the recovery, and for a standby to get the disks
+    VOLUME_SPARE_MS = 240000,   // for the volume to answer
     LOOK_EVERY_MS = 1000,
     US_PER_MS = 1000,
     MS_PER_S = 1000,
@@ -41,8 +42,15 @@ int agent_fail(enum ocf_status status, const char *format, ...)
     va_start(arguments, format);
     text_add_arguments(&reason, format, arguments);
     va_end(arguments);
-    escape_fprintf(stderr, "ocf-exit-reason:%s\n", reason.bytes);
+    escape_fprintf(stderr, AGENT_REASON "%s\n", reason.bytes);
     return (int)status;
+}
+
+// The volume does not answer while it waits for a fence.
+static void look_patiently(const struct agent *agent, struct sighting *seen)
+{
+    agent_begin_wait(agent);
+    agent_look(agent, mount_health_outlast_fence(VOLUME_SPARE_MS), seen);
 }
 
 // --- start ---------------------------------------------------------------------------------------
@@ -127,9 +135,10 @@ static bool may_stay(const struct agent *agent, const struct sighting *seen)
 // over, on whichever host Pacemaker has expected it. False if that has not happened in time.
 static bool await_standby(struct agent *agent, struct sighting *seen, struct text *why)
 {
-    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + STANDBY_MS;
+    uint64_t deadline_ms =
+        clock_now_ms(CLOCK_MONOTONIC) + mount_health_outlast_fence(TAKE_OVER_SPARE_MS);
     for (; clock_now_ms(CLOCK_MONOTONIC) < deadline_ms; usleep(RETRY_US)) {
-        agent_look(agent, VOLUME_MS, seen);
+        look_patiently(agent, seen);
         if (!seen->is_tolerant || !seen->is_running || agent_reaches_guest(agent, seen))
             return true;
     }
@@ -144,9 +153,10 @@ static bool bring_here(struct agent *agent, struct text *why)
     static struct nodes nodes;
     struct sighting seen;
     struct command_end end = {.has_run = false};
-    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + TAKE_OVER_MS;
-    for (bool has_booted = false;; usleep(RETRY_US)) {
-        agent_look(agent, VOLUME_MS, &seen);
+    uint64_t limit_ms = mount_health_outlast_fence(TAKE_OVER_SPARE_MS);
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + limit_ms;
+    for (bool has_booted = false, has_said = false;; usleep(RETRY_US)) {
+        look_patiently(agent, &seen);
         if (agent_find_instance(agent) && seen.is_here)
             return true;
         // The LUN can be slow after a fence, which resets it.
@@ -154,6 +164,14 @@ static bool bring_here(struct agent *agent, struct text *why)
             has_booted && !seen.is_running && !code_set_has(&end.codes, CODE_DAEMON_SLOW);
         if (is_final || (why->length > 0 && clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms))
             return false;
+        bool is_first = why->length == 0;
+        if (!is_first && !has_said) {
+            escape_fprintf(stderr, "trying for up to %" PRIu64 " s: %s\n", limit_ms / MS_PER_S,
+                           why->bytes);
+            has_said = true;
+        }
+        if (is_first && !seen.is_running && !seen.is_saved)
+            agent_begin_work(agent);
         text_init(why, why->bytes, why->capacity);
         if (agent->folder[0] != '\0' && seen.is_known && !seen.is_running)
             agent_kill(agent);
@@ -249,7 +267,7 @@ static int refuse_start(const struct agent *agent, const char *reason)
 static bool stays_off(const struct agent *agent)
 {
     struct sighting seen;
-    agent_look(agent, VOLUME_MS, &seen);
+    look_patiently(agent, &seen);
     return !seen.is_running && (seen.record.by == RUN_BY_GUEST || seen.record.by == RUN_BY_USER) &&
            agent_leave_off(agent, run_actor_names[seen.record.by]);
 }
@@ -275,9 +293,11 @@ static void delay_followers(const struct agent *agent, const char *host)
     struct delay delay = {.key = agent->key,
                           .until_s = (clock_now_ms(CLOCK_REALTIME) + delay_ms) / MS_PER_S + 1};
     TEXT(ignored, 1); // waiting has the same effect on the followers
-    if (delay_ms != 0 &&
-        (*host == '\0' || !ha_update(hold_back, &delay, &ignored) || !delay.is_left_to_pacemaker))
-        local_vm_wait_gone(agent->folder, deadline_ms);
+    if (delay_ms == 0 ||
+        (*host != '\0' && ha_update(hold_back, &delay, &ignored) && delay.is_left_to_pacemaker))
+        return;
+    agent_begin_wait(agent);
+    local_vm_wait_gone(agent->folder, deadline_ms);
 }
 
 static int start(struct agent *agent)
@@ -337,7 +357,7 @@ static int migrate_to(struct agent *agent)
     for (;; usleep(LOOK_EVERY_MS * US_PER_MS)) {
         struct command_end end;
         TEXT(why, AGENT_WHY_BYTES);
-        agent_look(agent, TAKE_OVER_MS, &seen);
+        look_patiently(agent, &seen);
         if (!seen.is_running)
             return agent_fail(OCF_ERROR, seen.is_known ? "the VM is not running"
                                                        : "the VM's directory cannot be read");
@@ -363,7 +383,9 @@ static bool is_recurring(void)
 
 static int monitor(struct agent *agent)
 {
-    return !is_recurring() ? agent_probe(agent) : agent_monitor(agent);
+    if (!is_recurring())
+        return agent_probe(agent);
+    return agent_has_worker(agent->id) ? OCF_SUCCESS : agent_monitor(agent);
 }
 
 // The monitor reads the policies anew each time.
@@ -426,14 +448,16 @@ static bool identify_vm(struct agent *agent, struct text *why)
     return true;
 }
 
-// A stop that fails gets the host fenced. Without the configuration it would only let go anyway.
+// Without the node's name, a person runs the agent and not Pacemaker.
 static int run_identified(struct agent *agent, int (*run)(struct agent *agent))
 {
     TEXT(why, AGENT_WHY_BYTES);
-    if (run == succeed || identify_vm(agent, &why))
-        return run(agent);
-    return run == agent_stop ? OCF_SUCCESS
-                             : agent_fail(OCF_ERROR, "cannot learn the VM's ID: %s", why.bytes);
+    bool may_wait = run == start || run == agent_stop || run == migrate_to;
+    if (run != succeed && !identify_vm(agent, &why))
+        return agent_fail(OCF_ERROR, "cannot learn the VM's ID: %s", why.bytes);
+    return may_wait && *agent_parameter("CRM_meta_on_node") != '\0'
+               ? agent_run_in_worker(agent, run, run == start)
+               : run(agent);
 }
 
 int agent_run(const char *action)
@@ -454,7 +478,9 @@ int agent_run(const char *action)
                               directory);
         if (!is_valid && actions[i].is_strict)
             return agent_fail(OCF_NOT_CONFIGURED, "%s", why.bytes);
-        return directory[0] == '/' ? run_identified(&agent, actions[i].run) : OCF_SUCCESS;
+        int status = directory[0] == '/' ? run_identified(&agent, actions[i].run) : OCF_SUCCESS;
+        // A stop that fails gets the host fenced. One that cannot do its work has only let go.
+        return actions[i].run == agent_stop ? OCF_SUCCESS : status;
     }
     return OCF_UNIMPLEMENTED;
 }

@@ -10,7 +10,8 @@
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm.h"
 
-#define AGENT_NOTES VM_RUN "/.notes"
+#define AGENT_NOTES  VM_RUN "/.notes"
+#define AGENT_REASON "ocf-exit-reason:"
 
 enum ocf_status {
     OCF_SUCCESS = 0,
@@ -32,6 +33,7 @@ struct agent {
     char volume[PATH_MAX]; // that has the directory, or see agent_read_health; empty: none
     char folder[PATH_MAX]; // of the instance on this host (local_vms.h); empty: there is none
     struct quick_volumes volumes; // as agent_read_health has found them
+    struct agent_job *job;        // NULL unless this is a worker
 };
 
 // What the volume says about the VM.
@@ -46,6 +48,16 @@ struct sighting {
 // agent.c. Tells Pacemaker the reason, and returns `status`.
 int agent_fail(enum ocf_status status, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+// agent_worker.c
+// Runs the action in a worker, after any earlier one of this resource on this host. Returns its
+// status, or success if it has been left to finish alone.
+int agent_run_in_worker(struct agent *agent, int (*run)(struct agent *agent), bool is_start);
+// A worker that waits for something is left alone sooner than one that works.
+void agent_begin_wait(const struct agent *agent);
+void agent_begin_work(const struct agent *agent);
+// Whether a worker still does what Pacemaker takes for done.
+bool agent_has_worker(const char *id);
 
 // agent_stop.c
 int agent_stop(struct agent *agent);

@@ -164,6 +164,8 @@ int agent_stop(struct agent *agent)
         return OCF_SUCCESS;
     }
     agent_note_age_ms(agent, NOTE_ENDED);
+    if (intent == ASKED) // after an eviction, Pacemaker starts it elsewhere
+        agent_begin_wait(agent);
     if (is_here)
         shut_down(agent, intent);
     else if (intent == ASKED)

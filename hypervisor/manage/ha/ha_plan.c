@@ -276,3 +276,20 @@ bool ha_plan_may_stay(const struct cib *cib, const struct xml *resource, const c
            plan.model.hosts[index].unusable == NULL &&
            (plan.model.vms[vm].banned_hosts & model_host_bit(index)) == 0;
 }
+
+bool ha_plan_awaits_recovery(const struct cib *cib, uint64_t now_s)
+{
+    if (!resources_are_planned(cib))
+        return false;
+    CLEANUP_HA_PLAN struct ha_plan plan;
+    bool awaits = cib_awaits_fence(cib);
+    ha_plan_init(&plan, cib);
+    for (size_t vm = 0; vm < plan.model.vm_count && !awaits; vm++) {
+        const struct model_vm *entry = &plan.model.vms[vm];
+        awaits = entry->host != MODEL_NOWHERE && plan.each[vm].active_hosts == 0 &&
+                 restart_position(entry, &plan.each[vm]) != MODEL_NOWHERE &&
+                 !cib_node_is_up(cib, name_of(&plan, entry->host)) &&
+                 resources_get_wait(cib, plan.resources[vm]) <= now_s;
+    }
+    return awaits;
+}

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/host/clock.h"
 #include "base/host/node_name.h"
 #include "base/host/paths.h"
 #include "base/json.h"
@@ -41,6 +42,18 @@ static void set_objection(struct cib *cib, const struct facts *facts, const stru
     json_object_object_add(facts->checked, cib_get(resource, CIB_PARAMETERS, "directory"), NULL);
 }
 
+// The VM may be on its way there (agent_worker.c). If it is not, that host's monitor says so.
+static bool is_monitored_elsewhere(const struct cib *cib, const struct xml *resource,
+                                   const char *host)
+{
+    const char *home = resources_get_plan(cib, resource).home;
+    const struct xml *first =
+        home != NULL && strcmp(home, host) != 0 ? resources_first_history(cib, home) : NULL;
+    struct resource_activity activity = resources_read_activity(
+        first != NULL ? xml_child_by_id(first->parent, xml_get(resource, "id")) : NULL);
+    return activity.is_monitored && !activity.has_failed;
+}
+
 // Disks come and go while a VM runs, and commands are killed or have --no-ha.
 static void record_protected(struct cib *cib, const struct facts *facts, const struct vm *vm,
                              struct xml *resource)
@@ -55,7 +68,8 @@ static void record_protected(struct cib *cib, const struct facts *facts, const s
     set_objection(cib, facts, resource, &why);
     bool is_forgotten = cib_get(resource, CIB_META, RESOURCE_OFF) != NULL &&
                         record.end == RUN_OPEN && time(NULL) - record.since_s >= ADOPT_S;
-    if (is_forgotten || !resources_is_stopped(cib, resource))
+    if (is_forgotten || (!resources_is_stopped(cib, resource) &&
+                         !is_monitored_elsewhere(cib, resource, facts->host)))
         resources_set_running(cib, resource, facts->host);
 }
 
@@ -209,6 +223,7 @@ static void record(struct cib *cib, void *context)
         return;
     if (facts->before == NULL)
         follow_vms(cib);
+    resources_drop_waits(cib, clock_now_s(CLOCK_REALTIME));
     if (facts->before == NULL && !facts->has_probed)
         facts->has_probed = protection_probe_again(cib, facts->host);
     record_own_vms(cib, facts);

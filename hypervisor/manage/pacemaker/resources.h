@@ -167,6 +167,9 @@ void resources_set_plan(struct cib *cib, const struct xml *vm, struct resource_p
 bool resources_is_of_plan(const struct xml *constraint);
 // Asks Pacemaker only for the home of the resource with this id. False also without an answer.
 bool resources_ask_is_home(const char *id, const char *host);
-// Pacemaker starts the VM on no host before that time, in seconds since 1970. 0 is none.
+// Pacemaker starts the VM, or any other resource, on no host before that time, in seconds since
+// 1970. 0 is none.
 uint64_t resources_get_wait(const struct cib *cib, const struct xml *vm);
 void resources_set_wait(struct cib *cib, const struct xml *vm, uint64_t until_s);
+// Removes those that have passed. One that stayed would keep its resource from being deleted.
+void resources_drop_waits(struct cib *cib, uint64_t now_s);

@@ -126,14 +126,33 @@ static struct xml *find_wait(const struct cib *cib, const struct xml *vm, struct
     return xml_child_by_id(cib->constraints, id->bytes);
 }
 
-uint64_t resources_get_wait(const struct cib *cib, const struct xml *vm)
+static uint64_t read_wait(const struct xml *location)
 {
     struct tm date = {0};
-    TEXT(id, ID_BYTES);
-    const struct xml *rule = xml_child(find_wait(cib, vm, &id), "rule");
+    const struct xml *rule = xml_child(location, "rule");
     return strptime(xml_get(xml_child(rule, "date_expression"), "end"), DATE_FORMAT, &date) != NULL
                ? (uint64_t)timegm(&date)
                : 0;
+}
+
+uint64_t resources_get_wait(const struct cib *cib, const struct xml *vm)
+{
+    TEXT(id, ID_BYTES);
+    return read_wait(find_wait(cib, vm, &id));
+}
+
+void resources_drop_waits(struct cib *cib, uint64_t now_s)
+{
+    for (struct xml *location = cib->constraints->first, *next; location != NULL; location = next) {
+        uint64_t until_s = read_wait(location);
+        next = location->next;
+        if (until_s == 0 || until_s >= now_s)
+            continue;
+        TEXT(id, ID_BYTES);
+        text_add(&id, "%s.wait.rule", xml_get(location, "rsc"));
+        if (xml_has(location->first, "id", id.bytes))
+            cib_remove(cib, location);
+    }
 }
 
 // The scheduler runs again at that date by itself (pe__update_recheck_time).

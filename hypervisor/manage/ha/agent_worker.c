@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: Apache-2.0
+// Pacemaker neither fences nor restarts while an action of its last transition runs
+// (pcmk__execute_graph), so a long action makes way for a recovery (rule 113):
+//
+//   worker      migrates web ································································· ends
+//   agent       waits for it ··· sees that n3 has failed ─ reports success
+//   Pacemaker                                              fences n3 ─ restarts its VMs
+//
+// The monitor succeeds while the worker runs, and afterwards finds out where the VM is. Any other
+// action of that resource on this host queues behind the worker, and makes way in the same manner.
+#include <errno.h>
+#include <fcntl.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+
+#include "base/cleanup.h"
+#include "base/host/clock.h"
+#include "base/text.h"
+#include "hypervisor/manage/ha/agent_private.h"
+#include "hypervisor/manage/ha/ha_plan.h"
+#include "hypervisor/manage/ha/ha_update.h"
+#include "hypervisor/manage/ha/ready_delay.h"
+#include "hypervisor/vm/events/vm_event.h"
+
+enum {
+    // When an action counts as long. Pacemaker limits how many VMs boot at once only while it waits
+    // for them, so a busy host gets more time for work than for a wait.
+    WAIT_MS = 3000,
+    WORK_MS = 30000,
+    LOOK_EVERY_MS = 500,
+    REST_FACTOR = 10,
+    REST_MS_MAX = 5000,
+    TIMEOUT_SPARE_MS = 10000,
+    HOLD_BACK_S = 600, // at most, if the worker dies
+    MS_PER_S = 1000,
+    DECIMAL = 10,
+};
+
+// Shared between the agent and its worker.
+struct agent_job {
+    _Atomic uint64_t long_from_ms;
+    _Atomic uint64_t held_until_s; // the VM's followers; 0: they are not
+    atomic_bool is_decided;        // whoever sets it gives Pacemaker the result
+};
+
+void agent_begin_wait(const struct agent *agent)
+{
+    uint64_t from_ms = clock_now_ms(CLOCK_MONOTONIC) + WAIT_MS;
+    if (agent->job != NULL && from_ms < agent->job->long_from_ms)
+        agent->job->long_from_ms = from_ms;
+}
+
+void agent_begin_work(const struct agent *agent)
+{
+    if (agent->job != NULL)
+        agent->job->long_from_ms = clock_now_ms(CLOCK_MONOTONIC) + WORK_MS;
+}
+
+// --- the followers of a start that is left alone -------------------------------------------------
+
+struct hold {
+    const char *key;
+    uint64_t old_s, until_s;
+};
+
+static void change_hold(struct cib *cib, void *context)
+{
+    const struct hold *hold = context;
+    const struct xml *resource = resources_find_vm(cib, hold->key);
+    if (hold->old_s == 0)
+        ready_delay_hold_back(cib, resource, hold->until_s);
+    else
+        ready_delay_shorten(cib, resource, hold->old_s, hold->until_s);
+}
+
+static void hold_followers(const struct agent *agent, uint64_t until_s)
+{
+    struct hold hold = {agent->key, atomic_exchange(&agent->job->held_until_s, until_s), until_s};
+    TEXT(why, AGENT_WHY_BYTES);
+    if (!ha_update(change_hold, &hold, &why))
+        vm_event(agent->directory, agent->vm_id, EVENT_WARNING, "ha.warning",
+                 "may not start in order with what starts after it: %s", why.bytes);
+}
+
+static void release_followers(const struct agent *agent, int status)
+{
+    uint64_t delay_s = status == OCF_SUCCESS ? agent->policies[POLICY_READY_DELAY] / MS_PER_S : 0;
+    if (agent->job->held_until_s != 0)
+        hold_followers(agent, delay_s != 0 ? clock_now_s(CLOCK_REALTIME) + delay_s + 1 : 0);
+}
+
+// --- the worker ----------------------------------------------------------------------------------
+
+static int open_lock(const char *id, int flags)
+{
+    TEXT(path, PATH_MAX);
+    text_add(&path, AGENT_NOTES "/%s.worker", basename(id));
+    return open(path.bytes, flags | O_CLOEXEC, 0600);
+}
+
+bool agent_has_worker(const char *id)
+{
+    CLEANUP_CLOSE int file = open_lock(id, O_RDONLY);
+    struct flock lock = {.l_type = F_WRLCK};
+    return file >= 0 && fcntl(file, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
+// A start has posted its own event, and the monitor tells Pacemaker.
+static void end_alone(const struct agent *agent, int status, bool is_start)
+{
+    if (status != OCF_SUCCESS && is_start)
+        agent_note_age_ms(agent, NOTE_ENDED);
+    if (is_start)
+        release_followers(agent, status);
+    if (status == OCF_SUCCESS || is_start)
+        return;
+    CLEANUP_FREE char *errors = child_read(STDERR_FILENO, AGENT_WHY_BYTES, NULL);
+    const char *reason = strstr(errors, AGENT_REASON);
+    reason = reason != NULL ? reason + strlen(AGENT_REASON) : errors;
+    vm_event(agent->directory, agent->vm_id, EVENT_ERROR, "ha.failed",
+             "cannot be migrated by HA: %.*s", (int)strcspn(reason, "\n"), reason);
+}
+
+// A lock of the process, which neither a supervisor nor a child that hangs on a volume inherits.
+// Without one the action still runs: the VM's own lock keeps it safe.
+_Noreturn static void work(struct agent *agent, int (*run)(struct agent *agent), bool is_start)
+{
+    mkdir(VM_RUN, S_IRWXU);
+    mkdir(AGENT_NOTES, S_IRWXU);
+    int file = open_lock(agent->id, O_RDWR | O_CREAT);
+    agent_begin_wait(agent);
+    while (fcntl(file, F_SETLKW, &(struct flock){.l_type = F_WRLCK}) != 0 && errno == EINTR)
+        continue;
+    agent_begin_work(agent);
+    int status = run(agent);
+    if (atomic_exchange(&agent->job->is_decided, true))
+        end_alone(agent, status, is_start);
+    (void)fflush(NULL);
+    _exit(status);
+}
+
+// --- the agent -----------------------------------------------------------------------------------
+
+// `cib` is what the last call has read.
+static bool is_in_the_way(struct cib *cib)
+{
+    TEXT(ignored, 1); // a Pacemaker that does not answer recovers nothing
+    if (!cib_is_current(cib)) {
+        cib_release(cib);
+        cib_read(cib, &ignored);
+    }
+    return cib->root != NULL && ha_plan_awaits_recovery(cib, clock_now_s(CLOCK_REALTIME));
+}
+
+// True if the worker is to be left alone. That also spares a long wait the action's time-out, which
+// knows nothing of the volume's settings, and after which a stop would get this host fenced.
+static bool await_worker(const struct agent *agent, struct child *worker)
+{
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    uint64_t timeout_ms = strtoull(agent_parameter("CRM_meta_timeout"), NULL, DECIMAL);
+    uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
+    for (uint64_t rest_ms = 0; !child_wait(worker, (int)MAX(rest_ms, LOOK_EVERY_MS));) {
+        uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
+        if (now_ms < agent->job->long_from_ms)
+            continue;
+        if ((timeout_ms != 0 && now_ms - begun_ms + TIMEOUT_SPARE_MS >= timeout_ms) ||
+            is_in_the_way(&cib))
+            return true;
+        rest_ms = MIN(REST_FACTOR * (clock_now_ms(CLOCK_MONOTONIC) - now_ms), REST_MS_MAX);
+    }
+    return false;
+}
+
+static int take_result(struct child *worker)
+{
+    child_wait(worker, CHILD_NO_LIMIT);
+    CLEANUP_FREE char *errors = child_read(worker->errors, SIZE_MAX, NULL);
+    (void)fputs(errors, stderr);
+    return worker->status >= 0
+               ? worker->status
+               : agent_fail(OCF_ERROR, "the action was ended by signal %d", worker->signal);
+}
+
+int agent_run_in_worker(struct agent *agent, int (*run)(struct agent *agent), bool is_start)
+{
+    const struct child_options options = {
+        .input = CHILD_NOTHING, .output = CHILD_NOTHING, .errors = CHILD_CAPTURED};
+    CLEANUP_CHILD struct child worker = {.pid = 0};
+    void *shared =
+        mmap(NULL, sizeof(*agent->job), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    agent->job = shared != MAP_FAILED ? shared : NULL;
+    agent_begin_work(agent);
+    if (agent->job == NULL || child_fork(&worker, &options) != 0)
+        return run(agent); // late is better than never
+    if (worker.pid == 0)
+        work(agent, run, is_start);
+    if (!await_worker(agent, &worker))
+        return take_result(&worker);
+    if (is_start)
+        hold_followers(agent, clock_now_s(CLOCK_REALTIME) + HOLD_BACK_S);
+    if (atomic_exchange(&agent->job->is_decided, true)) {
+        int status = take_result(&worker);
+        release_followers(agent, status);
+        return status;
+    }
+    child_detach(&worker);
+    (void)fputs("the action continues in the background\n", stderr);
+    return OCF_SUCCESS;
+}

@@ -50,6 +50,7 @@ enum {
 struct watcher {
     char plan_stamp[STAMP_BYTES], facts_stamp[STAMP_BYTES]; // of what each has last seen
     uint64_t plan_due_ms, checked_ms, begun_ms;
+    size_t local_count; // of VMs
     bool is_stand_in, is_enabled, is_recording;
     struct cib cib;               // as last read; each child gets it by its fork
     uint64_t read_ms, behind_ms;  // how long that took; since when it is outdated, or 0
@@ -267,6 +268,17 @@ static void end_facts(struct watcher *watcher)
     watcher->checked = checked;
 }
 
+// The command that has started a VM is about to tell Pacemaker. Recording the VM as unprotected
+// just before would make three changes of one.
+static bool has_new_vm(struct watcher *watcher)
+{
+    CLEANUP_PATHS struct paths folders = {.count = 0};
+    local_vms_list(&folders);
+    bool has_grown = folders.count > watcher->local_count;
+    watcher->local_count = folders.count;
+    return has_grown;
+}
+
 static void record_if_due(struct watcher *watcher, const struct xml *version)
 {
     uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
@@ -309,7 +321,7 @@ static uint64_t run_round(struct watcher *watcher)
     if (!is_settling(watcher, version)) {
         plan_if_due(watcher, version);
         post_warnings(watcher);
-        if (watcher->is_enabled && !watcher->is_recording)
+        if (watcher->is_enabled && !watcher->is_recording && !has_new_vm(watcher))
             record_if_due(watcher, version);
     }
     xml_free(version);

@@ -8,13 +8,16 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/command.h"
 
 #define OPTION_SET "cluster_property_set"
 
-enum { UNCHANGED, CHANGED, ADDED, DEPTH_MAX = 16, WHY_BYTES = 400, DECIMAL = 10 };
+// Marks. MODIFIED: only its own attributes have changed.
+enum { UNCHANGED, MODIFIED, CHANGED, ADDED };
+enum { DEPTH_MAX = 16, WHY_BYTES = 400, DECIMAL = 10 };
 // Exit statuses of cibadmin (`crm_error --exit --list`). A patch that does not apply, because an
 // element has gone or come, has no status of its own. An invalid result, a missing permission and
 // a lost connection have others.
@@ -214,46 +217,92 @@ static void add_path(const struct xml *element, struct text *path)
     }
 }
 
-static struct xml *add_change(struct cib *cib, const char *operation, const struct xml *element)
+// To create an element, Pacemaker counts the siblings before each sibling that it passes
+// (apply_v2_patchset), which takes 40 ms at the end of 3000 constraints. Each host's fencer does
+// that again, with the final positions. So a constraint is modified in place where the epoch proves
+// that it exists, or else goes to the front.
+struct patch {
+    FILE *out;
+    bool is_exact, has_changes;
+    const struct xml **constraints; // to be created, in order
+    size_t constraint_count;
+};
+
+static void print_creation(struct patch *patch, const struct xml *element, int position)
 {
     TEXT(path, PATH_MAX);
+    TEXT(parent, PATH_MAX);
     add_path(element, &path);
-    if (cib->patch == NULL)
-        cib->patch = xml_add(NULL, "diff", XML_ATTRIBUTES("format", "2"));
-    return xml_add(cib->patch, "change",
-                   XML_ATTRIBUTES("operation", operation, "path", path.bytes));
+    add_path(element->parent, &parent);
+    if (element->mark != ADDED)
+        (void)fprintf(patch->out, "<change operation=\"delete\" path=\"%s\"/>", path.bytes);
+    (void)fprintf(patch->out, "<change operation=\"create\" path=\"%s\" position=\"%d\">",
+                  parent.bytes, position);
+    xml_print(element, patch->out);
+    (void)fputs("</change>", patch->out);
+}
+
+static void print_modification(struct patch *patch, const struct xml *element)
+{
+    TEXT(path, PATH_MAX);
+    struct xml attributes = *element;
+    attributes.first = NULL;
+    add_path(element, &path);
+    (void)fprintf(patch->out, "<change operation=\"modify\" path=\"%s\"><change-result>",
+                  path.bytes);
+    xml_print(&attributes, patch->out);
+    (void)fputs("</change-result></change>", patch->out);
 }
 
 // Pacemaker does all deletions of a patch first, and ignores one that finds nothing.
 // It takes the parts of the version that the patch lacks as matching.
-static bool print_patch(struct cib *cib, bool is_exact, FILE *out)
+static void print_changes(struct patch *patch, const struct cib *cib)
 {
-    bool has_changes = cib->patch != NULL;
-    (void)fputs("<diff format=\"2\">", out);
-    if (is_exact)
-        (void)fprintf(out, "<version><source epoch=\"%s\"/></version>",
+    patch->has_changes = cib->patch != NULL;
+    if (patch->is_exact)
+        (void)fprintf(patch->out, "<version><source epoch=\"%s\"/></version>",
                       xml_get(cib->root, "epoch"));
     for (const struct xml *change = xml_child(cib->patch, "change"); change != NULL;
          change = change->next)
-        xml_print(change, out);
-    for (struct xml *element = cib->root; element != NULL;) {
-        if (element->mark == UNCHANGED) {
+        xml_print(change, patch->out);
+    for (const struct xml *element = cib->root; element != NULL;) {
+        bool is_in_place = element->mark == MODIFIED && patch->is_exact;
+        patch->has_changes |= element->mark != UNCHANGED;
+        if (is_in_place)
+            print_modification(patch, element);
+        if (is_in_place || element->mark == UNCHANGED) {
             element = xml_walk(cib->root, element);
             continue;
         }
-        TEXT(parent, PATH_MAX);
-        add_path(element->parent, &parent);
-        has_changes = true;
-        if (element->mark == CHANGED)
-            xml_print(add_change(cib, "delete", element), out);
-        (void)fprintf(out, "<change operation=\"create\" path=\"%s\" position=\"%d\">",
-                      parent.bytes, element->parent->first == element ? 0 : INT_MAX);
-        xml_print(element, out);
-        (void)fputs("</change>", out);
+        if (element->parent == cib->constraints) {
+            patch->constraints = (const struct xml **)memory_resize(
+                (void *)patch->constraints, patch->constraint_count + 1, sizeof(void *));
+            patch->constraints[patch->constraint_count++] = element;
+        } else {
+            print_creation(patch, element, element->parent->first == element ? 0 : INT_MAX);
+        }
         element = xml_skip(cib->root, element);
     }
-    (void)fputs("</diff>", out);
-    return has_changes;
+}
+
+// For free; NULL without changes.
+static char *print_patch(const struct cib *cib, bool is_exact)
+{
+    char *text = NULL;
+    size_t length = 0;
+    struct patch patch = {.out = open_memstream(&text, &length), .is_exact = is_exact};
+    CHECK(patch.out != NULL);
+    (void)fputs("<diff format=\"2\">", patch.out);
+    print_changes(&patch, cib);
+    while (patch.constraint_count > 0)
+        print_creation(&patch, patch.constraints[--patch.constraint_count], 0);
+    free((void *)patch.constraints);
+    (void)fputs("</diff>", patch.out);
+    CHECK(fclose(patch.out) == 0);
+    if (patch.has_changes)
+        return text;
+    free(text);
+    return NULL;
 }
 
 static bool has_changed_since(const struct cib *cib)
@@ -266,17 +315,11 @@ static bool has_changed_since(const struct cib *cib)
 
 static enum cib_outcome commit(struct cib *cib, bool is_exact, struct text *why)
 {
-    CLEANUP_FREE char *patch = NULL;
-    size_t length = 0;
-    TEXT(problem, WHY_BYTES);
-    FILE *out = open_memstream(&patch, &length);
-    CHECK(out != NULL);
-    bool has_changes = print_patch(cib, is_exact, out);
-    CHECK(fclose(out) == 0);
+    const char *const apply[] = {"cibadmin", "--patch", "--timeout=120", "--xml-pipe", NULL};
+    CLEANUP_FREE char *patch = print_patch(cib, is_exact);
     struct command_end end = {.has_run = false};
-    bool is_done = !has_changes ||
-                   command_run_with_end((const char *[]){"cibadmin", "--patch", "--xml-pipe", NULL},
-                                        patch, NULL, &end, &problem);
+    TEXT(problem, WHY_BYTES);
+    bool is_done = patch == NULL || command_run_with_end(apply, patch, NULL, &end, &problem);
     bool is_outdated =
         end.has_run && ((end.status == CIBADMIN_PATCH_FAILED && has_changed_since(cib)) ||
                         end.status == CIBADMIN_OLD);
@@ -310,15 +353,22 @@ struct xml *cib_add(struct xml *parent, const char *name, const char *const *att
 
 void cib_set_attribute(struct xml *element, const char *name, const char *value)
 {
+    if (xml_has(element, name, value))
+        return;
     xml_set(element, name, value);
-    element->mark = CHANGED;
+    if (element->mark == UNCHANGED)
+        element->mark = MODIFIED;
 }
 
 void cib_remove(struct cib *cib, struct xml *element)
 {
     if (element == NULL)
         return;
-    add_change(cib, "delete", element);
+    TEXT(path, PATH_MAX);
+    add_path(element, &path);
+    if (cib->patch == NULL)
+        cib->patch = xml_add(NULL, "diff", XML_ATTRIBUTES("format", "2"));
+    xml_add(cib->patch, "change", XML_ATTRIBUTES("operation", "delete", "path", path.bytes));
     xml_remove(element);
 }
 

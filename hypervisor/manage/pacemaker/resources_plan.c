@@ -65,24 +65,36 @@ bool resources_ask_is_home(const char *id, const char *host)
     return is_home;
 }
 
-static struct xml *add_part(struct cib *cib, const struct xml *vm, enum part part, const char *host,
-                            const char *score)
+static struct xml *add_part(struct cib *cib, const struct xml *vm, enum part part)
 {
     TEXT(id, ID_BYTES);
     text_add(&id, "%s%s", xml_get(vm, "id"), suffixes[part]);
     return cib_add(cib->constraints, "rsc_location",
-                   XML_ATTRIBUTES("id", id.bytes, "rsc", xml_get(vm, "id"),
-                                  host != NULL ? "node" : NULL, host, "score", score));
+                   XML_ATTRIBUTES("id", id.bytes, "rsc", xml_get(vm, "id")));
 }
 
-static void add_ban(struct cib *cib, const struct xml *vm, const struct resource_plan *plan)
+// What exists is changed in place, which is much cheaper for Pacemaker (cib.c).
+static void set_preference(struct cib *cib, const struct xml *vm, enum part part,
+                           struct xml *location, const char *host, const char *score)
+{
+    if (host == NULL) {
+        cib_remove(cib, location);
+        return;
+    }
+    if (location == NULL)
+        location = add_part(cib, vm, part);
+    cib_set_attribute(location, "node", host);
+    cib_set_attribute(location, "score", score);
+}
+
+static void set_ban(struct cib *cib, struct xml *location, const struct resource_plan *plan)
 {
     const char *const allowed[] = {plan->home, plan->next};
-    struct xml *location = add_part(cib, vm, ONLY, NULL, NULL);
     TEXT(id, ID_BYTES);
     text_add(&id, "%s.rule", xml_get(location, "id"));
+    cib_remove(cib, location->first);
     struct xml *rule =
-        xml_add(location, "rule",
+        cib_add(location, "rule",
                 XML_ATTRIBUTES("id", id.bytes, "score", "-INFINITY", "boolean-op", "and"));
     for (size_t i = 0; i < 2; i++) {
         TEXT(expression_id, ID_BYTES);
@@ -108,14 +120,13 @@ void resources_set_plan(struct cib *cib, const struct xml *vm, struct resource_p
         old.is_binding == plan.is_binding &&
         (plan.home == NULL || old.is_leaving == plan.is_leaving))
         return;
-    for (enum part part = HOME; part < PARTS; part++)
-        cib_remove(cib, parts[part]);
-    if (plan.home != NULL)
-        add_part(cib, vm, HOME, plan.home, plan.is_leaving ? LEAVING_SCORE : HOME_SCORE);
-    if (plan.next != NULL)
-        add_part(cib, vm, NEXT, plan.next, NEXT_SCORE);
+    set_preference(cib, vm, HOME, parts[HOME], plan.home,
+                   plan.is_leaving ? LEAVING_SCORE : HOME_SCORE);
+    set_preference(cib, vm, NEXT, parts[NEXT], plan.next, NEXT_SCORE);
     if (plan.is_binding)
-        add_ban(cib, vm, &plan);
+        set_ban(cib, parts[ONLY] != NULL ? parts[ONLY] : add_part(cib, vm, ONLY), &plan);
+    else
+        cib_remove(cib, parts[ONLY]);
 }
 
 // --- waiting -------------------------------------------------------------------------------------

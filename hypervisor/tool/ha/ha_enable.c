@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm ha, with enable and disable.
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/cleanup.h"
 #include "base/cli/value.h"
+#include "base/host/clock.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/plural.h"
@@ -125,35 +127,65 @@ static bool check_hosts(const struct inventory *inventory, const struct cib *cib
 
 // --- enable --------------------------------------------------------------------------------------
 
-static void protect_all(struct protection *protection, struct inventory *inventory)
+enum { BATCH_VMS = 50, BATCH_REST_S = 8 };
+
+// Indices of the inventory's VMs.
+struct batch {
+    size_t first, end;
+    bool is_trial; // all of them, and without warnings
+};
+
+// It may have ended or moved since the inventory was read.
+static void protect_one(struct protection *protection, struct inventory *inventory, size_t index,
+                        bool warns)
 {
     static struct vm vm;
-    for (size_t i = 0; i < inventory->model.vm_count; i++) {
-        const char *directory = inventory->directories.each[i];
-        TEXT(why, HA_WHY_BYTES);
+    struct model_vm *entry = &inventory->model.vms[index];
+    struct vm_runner runner = {.is_running = true};
+    TEXT(why, HA_WHY_BYTES);
+    protection->resource = NULL;
+    bool is_loaded = vm_load(&vm, inventory->directories.each[index], &why);
+    if (is_loaded)
+        vm_find_runner(&vm, &runner);
+    unsigned node = nodes_find_host(&inventory->nodes, runner.node);
+    if (!runner.is_running && runner.error == 0)
+        entry->host = MODEL_NOWHERE;
+    else if (node != NODES_MAX)
+        entry->host = (int)node;
+    if (entry->host != MODEL_NOWHERE && (!is_loaded || !protection_add(protection, &vm, &why)) &&
+        warns)
+        tool_warn("warning: %s is not protected: %s", entry->name, why.bytes);
+    if (protection->resource != NULL)
+        resources_set_running(&protection->cib, protection->resource,
+                              inventory->model.hosts[entry->host].name);
+    if (is_loaded)
+        vm_unload(&vm);
+}
+
+// Advances the batch's end.
+static void protect_batch(struct protection *protection, struct inventory *inventory,
+                          struct batch *batch)
+{
+    for (size_t added = 0;
+         batch->end < inventory->model.vm_count && (batch->is_trial || added < BATCH_VMS);
+         batch->end++) {
+        size_t i = batch->end;
         // Templates and other VMs that are off get their resource when they first start.
-        int host = inventory->model.vms[i].host;
-        if (inventory->resources[i] != NULL || host == MODEL_NOWHERE ||
-            resources_is_excluded(&protection->cib, directory))
+        if (inventory->resources[i] != NULL || inventory->model.vms[i].host == MODEL_NOWHERE ||
+            resources_is_excluded(&protection->cib, inventory->directories.each[i]))
             continue;
-        protection->resource = NULL;
-        bool is_loaded = vm_load(&vm, directory, &why);
-        if (!is_loaded || !protection_add(protection, &vm, &why))
-            tool_warn("warning: %s is not protected: %s", inventory->model.vms[i].name, why.bytes);
-        if (protection->resource != NULL)
-            resources_set_running(&protection->cib, protection->resource,
-                                  inventory->model.hosts[host].name);
-        if (is_loaded)
-            vm_unload(&vm);
+        protect_one(protection, inventory, i, !batch->is_trial);
+        added++;
     }
     inventory_follow(inventory, &protection->cib);
 }
 
-static size_t mark_all(const struct paths *directories, struct xml *const *resources)
+static size_t mark_all(const struct paths *directories, struct xml *const *resources,
+                       struct batch batch)
 {
     static struct vm vm;
     size_t count = 0;
-    for (size_t i = 0; i < directories->count; i++) {
+    for (size_t i = batch.first; i < batch.end; i++) {
         bool is_protected = resources != NULL && resources[i] != NULL;
         TEXT(ignored, 1);
         if (vm_find(&vm, directories->each[i], &ignored))
@@ -169,8 +201,6 @@ static bool set_tolerance(const char *value, struct cib *cib, const struct model
     const struct value_rule rule = {.name = "--tolerate", .example = "1"};
     uint64_t hosts = 0;
     TEXT(text, HA_WHY_BYTES);
-    if (value == NULL)
-        return true;
     if (!value_parse_number(value, &rule, &hosts, why))
         return false;
     if (hosts >= (uint64_t)model->host_count) {
@@ -188,14 +218,28 @@ static bool set_tolerance(const char *value, struct cib *cib, const struct model
     return true;
 }
 
-static bool await_running(const struct inventory *inventory, struct cib *cib)
+// As it would be with all VMs protected.
+static bool try_tolerance(const char *value, struct cib *cib, struct inventory *inventory,
+                          struct text *why)
+{
+    CLEANUP_PROTECTION struct protection trial = {.resource = NULL};
+    if (value == NULL)
+        return true;
+    cib_copy(&trial.cib, cib);
+    protect_batch(&trial, inventory, &(struct batch){.is_trial = true});
+    bool is_set = set_tolerance(value, cib, &inventory->model, why);
+    inventory_follow(inventory, cib);
+    return is_set;
+}
+
+static bool await_running(const struct inventory *inventory, struct cib *cib, struct batch batch)
 {
     const struct model *model = &inventory->model;
     CLEANUP_FREE struct protection_place *places =
         memory_new((model->vm_count + 1) * sizeof(*places));
     size_t late = model->vm_count;
     TEXT(why, HA_WHY_BYTES);
-    for (size_t i = 0; i < model->vm_count && late == model->vm_count; i++) {
+    for (size_t i = batch.first; i < batch.end && late == model->vm_count; i++) {
         struct xml *resource = inventory->resources[i];
         if (resource == NULL || model->vms[i].host == MODEL_NOWHERE)
             continue;
@@ -209,6 +253,32 @@ static bool await_running(const struct inventory *inventory, struct cib *cib)
     if (late < model->vm_count)
         tool_fail(code_or(&why, CODE_HA), "%s: %s", model->vms[late].name, why.bytes);
     return late == model->vm_count;
+}
+
+// pacemakerd kills a daemon that has been too busy to answer at five checks in a row, 7 s apart
+// (check_next_subdaemon). The probes of all VMs at once can do that, so there are batches and
+// rests.
+static int protect_all(struct protection *protection, struct inventory *inventory, size_t *count)
+{
+    struct cib *cib = &protection->cib;
+    TEXT(why, HA_WHY_BYTES);
+    for (struct batch batch = {.first = 0};; batch.first = batch.end) {
+        uint64_t begun_s = clock_now_s(CLOCK_MONOTONIC);
+        protect_batch(protection, inventory, &batch);
+        inventory_publish(inventory, cib);
+        if (!cib_commit(cib, &why))
+            return tool_fail(code_or(&why, CODE_HA), "%s; %s", why.bytes,
+                             batch.first == 0 ? "nothing was changed"
+                                              : "run this again to protect the remaining VMs");
+        *count += mark_all(&inventory->directories, inventory->resources, batch);
+        if (!await_running(inventory, cib, batch))
+            return TOOL_EXIT_FAILURE;
+        if (!protection_commit(cib, &why))
+            return tool_fail_why(CODE_HA, &why);
+        if (batch.end == inventory->model.vm_count)
+            return TOOL_EXIT_OK;
+        sleep((unsigned)MIN(clock_now_s(CLOCK_MONOTONIC) - begun_s, BATCH_REST_S));
+    }
 }
 
 // Before the hosts are judged: one may have got its agents since Pacemaker has looked.
@@ -255,16 +325,12 @@ static int run_enable(const struct cli_call *call)
     if (inventory == NULL || !check_hosts(inventory, cib, &why))
         return tool_fail_why(CODE_HA, &why);
     resources_enable(cib, &volumes);
-    protect_all(&protection, inventory);
-    inventory_publish(inventory, cib);
-    if (!set_tolerance(cli_value(call, "tolerate"), cib, &inventory->model, &why) ||
-        !cib_commit(cib, &why))
+    if (!try_tolerance(cli_value(call, "tolerate"), cib, inventory, &why))
         return tool_fail(code_or(&why, CODE_HA), "%s; nothing was changed", why.bytes);
-    size_t count = mark_all(&inventory->directories, inventory->resources);
-    if (!await_running(inventory, cib))
-        return TOOL_EXIT_FAILURE;
-    if (!protection_commit(cib, &why))
-        return tool_fail_why(CODE_HA, &why);
+    size_t count = 0;
+    status = protect_all(&protection, inventory, &count);
+    if (status != TOOL_EXIT_OK)
+        return status;
     warn_of_agents();
     tool_say("High availability is enabled for %zu VM%s. Others are protected when they start.",
              count, plural_s(count));
@@ -293,7 +359,7 @@ static int run_disable(const struct cli_call *call)
         return tool_fail_why(CODE_HA, &why);
     for (size_t i = 0; i < removed.count; i++)
         protection_forget(removed.each[i]);
-    mark_all(&directories, NULL);
+    mark_all(&directories, NULL, (struct batch){.end = directories.count});
     tool_say("High availability is disabled. The VMs keep running.");
     return TOOL_EXIT_OK;
 }

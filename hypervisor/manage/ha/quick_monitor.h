@@ -7,7 +7,7 @@
 //   five
 //                       minutes, with the same parameters and volumes
 //   the host's record   any VM's monitor has found all volumes running, in the last second
-//   the supervisor      still exists, and its current status says that the guest runs (run_status.h)
+//   the supervisor      still exists, and its status says that the guest runs (run_status.h)
 //
 // Both files have one line, with times in the hundredths of a second of /proc/uptime:
 //

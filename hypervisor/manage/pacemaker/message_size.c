@@ -8,7 +8,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "base/cleanup.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/pacemaker/resources.h"
@@ -29,23 +28,24 @@ static uint64_t estimate(const struct cib *cib, uint64_t more_vms)
     return BASE_BYTES + vms * (VM_BYTES + hosts * HISTORY_BYTES);
 }
 
-// What follows `prefix` in the first of the file's entries that has it, for free; or NULL.
-static char *find_entry(const char *process, const char *name, int separator, const char *prefix)
+// Whether one of the file's entries begins with `prefix`. `number` gets what follows that.
+static bool find_entry(const char *process, const char *name, int separator, const char *prefix,
+                       uint64_t *number)
 {
-    CLEANUP_FREE char *entry = NULL;
-    char *found = NULL;
+    char *entry = NULL;
     size_t capacity = 0;
+    bool is_found = false;
     TEXT(path, PATH_MAX);
     text_add(&path, "%s/%s", process, name);
     FILE *file = fopen(path.bytes, "re");
     if (file == NULL)
-        return NULL;
-    while (found == NULL && getdelim(&entry, &capacity, separator, file) > 0) {
-        if (strncmp(entry, prefix, strlen(prefix)) == 0)
-            found = strdup(entry + strlen(prefix));
-    }
+        return false;
+    while (!is_found && getdelim(&entry, &capacity, separator, file) > 0)
+        is_found = strncmp(entry, prefix, strlen(prefix)) == 0;
+    *number = is_found ? strtoull(entry + strlen(prefix), NULL, DECIMAL) : 0;
+    free(entry);
     (void)fclose(file);
-    return found;
+    return is_found;
 }
 
 // Its files may have been edited since it has started. It ignores a value below its default.
@@ -56,11 +56,10 @@ static uint64_t read_buffer_bytes(void)
     glob("/proc/[0-9]*", GLOB_NOSORT, NULL, &processes);
     for (size_t i = 0; i < processes.gl_pathc; i++) {
         const char *process = processes.gl_pathv[i];
-        CLEANUP_FREE char *name = find_entry(process, "comm", '\n', "pacemaker-based");
-        CLEANUP_FREE char *value =
-            name != NULL ? find_entry(process, "environ", '\0', VARIABLE) : NULL;
-        if (value != NULL)
-            bytes = MAX(bytes, strtoull(value, NULL, DECIMAL));
+        uint64_t value;
+        if (find_entry(process, "comm", '\n', "pacemaker-based", &value) &&
+            find_entry(process, "environ", '\0', VARIABLE, &value))
+            bytes = MAX(bytes, value);
     }
     globfree(&processes);
     return bytes;

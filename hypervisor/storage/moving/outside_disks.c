@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/storage/moving/outside_disks.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -91,6 +92,28 @@ static void discard(struct staged *staged)
     cleanup_close_descriptor(&staged->folder);
 }
 
+// A revert that was killed has left such links, and vm.json may name them.
+static bool is_left_link(const struct vm *vm, const char *path)
+{
+    const char *name = vm_inside(vm, path);
+    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
+    return name != NULL && strchr(name, '/') == NULL && annex_is_link(folder, name);
+}
+
+// Each link of this revert has been replaced by now.
+static void remove_left_links(const struct vm *vm)
+{
+    struct dirent **entries = NULL;
+    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
+    int count = folder >= 0 ? scandirat(folder, ".", &entries, NULL, NULL) : -1;
+    for (int i = 0; i < count; i++) {
+        if (annex_is_link(folder, entries[i]->d_name))
+            vm_remove_file(vm, entries[i]->d_name);
+        free(entries[i]);
+    }
+    free((void *)entries);
+}
+
 // NULL if the member cannot take the place of its disk.
 static const struct vm_disk *find_replaced(const struct vm *vm, const struct vm_disks *disks,
                                            const char *id, const char *name, int member)
@@ -99,8 +122,8 @@ static const struct vm_disk *find_replaced(const struct vm *vm, const struct vm_
     TEXT(ignored, 1);
     const struct vm_disk *disk = vm_disks_select(disks, id, &ignored);
     bool fits =
-        disk != NULL && disk->place == VM_DISK_OUTSIDE && stat(disk->path, &now) == 0 &&
-        fstat(member, &then) == 0 && now.st_dev == then.st_dev &&
+        disk != NULL && disk->place == VM_DISK_OUTSIDE && !is_left_link(vm, disk->path) &&
+        stat(disk->path, &now) == 0 && fstat(member, &then) == 0 && now.st_dev == then.st_dev &&
         vhd_format_of_name(disk->path) == vhd_format_of_name(name) &&
         (disk->index >= 0 ? vm_access_check(vm, disk->path, &ignored) != VM_ACCESS_DENIED
                           : disk_exports_find_claim(disk->path) == 0) &&
@@ -200,6 +223,8 @@ bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why)
         is_done = is_done && (all[i].file < 0 || put_back(vm, &disks, &all[i], why));
         discard(&all[i]);
     }
+    if (is_done)
+        remove_left_links(vm);
     reverted_ids_deinit(&ids);
     return is_done;
 }

@@ -127,12 +127,14 @@ static struct json_object *read_exports(void)
     for (size_t i = 0; i < volumes.count; i++) {
         CLEANUP_JSON struct json_object *list =
             mount_health_ask(volumes.each[i], "export-list", NULL);
+        uint64_t read_ms = clock_now_ms(CLOCK_MONOTONIC);
         for (unsigned j = 0; j < json_count(list, "exports"); j++) {
             struct json_object *export = json_element(list, "exports", j);
             const char *socket = json_text(export, "socket"), *slash = strrchr(socket, '/');
             TEXT(folder, PATH_MAX);
             text_add(&folder, "%.*s", slash != NULL ? (int)(slash - socket) : 0, socket);
             struct json_object *disks = json_object_object_get(folders, folder.bytes);
+            json_add_number(export, "read_ms", read_ms);
             json_object_array_add(disks != NULL ? disks : json_add_array(folders, folder.bytes),
                                   json_object_get(export));
         }
@@ -151,6 +153,9 @@ static void add_disks(struct reading *reading, struct json_object *disks)
         }
         reading_add(reading, SERIES_DISK_READ, (double)json_number(disk, "lane_read_bytes"));
         reading_add(reading, SERIES_DISK_WRITE, (double)json_number(disk, "lane_write_bytes"));
+        // A silent supervisor or another volume may have delayed the question for seconds.
+        reading->late_ms[SERIES_DISK_READ] = reading->late_ms[SERIES_DISK_WRITE] =
+            json_number(disk, "read_ms") - reading->clock_ms;
     }
 }
 

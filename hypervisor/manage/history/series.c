@@ -24,9 +24,10 @@ void reading_add(struct reading *reading, enum series series, double value)
 void reading_add_sample(struct text *line, uint64_t time_s, const struct reading *before,
                         const struct reading *now)
 {
-    double passed_s = (double)(now->clock_ms - before->clock_ms) / 1000;
     text_add(line, "%" PRIu64, time_s);
     for (enum series i = 0; i < SERIES_COUNT; i++) {
+        uint64_t from_ms = before->clock_ms + before->late_ms[i];
+        double passed_s = ((double)(now->clock_ms + now->late_ms[i]) - (double)from_ms) / 1000;
         double growth = now->values[i] - before->values[i];
         if (now->sources[i] > 0 && (i == SERIES_MEMORY || i == SERIES_MEMORY_SIZE))
             text_add(line, ":%.0f", now->values[i]);

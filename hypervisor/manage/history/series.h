@@ -26,6 +26,7 @@ extern const char *const series_names[SERIES_COUNT];
 // grows by 100 a second while all CPUs are busy.
 struct reading {
     uint64_t clock_ms;
+    uint64_t late_ms[SERIES_COUNT]; // how long after that a counter was read
     double values[SERIES_COUNT];
     unsigned sources[SERIES_COUNT]; // disks or NICs that were added up; 0: the value is unknown
 };

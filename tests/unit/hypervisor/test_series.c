@@ -43,11 +43,21 @@ static void a_restart_or_another_disk_is_a_gap(void **state)
     expect(read_at(1000, 50, 100), attached, "40:0.00:4096:U:U:U:U:U\n");
 }
 
+static void a_counter_that_is_read_late_makes_no_spike(void **state)
+{
+    struct reading late = read_at(21000, 300, 2400);
+    (void)state;
+    late.late_ms[SERIES_DISK_WRITE] = 3000;
+    expect(read_at(1000, 50, 100), late, "40:12.50:4096:U:U:100:U:U\n");
+    expect(late, read_at(41000, 550, 4100), "40:12.50:4096:U:U:100:U:U\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rates_need_two_readings),
         cmocka_unit_test(a_restart_or_another_disk_is_a_gap),
+        cmocka_unit_test(a_counter_that_is_read_late_makes_no_spike),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

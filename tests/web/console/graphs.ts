@@ -130,7 +130,8 @@ await testCase("the history follows a migration, and counters that restart make 
     }, 120);
     const first = known(before.cpu_percent);
     assert.deepEqual(known(after.cpu_percent).slice(0, first.length), first);
-    assert.ok(Math.max(...known(after.disk_write_bytes_per_s)) < 1.1 * MIB);
+    const rates = known(after.disk_write_bytes_per_s);
+    assert.ok(Math.max(...rates) < 1.1 * MIB, `the rates are ${rates.join(", ")}`);
     assert.equal((await api.get("/vms/web/log")).host, "n3");
     assert.deepEqual(await script(`ls ${SPOOL}`), "host");
 });

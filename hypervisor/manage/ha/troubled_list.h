@@ -11,7 +11,8 @@ struct text;
 struct json_object *troubled_list_try(struct json_object *(*list)(const void *folder),
                                       const void *folder, struct text *reason);
 // An array with `describe(directory)` for each VM of `folder`, or of all volumes if that is NULL.
-// A VM that does not answer gets `unknown(directory, reason)`. NULL if not even the names answer.
+// A VM that does not answer gets `unknown(directory, reason)`, and so does a directory that may be
+// one. NULL if not even the names answer.
 struct json_object *troubled_list(const char *folder, const char *reason,
                                   struct json_object *(*describe)(const void *directory),
                                   struct json_object *(*unknown)(const char *directory,

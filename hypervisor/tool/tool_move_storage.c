@@ -279,15 +279,17 @@ static int move_disks(struct vm *vm, const struct tool_options *options)
         return tool_fail(code_of_errno(errno), "%s: %s", options->second,
                          path_beneath_error_text(-errno));
     vm_find_runner(vm, &moving.runner);
+    bool abandons = tool_is_given(options, "abandon");
     if (!disk_exports_can_serve(moving.folder, &why) ||
-        (!tool_is_given(options, "abandon") && !standby_check_none(vm, "move its disks", &why)) ||
+        (!abandons && !standby_check_none(vm, "move its disks", &why)) ||
         (!moving.runner.is_running && !vm_take(vm, &why)))
         return tool_fail_why(CODE_STORAGE, &why);
-    if (vm_is_saved(vm))
+    if (!abandons && vm_is_saved(vm))
         return tool_fail(CODE_VM_SAVED,
                          "%s: cannot move the disks of a saved VM; run `lunvm restore` first",
                          vm->name);
-    if (!moving.runner.is_running && !disk_exports_prove_idle(vm, &why))
+    // Abandoning replaces no disk, and the proof would make a saved state useless.
+    if (!abandons && !moving.runner.is_running && !disk_exports_prove_idle(vm, &why))
         return tool_fail_why(CODE_STORAGE, &why);
     progress_init(&moving.bar);
     stop_request_init(&moving.stop);

@@ -148,7 +148,7 @@ static int export_described(const struct vm *vm, const char *snapshot, const cha
     return TOOL_EXIT_OK;
 }
 
-// The lock keeps the VM from starting meanwhile.
+// The lock keeps the VM from starting meanwhile. A saved one must keep the claims on its disks.
 static int export_vm(struct vm *vm, const struct tool_options *options)
 {
     static struct vm described;
@@ -161,7 +161,8 @@ static int export_vm(struct vm *vm, const struct tool_options *options)
         vhd_content_of_name(options->second) != VHD_CONTENT_RAW)
         return tool_refuse("%s: the file is an OVA archive, so end its name with .ova",
                            options->second);
-    if (snapshot == NULL && vm_take_even_template(vm, &why) && disk_exports_prove_idle(vm, &why))
+    if (snapshot == NULL && vm_take_even_template(vm, &why) &&
+        (vm_is_saved(vm) || disk_exports_prove_idle(vm, &why)))
         return export_described(vm, NULL, options->second);
     if (snapshot == NULL)
         return tool_fail(code_or(&why, CODE_FAILED), "%s%s", why.bytes,

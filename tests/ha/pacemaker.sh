@@ -144,3 +144,23 @@ has_booted() {
         expect_equal "boots of $name" "$(boots_of "$name")" "$1"
     done
 }
+
+# gate_close NODE: each `lunfs export` there, and so each start of a VM, waits until gate_open.
+gate_close() {
+    local gate=$RUN_DIR/gate
+    mkdir -p "$gate"
+    cp --remove-destination "$BUILD/lunfs" "$gate/"
+    printf '#!/bin/sh\ncase $* in export*) flock %s true ;; esac\nexec %s/lunfs "$@"\n' "$gate" "$gate" | install /dev/stdin "$gate/wrapper"
+    on "$1" mount --bind "$gate/wrapper" "$BUILD/lunfs"
+    exec {GATE}< "$gate"
+    flock "$GATE"
+}
+
+# gate_open NODE
+gate_open() {
+    on "$1" umount --lazy "$BUILD/lunfs"
+    flock --unlock "$GATE"
+}
+
+# has_worker NODE [NAME]: an action of the agent for that VM, by default web, is at work.
+has_worker() { on "$1" lslocks --noheadings --output PATH | matches -F "vm-${2:-web}.worker"; }

@@ -465,6 +465,7 @@ int agent_run(const char *action)
     static struct agent agent;
     static char directory[PATH_MAX];
     TEXT(why, AGENT_WHY_BYTES);
+    agent.begun_ms = clock_now_ms(CLOCK_MONOTONIC);
     vm_event_act_as_ha();
     if (strcmp(action, "watch") == 0) // of the host, so it has no parameters
         return watcher_ensure(&why) ? OCF_SUCCESS : agent_fail(OCF_ERROR, "%s", why.bytes);

@@ -33,6 +33,7 @@ struct agent {
     char volume[PATH_MAX]; // that has the directory, or see agent_read_health; empty: none
     char folder[PATH_MAX]; // of the instance on this host (local_vms.h); empty: there is none
     struct quick_volumes volumes; // as agent_read_health has found them
+    uint64_t begun_ms;            // of the action
     struct agent_job *job;        // NULL unless this is a worker
 };
 

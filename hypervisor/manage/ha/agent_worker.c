@@ -10,12 +10,14 @@
 // action of that resource on this host queues behind the worker, and makes way in the same manner.
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/param.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/host/clock.h"
@@ -36,6 +38,7 @@ enum {
     REST_MS_MAX = 5000,
     TIMEOUT_SPARE_MS = 10000,
     HOLD_BACK_S = 600, // at most, if the worker dies
+    US_PER_MS = 1000,
     MS_PER_S = 1000,
     DECIMAL = 10,
 };
@@ -156,21 +159,49 @@ static bool is_in_the_way(struct cib *cib)
     return cib->root != NULL && ha_plan_awaits_recovery(cib, clock_now_s(CLOCK_REALTIME));
 }
 
+static bool is_long(const struct agent *agent)
+{
+    return clock_now_ms(CLOCK_MONOTONIC) >= agent->job->long_from_ms;
+}
+
+// A process of its own, because a busy Pacemaker may take longer to answer than the action has
+// left.
+_Noreturn static void look_out(const struct agent *agent)
+{
+    for (struct cib cib = {.root = NULL};;) {
+        uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
+        if (is_long(agent) && is_in_the_way(&cib))
+            _exit(EXIT_SUCCESS);
+        uint64_t rest_ms =
+            MIN(REST_FACTOR * (clock_now_ms(CLOCK_MONOTONIC) - begun_ms), REST_MS_MAX);
+        usleep((useconds_t)(MAX(rest_ms, LOOK_EVERY_MS) * US_PER_MS));
+    }
+}
+
+static bool is_out_of_time(const struct agent *agent)
+{
+    uint64_t timeout_ms = strtoull(agent_parameter("CRM_meta_timeout"), NULL, DECIMAL);
+    uint64_t spent_ms = clock_now_ms(CLOCK_MONOTONIC) - agent->begun_ms;
+    return timeout_ms != 0 && spent_ms + MIN(TIMEOUT_SPARE_MS, timeout_ms / 2) >= timeout_ms;
+}
+
 // True if the worker is to be left alone. That also spares a long wait the action's time-out, which
 // knows nothing of the volume's settings, and after which a stop would get this host fenced.
 static bool await_worker(const struct agent *agent, struct child *worker)
 {
-    CLEANUP_CIB struct cib cib = {.root = NULL};
-    uint64_t timeout_ms = strtoull(agent_parameter("CRM_meta_timeout"), NULL, DECIMAL);
-    uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
-    for (uint64_t rest_ms = 0; !child_wait(worker, (int)MAX(rest_ms, LOOK_EVERY_MS));) {
-        uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
-        if (now_ms < agent->job->long_from_ms)
-            continue;
-        if ((timeout_ms != 0 && now_ms - begun_ms + TIMEOUT_SPARE_MS >= timeout_ms) ||
-            is_in_the_way(&cib))
+    const struct child_options options = {.input = CHILD_NOTHING,
+                                          .output = CHILD_NOTHING,
+                                          .errors = CHILD_NOTHING,
+                                          .death_signal = SIGKILL};
+    CLEANUP_CHILD struct child lookout = {.status = -1};
+    while (!child_wait(worker, LOOK_EVERY_MS)) {
+        if (is_out_of_time(agent) || (child_wait(&lookout, 0) && lookout.status == EXIT_SUCCESS))
             return true;
-        rest_ms = MIN(REST_FACTOR * (clock_now_ms(CLOCK_MONOTONIC) - now_ms), REST_MS_MAX);
+        if (lookout.pid != 0 || !is_long(agent))
+            continue;
+        child_release(&lookout);
+        if (child_fork(&lookout, &options) == 0 && lookout.pid == 0)
+            look_out(agent);
     }
     return false;
 }

@@ -46,8 +46,7 @@ enum {
 // Shared between the agent and its worker.
 struct agent_job {
     _Atomic uint64_t long_from_ms;
-    _Atomic uint64_t held_until_s; // the VM's followers; 0: they are not
-    atomic_bool is_decided;        // whoever sets it gives Pacemaker the result
+    atomic_bool is_decided; // whoever sets it gives Pacemaker the result
 };
 
 void agent_begin_wait(const struct agent *agent)
@@ -67,22 +66,23 @@ void agent_begin_work(const struct agent *agent)
 
 struct hold {
     const char *key;
-    uint64_t old_s, until_s;
+    bool is_new;
+    uint64_t until_s;
 };
 
 static void change_hold(struct cib *cib, void *context)
 {
     const struct hold *hold = context;
     const struct xml *resource = resources_find_vm(cib, hold->key);
-    if (hold->old_s == 0)
+    if (hold->is_new)
         ready_delay_hold_back(cib, resource, hold->until_s);
     else
-        ready_delay_shorten(cib, resource, hold->old_s, hold->until_s);
+        resources_change_waits(cib, resource, hold->until_s);
 }
 
-static void hold_followers(const struct agent *agent, uint64_t until_s)
+static void hold_followers(const struct agent *agent, bool is_new, uint64_t until_s)
 {
-    struct hold hold = {agent->key, atomic_exchange(&agent->job->held_until_s, until_s), until_s};
+    struct hold hold = {agent->key, is_new, until_s};
     TEXT(why, AGENT_WHY_BYTES);
     if (!ha_update(change_hold, &hold, &why))
         vm_event(agent->directory, agent->vm_id, EVENT_WARNING, "ha.warning",
@@ -92,8 +92,7 @@ static void hold_followers(const struct agent *agent, uint64_t until_s)
 static void release_followers(const struct agent *agent, int status)
 {
     uint64_t delay_s = status == OCF_SUCCESS ? agent->policies[POLICY_READY_DELAY] / MS_PER_S : 0;
-    if (agent->job->held_until_s != 0)
-        hold_followers(agent, delay_s != 0 ? clock_now_s(CLOCK_REALTIME) + delay_s + 1 : 0);
+    hold_followers(agent, false, delay_s != 0 ? clock_now_s(CLOCK_REALTIME) + delay_s + 1 : 0);
 }
 
 // --- the worker ----------------------------------------------------------------------------------
@@ -232,10 +231,11 @@ int agent_run_in_worker(struct agent *agent, int (*run)(struct agent *agent), bo
     if (!await_worker(agent, &worker))
         return take_result(&worker);
     if (is_start)
-        hold_followers(agent, clock_now_s(CLOCK_REALTIME) + HOLD_BACK_S);
+        hold_followers(agent, true, clock_now_s(CLOCK_REALTIME) + HOLD_BACK_S);
     if (atomic_exchange(&agent->job->is_decided, true)) {
         int status = take_result(&worker);
-        release_followers(agent, status);
+        if (is_start)
+            release_followers(agent, status);
         return status;
     }
     child_detach(&worker);

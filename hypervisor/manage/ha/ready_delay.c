@@ -98,26 +98,8 @@ bool ready_delay_hold_back(struct cib *cib, const struct xml *resource, uint64_t
     if (resource == NULL || !resources_are_planned(cib))
         return false;
     find_followers(&search, resource);
-    for (size_t i = 1; i < search.late.count; i++) {
-        const struct xml *follower = find_resource(cib, search.late.each[i]);
-        if (resources_get_wait(cib, follower) < until_s)
-            resources_set_wait(cib, follower, until_s);
-    }
+    for (size_t i = 1; i < search.late.count; i++)
+        resources_add_wait(cib, find_resource(cib, search.late.each[i]), resource, until_s);
     paths_deinit(&search.late);
     return search.is_complete;
-}
-
-void ready_delay_shorten(struct cib *cib, const struct xml *resource, uint64_t old_s,
-                         uint64_t until_s)
-{
-    struct search search = {.cib = cib};
-    if (resource == NULL)
-        return;
-    find_followers(&search, resource);
-    for (size_t i = 1; i < search.late.count; i++) {
-        const struct xml *follower = find_resource(cib, search.late.each[i]);
-        if (resources_get_wait(cib, follower) == old_s)
-            resources_set_wait(cib, follower, until_s);
-    }
-    paths_deinit(&search.late);
 }

@@ -5,7 +5,7 @@
 //   agent       boots db ─ bans web until T ─ ends
 //   Pacemaker               drops the start of web ··· recovers other VMs ··· T: starts web
 //
-// All of these change only the copy in memory.
+// It changes only the copy in memory.
 #pragma once
 
 #include "hypervisor/manage/pacemaker/resources.h"
@@ -14,6 +14,3 @@
 // through others, and is about to start. False if the start has to wait after all, because a tag, a
 // template or a bundle follows it.
 bool ready_delay_hold_back(struct cib *cib, const struct xml *resource, uint64_t until_s);
-// Gives the followers that are held back until `old_s` another date; 0 lets them start.
-void ready_delay_shorten(struct cib *cib, const struct xml *resource, uint64_t old_s,
-                         uint64_t until_s);

@@ -168,8 +168,12 @@ bool resources_is_of_plan(const struct xml *constraint);
 // Asks Pacemaker only for the home of the resource with this id. False also without an answer.
 bool resources_ask_is_home(const char *id, const char *host);
 // Pacemaker starts the VM, or any other resource, on no host before that time, in seconds since
-// 1970. 0 is none.
+// 1970. 0 is none. Each leader that it starts after has its own date, and the latest counts.
 uint64_t resources_get_wait(const struct cib *cib, const struct xml *vm);
-void resources_set_wait(struct cib *cib, const struct xml *vm, uint64_t until_s);
+void resources_add_wait(struct cib *cib, const struct xml *vm, const struct xml *leader,
+                        uint64_t until_s);
+void resources_drop_wait(struct cib *cib, const struct xml *vm);
+// Gives all that wait for this leader another date; with 0 they no longer wait for it.
+void resources_change_waits(struct cib *cib, const struct xml *leader, uint64_t until_s);
 // Removes those that have passed. One that stayed would keep its resource from being deleted.
 void resources_drop_waits(struct cib *cib, uint64_t now_s);

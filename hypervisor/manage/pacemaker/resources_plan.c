@@ -2,6 +2,7 @@
 // A plan is three location constraints: VM.home and VM.next with a score, and VM.only, which bans
 // all other hosts. Both scores are below the stickiness, so neither moves a VM that runs.
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "base/text.h"
@@ -137,19 +138,34 @@ static struct xml *find_wait(const struct cib *cib, const struct xml *vm, struct
     return xml_child_by_id(cib->constraints, id->bytes);
 }
 
-static uint64_t read_wait(const struct xml *location)
+static uint64_t read_date(const struct xml *expression)
 {
     struct tm date = {0};
-    const struct xml *rule = xml_child(location, "rule");
-    return strptime(xml_get(xml_child(rule, "date_expression"), "end"), DATE_FORMAT, &date) != NULL
+    return strptime(xml_get(expression, "end"), DATE_FORMAT, &date) != NULL
                ? (uint64_t)timegm(&date)
                : 0;
+}
+
+// The latest of its dates.
+static uint64_t read_wait(const struct xml *location)
+{
+    uint64_t until_s = 0;
+    for (const struct xml *each = xml_child(xml_child(location, "rule"), "date_expression");
+         each != NULL; each = each->next)
+        until_s = MAX(until_s, read_date(each));
+    return until_s;
 }
 
 uint64_t resources_get_wait(const struct cib *cib, const struct xml *vm)
 {
     TEXT(id, ID_BYTES);
     return read_wait(find_wait(cib, vm, &id));
+}
+
+void resources_drop_wait(struct cib *cib, const struct xml *vm)
+{
+    TEXT(id, ID_BYTES);
+    cib_remove(cib, find_wait(cib, vm, &id));
 }
 
 void resources_drop_waits(struct cib *cib, uint64_t now_s)
@@ -166,21 +182,55 @@ void resources_drop_waits(struct cib *cib, uint64_t now_s)
     }
 }
 
+static void name_date(const struct xml *location, const struct xml *leader, struct text *id)
+{
+    text_add(id, "%s.for.%s", xml_get(location, "id"), xml_get(leader, "id"));
+}
+
 // The scheduler runs again at that date by itself (pe__update_recheck_time).
-void resources_set_wait(struct cib *cib, const struct xml *vm, uint64_t until_s)
+static void set_date(struct xml *expression, uint64_t until_s)
 {
     char end[ID_BYTES];
     struct tm date;
-    TEXT(id, ID_BYTES);
-    cib_remove(cib, find_wait(cib, vm, &id));
-    if (until_s == 0)
-        return;
     (void)strftime(end, sizeof(end), DATE_FORMAT, gmtime_r(&(time_t){(time_t)until_s}, &date));
-    struct xml *location = cib_add(cib->constraints, "rsc_location",
-                                   XML_ATTRIBUTES("id", id.bytes, "rsc", xml_get(vm, "id")));
-    text_add(&id, ".rule");
-    struct xml *rule =
-        xml_add(location, "rule", XML_ATTRIBUTES("id", id.bytes, "score", "-INFINITY"));
-    text_add(&id, ".0");
-    xml_add(rule, "date_expression", XML_ATTRIBUTES("id", id.bytes, "operation", "lt", "end", end));
+    cib_set_attribute(expression, "end", end);
+}
+
+void resources_add_wait(struct cib *cib, const struct xml *vm, const struct xml *leader,
+                        uint64_t until_s)
+{
+    TEXT(id, ID_BYTES);
+    TEXT(date_id, 2 * ID_BYTES);
+    struct xml *location = find_wait(cib, vm, &id);
+    if (location == NULL) {
+        location = cib_add(cib->constraints, "rsc_location",
+                           XML_ATTRIBUTES("id", id.bytes, "rsc", xml_get(vm, "id")));
+        text_add(&id, ".rule");
+        xml_add(location, "rule",
+                XML_ATTRIBUTES("id", id.bytes, "score", "-INFINITY", "boolean-op", "or"));
+    }
+    struct xml *rule = xml_child(location, "rule");
+    if (rule == NULL) // an administrator has taken that id
+        return;
+    name_date(location, leader, &date_id);
+    set_date(xml_child_by_id(rule, date_id.bytes)
+                 ?: cib_add(rule, "date_expression",
+                            XML_ATTRIBUTES("id", date_id.bytes, "operation", "lt")),
+             until_s);
+}
+
+void resources_change_waits(struct cib *cib, const struct xml *leader, uint64_t until_s)
+{
+    for (struct xml *location = cib->constraints->first, *next; location != NULL; location = next) {
+        TEXT(id, 2 * ID_BYTES);
+        name_date(location, leader, &id);
+        struct xml *date = xml_find(location, "date_expression", "id", id.bytes);
+        next = location->next;
+        if (date == NULL)
+            continue;
+        if (until_s != 0)
+            set_date(date, until_s);
+        else
+            cib_remove(cib, date->parent->first->next == NULL ? location : date);
+    }
 }

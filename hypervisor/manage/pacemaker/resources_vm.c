@@ -309,7 +309,7 @@ void resources_set_running(struct cib *cib, struct xml *vm, const char *host)
     const char *home = resources_get_plan(cib, vm).home;
     cib_set(cib, vm, CIB_META, "target-role", "Started");
     cib_set(cib, vm, CIB_META, RESOURCE_OFF, NULL);
-    resources_set_wait(cib, vm, 0);
+    resources_drop_wait(cib, vm);
     if (resources_are_planned(cib) && (home == NULL || strcmp(home, host) != 0))
         resources_set_plan(cib, vm, (struct resource_plan){.home = host});
 }

@@ -383,9 +383,7 @@ static bool is_recurring(void)
 
 static int monitor(struct agent *agent)
 {
-    if (!is_recurring())
-        return agent_probe(agent);
-    return agent_has_worker(agent->id) ? OCF_SUCCESS : agent_monitor(agent);
+    return is_recurring() ? agent_monitor(agent) : agent_probe(agent);
 }
 
 // The monitor reads the policies anew each time.

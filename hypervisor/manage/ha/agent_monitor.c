@@ -106,10 +106,14 @@ static int monitor_absent(const struct agent *agent)
 
 static int end_instance(struct agent *agent, enum ocf_status status, const char *reason)
 {
+    bool had_worker = agent_end_worker(agent);
     agent_note_age_ms(agent, NOTE_ENDED);
-    agent_kill(agent);
-    vm_event(agent->directory, agent->vm_id, EVENT_ERROR, "ha.stop", "was powered off by HA: %s",
-             reason);
+    if (!had_worker || agent_find_instance(agent))
+        agent_kill(agent);
+    if (had_worker)
+        agent_release_followers(agent, status);
+    vm_event(agent->directory, agent->vm_id, EVENT_ERROR, "ha.stop", "%s by HA: %s",
+             had_worker ? "was given up on this host" : "was powered off", reason);
     return agent_fail(status, "%s", reason);
 }
 
@@ -133,7 +137,7 @@ static int monitor_isolated(struct agent *agent, const struct mount_health *heal
     if (policy == POLICY_ISOLATION_POWER_OFF ||
         (policy == POLICY_ISOLATION_SHUTDOWN && agent_has_standby(agent)))
         return end_instance(agent, OCF_NOT_RUNNING, "the host is isolated");
-    if (policy == POLICY_ISOLATION_SHUTDOWN) {
+    if (policy == POLICY_ISOLATION_SHUTDOWN && agent->folder[0] != '\0') {
         agent_note_age_ms(agent, NOTE_ENDED);
         local_vm_announce_stop(agent->folder, RUN_BY_HA, "its host was isolated");
         local_vm_call(agent->folder, "system_powerdown", NULL,
@@ -191,7 +195,8 @@ int agent_monitor(struct agent *agent)
 {
     struct mount_health health;
     struct members members;
-    if (!agent_find_instance(agent))
+    bool has_worker = agent_find_worker(agent->id) != 0; // first, as it leaves an instance behind
+    if (!agent_find_instance(agent) && !has_worker)
         return monitor_absent(agent);
     agent_read_health(agent, &health);
     if (health.state != MOUNT_RUNNING) {
@@ -201,6 +206,10 @@ int agent_monitor(struct agent *agent)
     }
     if (health.state != MOUNT_RUNNING && health.state != MOUNT_WAITING)
         return monitor_without_disks(agent);
+    if (has_worker) {
+        agent_drop_note(agent, NOTE_TROUBLE);
+        return OCF_SUCCESS;
+    }
     // A full volume is full on the other hosts too.
     if (agent_has_status(agent, "io-error") && !agent_waits_for_space(agent))
         return runs_elsewhere(agent)

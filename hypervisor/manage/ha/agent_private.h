@@ -57,8 +57,12 @@ int agent_run_in_worker(struct agent *agent, int (*run)(struct agent *agent), bo
 // A worker that waits for something is left alone sooner than one that works.
 void agent_begin_wait(const struct agent *agent);
 void agent_begin_work(const struct agent *agent);
-// Whether a worker still does what Pacemaker takes for done.
-bool agent_has_worker(const char *id);
+// The worker that still does what Pacemaker takes for done, or 0.
+pid_t agent_find_worker(const char *id);
+// Kills it. False if there is none.
+bool agent_end_worker(const struct agent *agent);
+// Ends the wait of what starts after the VM, given how its start has ended.
+void agent_release_followers(const struct agent *agent, int status);
 
 // agent_stop.c
 int agent_stop(struct agent *agent);

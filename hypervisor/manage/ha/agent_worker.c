@@ -6,8 +6,9 @@
 //   agent       waits for it ··· sees that n3 has failed ─ reports success
 //   Pacemaker                                              fences n3 ─ restarts its VMs
 //
-// The monitor succeeds while the worker runs, and afterwards finds out where the VM is. Any other
-// action of that resource on this host queues behind the worker, and makes way in the same manner.
+// The monitor succeeds while the worker runs, unless this host loses the volume, and afterwards
+// finds out where the VM is. Any other action of that resource on this host queues behind the
+// worker, and makes way in the same manner.
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -89,7 +90,7 @@ static void hold_followers(const struct agent *agent, bool is_new, uint64_t unti
                  "may not start in order with what starts after it: %s", why.bytes);
 }
 
-static void release_followers(const struct agent *agent, int status)
+void agent_release_followers(const struct agent *agent, int status)
 {
     uint64_t delay_s = status == OCF_SUCCESS ? agent->policies[POLICY_READY_DELAY] / MS_PER_S : 0;
     hold_followers(agent, false, delay_s != 0 ? clock_now_s(CLOCK_REALTIME) + delay_s + 1 : 0);
@@ -97,18 +98,37 @@ static void release_followers(const struct agent *agent, int status)
 
 // --- the worker ----------------------------------------------------------------------------------
 
+static void name_lock(const char *id, struct text *path)
+{
+    text_add(path, AGENT_NOTES "/%s.worker", basename(id));
+}
+
 static int open_lock(const char *id, int flags)
 {
     TEXT(path, PATH_MAX);
-    text_add(&path, AGENT_NOTES "/%s.worker", basename(id));
+    name_lock(id, &path);
     return open(path.bytes, flags | O_CLOEXEC, 0600);
 }
 
-bool agent_has_worker(const char *id)
+pid_t agent_find_worker(const char *id)
 {
     CLEANUP_CLOSE int file = open_lock(id, O_RDONLY);
     struct flock lock = {.l_type = F_WRLCK};
-    return file >= 0 && fcntl(file, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+    return file >= 0 && fcntl(file, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK ? lock.l_pid : 0;
+}
+
+// With its commands, which would otherwise start the VM whenever the volume returns. Its exit may
+// hang on the volume, so the next action gets a new lock.
+bool agent_end_worker(const struct agent *agent)
+{
+    pid_t worker = agent_find_worker(agent->id), group = worker > 0 ? getpgid(worker) : 0;
+    TEXT(path, PATH_MAX);
+    if (group <= 1)
+        return false;
+    kill(-group, SIGKILL);
+    name_lock(agent->id, &path);
+    unlink(path.bytes);
+    return true;
 }
 
 // A start has posted its own event, and the monitor tells Pacemaker.
@@ -117,7 +137,7 @@ static void end_alone(const struct agent *agent, int status, bool is_start)
     if (status != OCF_SUCCESS && is_start)
         agent_note_age_ms(agent, NOTE_ENDED);
     if (is_start)
-        release_followers(agent, status);
+        agent_release_followers(agent, status);
     if (status == OCF_SUCCESS || is_start)
         return;
     CLEANUP_FREE char *errors = child_read(STDERR_FILENO, AGENT_WHY_BYTES, NULL);
@@ -224,6 +244,7 @@ int agent_run_in_worker(struct agent *agent, int (*run)(struct agent *agent), bo
         mmap(NULL, sizeof(*agent->job), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     agent->job = shared != MAP_FAILED ? shared : NULL;
     agent_begin_work(agent);
+    setpgid(0, 0); // for agent_end_worker
     if (agent->job == NULL || child_fork(&worker, &options) != 0)
         return run(agent); // late is better than never
     if (worker.pid == 0)
@@ -235,7 +256,7 @@ int agent_run_in_worker(struct agent *agent, int (*run)(struct agent *agent), bo
     if (atomic_exchange(&agent->job->is_decided, true)) {
         int status = take_result(&worker);
         if (is_start)
-            release_followers(agent, status);
+            agent_release_followers(agent, status);
         return status;
     }
     child_detach(&worker);

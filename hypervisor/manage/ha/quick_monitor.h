@@ -4,8 +4,7 @@
 // of this holds, and leaves anything else to lunvm:
 //
 //   the VM's pass       lunvm's last action was a monitor that found nothing to do, in the last
-//   five
-//                       minutes, with the same parameters and volumes
+//                       five minutes, with the same parameters and volumes
 //   the host's record   any VM's monitor has found all volumes running, in the last second
 //   the supervisor      still exists, and its status says that the guest runs (run_status.h)
 //

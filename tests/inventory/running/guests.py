@@ -15,6 +15,7 @@ class Guest(NamedTuple):
     boot: int = -1  # the last that was seen
     boots_due: int = 0  # since then
     is_frozen: bool = False  # by `lunvm freeze`
+    power_when_restored: str = None  # while it is saved
     disks: tuple = ()  # (number, MiB) of each after the first; no two have the same size
     nics: tuple = ()  # MAC addresses
 
@@ -40,7 +41,8 @@ def start(host):
 
 
 def restore(host):
-    return only_if("saved", lambda guest: guest._replace(power="running", host=host))
+    return only_if("saved", lambda guest: guest._replace(power=guest.power_when_restored, power_when_restored=None,
+                                                         host=host))
 
 
 def migrate(host):
@@ -65,7 +67,8 @@ def nothing(guest):
 
 
 stop = only_if("running paused", lambda guest: guest._replace(power="stopped", host=None, is_frozen=False))
-save = only_if("running paused", lambda guest: guest._replace(power="saved", host=None))
+save = only_if("running paused", lambda guest: guest._replace(power="saved", power_when_restored=guest.power,
+                                                              host=None))
 reset = only_if("running paused", lambda guest: _booted(guest, guest.host))
 pause = only_if("running", lambda guest: guest._replace(power="paused"))
 resume = only_if("paused", lambda guest: guest._replace(power="running"))

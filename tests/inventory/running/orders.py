@@ -85,7 +85,7 @@ def resume(at):
     return Order(f"resume {at.name}", guests.resume)
 
 
-@command(2, "running")
+@command(2, "running paused")
 def save(at):
     return Order(f"save {at.name}", guests.save)
 

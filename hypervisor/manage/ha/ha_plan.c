@@ -277,6 +277,30 @@ bool ha_plan_may_stay(const struct cib *cib, const struct xml *resource, const c
            (plan.model.vms[vm].banned_hosts & model_host_bit(index)) == 0;
 }
 
+static bool awaits_start(const struct ha_plan *plan, const struct cib *cib, size_t vm,
+                         uint64_t now_s)
+{
+    return plan->each[vm].active_hosts == 0 &&
+           restart_position(&plan->model.vms[vm], &plan->each[vm]) != MODEL_NOWHERE &&
+           resources_get_wait(cib, plan->resources[vm]) <= now_s;
+}
+
+// Pacemaker answers a failed monitor with a stop and a start, perhaps in two transitions.
+static bool awaits_restart_at_home(const struct ha_plan *plan, const struct cib *cib, size_t vm,
+                                   uint64_t now_s)
+{
+    const struct xml *resource = plan->resources[vm];
+    const struct xml *history =
+        resources_first_history(cib, name_of(plan, plan->model.vms[vm].host));
+    while (history != NULL && !xml_has(history, "id", xml_get(resource, "id")))
+        history = history->next;
+    struct resource_activity activity = resources_read_activity(history);
+    return plan->each[vm].is_wanted && resources_is_managed(cib, resource) &&
+           !activity.is_pending &&
+           (activity.has_failed ||
+            (activity.has_failure_on_record && awaits_start(plan, cib, vm, now_s)));
+}
+
 bool ha_plan_awaits_recovery(const struct cib *cib, uint64_t now_s)
 {
     if (!resources_are_planned(cib))
@@ -285,11 +309,11 @@ bool ha_plan_awaits_recovery(const struct cib *cib, uint64_t now_s)
     bool awaits = cib_awaits_fence(cib);
     ha_plan_init(&plan, cib);
     for (size_t vm = 0; vm < plan.model.vm_count && !awaits; vm++) {
-        const struct model_vm *entry = &plan.model.vms[vm];
-        awaits = entry->host != MODEL_NOWHERE && plan.each[vm].active_hosts == 0 &&
-                 restart_position(entry, &plan.each[vm]) != MODEL_NOWHERE &&
-                 !cib_node_is_up(cib, name_of(&plan, entry->host)) &&
-                 resources_get_wait(cib, plan.resources[vm]) <= now_s;
+        int home = plan.model.vms[vm].host;
+        if (home != MODEL_NOWHERE)
+            awaits = cib_node_is_up(cib, name_of(&plan, home))
+                         ? awaits_restart_at_home(&plan, cib, vm, now_s)
+                         : awaits_start(&plan, cib, vm, now_s);
     }
     return awaits;
 }

@@ -39,5 +39,6 @@ void ha_plan_renew(struct cib *cib);
 bool ha_plan_admit(struct cib *cib, struct xml *resource, const char *host, struct text *why);
 // Whether Pacemaker has no reason to take the VM off that host.
 bool ha_plan_may_stay(const struct cib *cib, const struct xml *resource, const char *host);
-// Whether a host has failed, and Pacemaker has yet to fence it or to start one of its VMs.
+// Whether Pacemaker has yet to fence a failed host, or to restart a VM that has crashed or lost its
+// host.
 bool ha_plan_awaits_recovery(const struct cib *cib, uint64_t now_s);

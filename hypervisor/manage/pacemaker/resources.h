@@ -143,6 +143,7 @@ struct resource_activity {
     bool is_pending, is_starting; // such an action; a start
     bool is_monitored;            // its recurring monitor has succeeded since the last action
     bool has_failed;              // ... or has failed
+    bool has_failure_on_record;   // of that monitor, at any time
 };
 struct resource_activity resources_read_activity(const struct xml *history);
 // Whether an agent of lunfs or lunvm was missing. Pacemaker never looks again by itself.

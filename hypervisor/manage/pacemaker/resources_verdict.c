@@ -40,7 +40,10 @@ struct resource_activity resources_read_activity(const struct xml *history)
             last = action;
     }
     for (const struct xml *action = first; action != NULL; action = action->next) {
-        if (xml_has(action, "interval", "0") || call_of(action) <= call_of(last))
+        if (xml_has(action, "interval", "0") || xml_has(action, "op-status", STATUS_PENDING))
+            continue;
+        activity.has_failure_on_record |= !xml_has(action, "rc-code", "0");
+        if (call_of(action) <= call_of(last))
             continue;
         activity.is_monitored |= xml_has(action, "rc-code", "0");
         activity.has_failed |= !xml_has(action, "rc-code", "0");

@@ -120,12 +120,19 @@ struct json_object *keeper_describe_queries(struct keeper *keeper)
     return answers;
 }
 
+// What the VM process was last told. `state` follows when it has obeyed.
+static bool is_ordered_to_pause(const struct keeper *keeper)
+{
+    return keeper->is_stopped || keeper->is_held || keeper_hold_stops_vcpus(&keeper->hold);
+}
+
 static int stop(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
+    bool is_done = is_ordered_to_pause(keeper) && keeper->state == KEEPER_PAUSED;
     keeper->is_held = false; // it is not ours to resume
     keeper->is_stopped = true;
-    if (keeper->state == KEEPER_PAUSED)
+    if (is_done)
         return 0;
     int error = give(keeper, ORDER_PAUSE, why);
     return error != 0 ? error : REPORT_PAUSED;
@@ -134,11 +141,11 @@ static int stop(struct keeper *keeper, struct json_object **result, const char *
 static int go_on(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
+    bool is_done = !is_ordered_to_pause(keeper) && keeper->state == KEEPER_RUNS;
     keeper_hold_hear_running(keeper);
-    bool was_held = keeper->is_held; // then that pause may still be to come
     keeper->is_held = keeper->is_stopped = false;
-    if (keeper->state == KEEPER_RUNS)
-        return was_held ? give(keeper, ORDER_RESUME, why) : 0;
+    if (is_done)
+        return 0;
     int error = give(keeper, ORDER_RESUME, why);
     return error != 0 ? error : REPORT_RUNS;
 }

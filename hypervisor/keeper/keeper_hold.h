@@ -13,6 +13,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stddef.h>
 
 #include "fs/protocol/persistent_id.h"
 
@@ -28,6 +29,11 @@ struct keeper_hold {
     bool has_pouch;
     int pouch[2]; // see keeper_hold_lend_lock
 };
+
+static inline bool keeper_hold_stops_vcpus(const struct keeper_hold *hold)
+{
+    return hold->limit != NULL && !hold->is_of_disks && !hold->is_broken;
+}
 
 int keeper_hold_begin(struct keeper *keeper, struct json_object *arguments, const char **why);
 int keeper_hold_release(struct keeper *keeper, struct json_object *arguments, const char **why);

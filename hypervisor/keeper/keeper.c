@@ -223,7 +223,7 @@ static void take_state(struct keeper *keeper, uint8_t report)
     enum keeper_state before = keeper->state;
     keeper->state = report == REPORT_PAUSED ? KEEPER_PAUSED : KEEPER_RUNS;
     if (before == KEEPER_STARTS)
-        keeper->is_stopped = report == REPORT_PAUSED;
+        keeper->is_stopped |= report == REPORT_PAUSED;
     keeper_deputy_publish(keeper);
     keeper_move_hear_state(keeper);
     if (keeper->move.arrival == NULL)
@@ -322,7 +322,8 @@ static void live(struct keeper *keeper)
                                      true,
                                      keeper->move.arrival};
     keeper->state = KEEPER_STARTS;
-    keeper->is_held = keeper->is_cut = keeper->begins = keeper->is_quiet = false;
+    keeper->is_stopped = keeper->is_held = false;
+    keeper->is_cut = keeper->begins = keeper->is_quiet = false;
     keeper->waited = W_EXITCODE(EXIT_FAILURE, 0);
     keeper->vcpus_before = 0;
     memset(keeper->memory, 0, sizeof(keeper->memory));

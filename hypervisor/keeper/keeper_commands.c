@@ -153,7 +153,9 @@ static int go_on(struct keeper *keeper, struct json_object **result, const char 
 static int reset(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
-    (void)why;
+    *why = "the VM is being powered off, or has left this host";
+    if (keeper->is_cut && !keeper->begins)
+        return -CODE_VM_OFF;
     keeper->begins = true;
     keeper_cut(keeper);
     return 0;

@@ -93,6 +93,7 @@ const struct cli_command tool_reset_command = {
     .name = "reset",
     .operands = "NAME",
     .summary = "Reset a VM without shutting the guest down",
+    .notes = "A paused VM runs afterwards.",
     .examples = "lunvm reset web\n",
     .options = {tool_outcome_options},
     .run = run_reset,

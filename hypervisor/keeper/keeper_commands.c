@@ -129,6 +129,8 @@ static bool is_ordered_to_pause(const struct keeper *keeper)
 static int stop(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
+    if (!keeper->is_stopped && keeper_freeze_delays_pause(&keeper->freeze))
+        return CONTROL_SOCKET_LATER;
     bool is_done = is_ordered_to_pause(keeper) && keeper->state == KEEPER_PAUSED;
     keeper->is_held = false; // it is not ours to resume
     keeper->is_stopped = true;

@@ -13,7 +13,7 @@
 #include "hypervisor/link/side_loop.h"
 #include "hypervisor/vm/log/vm_log.h"
 
-enum { LIMIT_S = 60, RETRY_S = 3, CHECK_KEPT_S = 30, FAILOVER_CHECKS = 3 };
+enum { LIMIT_S = 60, RETRY_S = 3, CHECK_KEPT_S = 30, FAILOVER_CHECKS = 3, PAUSE_DELAY_S = 5 };
 
 // What clients wait for (control_socket_config).
 enum {
@@ -42,6 +42,8 @@ static void enter(struct keeper *keeper, enum freeze_stage stage)
     struct keeper_freeze *freeze = &keeper->freeze;
     const struct keeper_view view = keeper_deputy_get_view(keeper);
     TEXT(path, VM_RUN_PATH_BYTES + 10);
+    if (freeze->stage == FREEZE_IDLE)
+        freeze->busy_s = 0;
     freeze->stage = stage;
     freeze->seconds = 0;
     keep_ticking(freeze);
@@ -229,6 +231,11 @@ bool keeper_freeze_is_busy(const struct keeper_freeze *freeze)
     return freeze->stage != FREEZE_IDLE && !freeze->is_overdue;
 }
 
+bool keeper_freeze_delays_pause(const struct keeper_freeze *freeze)
+{
+    return keeper_freeze_is_busy(freeze) && freeze->busy_s < PAUSE_DELAY_S;
+}
+
 bool keeper_freeze_is_pending(const struct keeper_freeze *freeze)
 {
     return freeze->is_owed && (freeze->is_overdue || freeze->stage == FREEZE_IDLE ||
@@ -251,6 +258,8 @@ static void tick(int none, short what, void *context)
     (void)none, (void)what;
     freeze->seconds++;
     keep_ticking(freeze);
+    if (++freeze->busy_s == PAUSE_DELAY_S)
+        control_socket_resume(keeper->control);
     if (freeze->stage == FREEZE_FROZEN && freeze->seconds > LIMIT_S) {
         vm_log("a command has kept the guest frozen for %d s; it is thawed", LIMIT_S);
         begin_thaw(keeper);

@@ -33,6 +33,7 @@ struct keeper_freeze {
     _Atomic bool is_owed;    // the guest may be frozen, and must be thawed
     _Atomic bool is_overdue; // an attempt at that has failed
     _Atomic bool is_kept;    // it is frozen until fs-thaw
+    _Atomic unsigned busy_s; // since it was last idle
     _Atomic uint64_t client; // that has asked for the freeze that is under way; 0: it has gone
     bool is_to_keep;         // that freeze
     int count;               // of the file systems that it has frozen
@@ -53,6 +54,8 @@ int keeper_freeze_thaw(struct keeper *keeper, struct json_object *arguments, con
 
 // Whether a copy of the guest's memory must wait; control_socket_resume follows.
 bool keeper_freeze_is_busy(const struct keeper_freeze *freeze);
+// The same for a pause, which would silence the agent. That waits for a few seconds at most.
+bool keeper_freeze_delays_pause(const struct keeper_freeze *freeze);
 // Whether a thaw is owed that no command is waiting to ask for.
 bool keeper_freeze_is_pending(const struct keeper_freeze *freeze);
 void keeper_freeze_describe(const struct keeper *keeper, struct manifest *manifest);

@@ -64,6 +64,7 @@ void keeper_deputy_publish(struct keeper *keeper)
     view->has_guest =
         has_process && !keeper_move_is_receiving(&keeper->move) && !keeper_is_standby(keeper);
     view->is_running = keeper->state == KEEPER_RUNS && !keeper->is_cut;
+    view->is_paused = keeper->state == KEEPER_PAUSED && !keeper->is_cut;
     view->is_over = keeper->is_over;
     pthread_mutex_unlock(&deputy->lock);
 }

@@ -22,12 +22,12 @@ struct side_loop;
 struct keeper_view {
     struct json_object *answers; // by the name of the query
     char folder[VM_RUN_PATH_BYTES];
-    pid_t process;    // of the life; 0: there is none
-    int process_file; // its pidfd
-    bool has_guest;   // that is this host's to run
-    bool is_running;  // that guest
-    bool is_over;     // no life follows
-    uint64_t tick_ms; // CLOCK_MONOTONIC
+    pid_t process;              // of the life; 0: there is none
+    int process_file;           // its pidfd
+    bool has_guest;             // that is this host's to run
+    bool is_running, is_paused; // that guest; neither while it starts or ends
+    bool is_over;               // no life follows
+    uint64_t tick_ms;           // CLOCK_MONOTONIC
 };
 
 struct keeper_deputy {

@@ -13,7 +13,14 @@
 #include "hypervisor/link/side_loop.h"
 #include "hypervisor/vm/log/vm_log.h"
 
-enum { LIMIT_S = 60, RETRY_S = 3, CHECK_KEPT_S = 30, FAILOVER_CHECKS = 3, PAUSE_DELAY_S = 5 };
+enum {
+    LIMIT_S = 60,
+    RETRY_S = 3,
+    CHECK_KEPT_S = 30,
+    FAILOVER_CHECKS = 3,
+    PAUSE_DELAY_S = 5,
+    PAUSED_S = 3
+};
 
 // What clients wait for (control_socket_config).
 enum {
@@ -43,7 +50,7 @@ static void enter(struct keeper *keeper, enum freeze_stage stage)
     const struct keeper_view view = keeper_deputy_get_view(keeper);
     TEXT(path, VM_RUN_PATH_BYTES + 10);
     if (freeze->stage == FREEZE_IDLE)
-        freeze->busy_s = 0;
+        freeze->busy_s = freeze->paused_s = 0;
     freeze->stage = stage;
     freeze->seconds = 0;
     keep_ticking(freeze);
@@ -250,6 +257,20 @@ void keeper_freeze_describe(const struct keeper *keeper, struct manifest *manife
     side_loop_leave(keeper->deputy.loop);
 }
 
+// A hold pauses the guest too, but only for a moment.
+static void give_up_if_paused(struct keeper *keeper)
+{
+    struct keeper_freeze *freeze = &keeper->freeze;
+    TEXT(why, 100);
+    freeze->paused_s = keeper_deputy_get_view(keeper).is_paused ? freeze->paused_s + 1 : 0;
+    if (freeze->paused_s < PAUSED_S || freeze->stage == FREEZE_IDLE ||
+        freeze->stage == FREEZE_FROZEN)
+        return;
+    agent_line_close(&freeze->agent);
+    text_fail(&why, CODE_GUEST_SILENT, "the guest is paused, so its agent cannot respond");
+    hear_agent(keeper, NULL, &why);
+}
+
 // The guest itself, or an earlier release, may end a freeze that is kept.
 static void tick(int none, short what, void *context)
 {
@@ -260,6 +281,7 @@ static void tick(int none, short what, void *context)
     keep_ticking(freeze);
     if (++freeze->busy_s == PAUSE_DELAY_S)
         control_socket_resume(keeper->control);
+    give_up_if_paused(keeper);
     if (freeze->stage == FREEZE_FROZEN && freeze->seconds > LIMIT_S) {
         vm_log("a command has kept the guest frozen for %d s; it is thawed", LIMIT_S);
         begin_thaw(keeper);

@@ -38,6 +38,7 @@ struct keeper_freeze {
     bool is_to_keep;         // that freeze
     int count;               // of the file systems that it has frozen
     unsigned seconds;        // in this stage
+    unsigned paused_s;       // for which the guest has been paused, since the freeze was last idle
     unsigned doubts;         // checks that are left after a failover
     char failure[500];       // of the last thaw
     struct agent_line agent;

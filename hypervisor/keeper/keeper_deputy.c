@@ -24,6 +24,7 @@ enum {
     AGAIN_US = 50000,
     LATE_MS = 200,
     LATE_USAGE_MS = 5000, // its late answer has no disks
+    REFUSAL_MS = 5000,
     WATCHDOG_S = 3,
     REJOIN_S = 2,
     MS_PER_S = 1000,
@@ -211,6 +212,14 @@ static int stand_in(struct keeper *keeper, const struct qmp_request *request, ui
 
 // --- commands ------------------------------------------------------------------------------------
 
+// What ends something that is under way is wanted however late it comes.
+static bool is_to_refuse(const struct keeper *keeper, const char *command)
+{
+    static const char *const endings[] = {"migrate_cancel", "ft-stop", "release", "relocate", NULL};
+    return control_socket_get_waited_ms(keeper->control) >= REFUSAL_MS &&
+           !keeper_command_is_among(command, endings);
+}
+
 static int handle_as_deputy(struct keeper *keeper, const struct qmp_request *request,
                             struct json_object **result, const char **why)
 {
@@ -222,6 +231,10 @@ static int handle_as_deputy(struct keeper *keeper, const struct qmp_request *req
     eventfd_write(deputy->bell, 1);
     if (status != CONTROL_SOCKET_QUEUED)
         return status;
+    *why = "the VM's supervisor waits for a volume, so the command was not carried out; check "
+           "`lunfs nodes` on the VM's host, and try again";
+    if (is_to_refuse(keeper, request->command))
+        return -CODE_VOLUME_UNAVAILABLE;
     *why = "the VM's supervisor waits for a volume, and too many commands wait for it";
     if (waited_ms >= LATE_MS && control_socket_count_queued(keeper->control) >= QUEUED_MAX)
         return -CODE_BUSY;

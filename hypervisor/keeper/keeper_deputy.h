@@ -5,7 +5,8 @@
 //
 //   client ─► deputy ─► queue ─► main thread ─► answer
 //                         └─ not taken in time: the deputy answers a query from what the main
-//                            thread has last published, thaws the guest, or kills the VM process
+//                            thread has last published, thaws the guest, or kills the VM process;
+//                            it refuses what needs the main thread
 //
 // It also keeps the status in the run folder current while the main thread misses its ticks.
 #pragma once

@@ -179,6 +179,9 @@ struct engine {
                       const struct card_files *files);
     // The next report, also after the process has ended. False: there is none.
     bool (*hear)(const struct life *life, struct message *report);
+    // The latest REPORT_RUNS or REPORT_PAUSED that is yet to be heard, or 0. A second thread may
+    // call this, and may order a pause, a resume or the power button.
+    uint8_t (*peek_state)(const struct life *life);
     // Of what waitpid has said, and after the last report: 0 the guest has switched itself off,
     // LIFE_RESET, else it went wrong.
     int (*status)(const struct life *life, int waited);

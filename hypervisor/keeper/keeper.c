@@ -269,6 +269,7 @@ static void on_report(int channel, short what, void *context)
     if (poll(&(struct pollfd){channel, POLLRDHUP, 0}, 1, 0) > 0) // the engine kills what is left
         limit_exit(keeper);
     while (keeper->life.engine->hear(&keeper->life, &report)) {
+        keeper_deputy_catch_up(keeper);
         if (report.what == REPORT_PANICKED)
             on_panic(keeper, report.number != 0);
         else if (report.what == REPORT_ALIVE)

@@ -126,14 +126,22 @@ static bool is_ordered_to_pause(const struct keeper *keeper)
     return keeper->is_stopped || keeper->is_held || keeper_hold_stops_vcpus(&keeper->hold);
 }
 
+// A pause that a command has asked for is not ours to end.
+void keeper_note_pause(struct keeper *keeper, bool is_paused)
+{
+    if (!is_paused)
+        keeper_hold_hear_running(keeper);
+    keeper->is_held = false;
+    keeper->is_stopped = is_paused;
+}
+
 static int stop(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
     if (!keeper->is_stopped && keeper_freeze_delays_pause(&keeper->freeze))
         return CONTROL_SOCKET_LATER;
     bool is_done = is_ordered_to_pause(keeper) && keeper->state == KEEPER_PAUSED;
-    keeper->is_held = false; // it is not ours to resume
-    keeper->is_stopped = true;
+    keeper_note_pause(keeper, true);
     if (is_done)
         return 0;
     int error = give(keeper, ORDER_PAUSE, why);
@@ -144,8 +152,7 @@ static int go_on(struct keeper *keeper, struct json_object **result, const char 
 {
     (void)result;
     bool is_done = !is_ordered_to_pause(keeper) && keeper->state == KEEPER_RUNS;
-    keeper_hold_hear_running(keeper);
-    keeper->is_held = keeper->is_stopped = false;
+    keeper_note_pause(keeper, false);
     if (is_done)
         return 0;
     int error = give(keeper, ORDER_RESUME, why);
@@ -430,6 +437,13 @@ static int find_refusal(const struct keeper *keeper, const char *command, const 
     return keeper_freeze_is_busy(&keeper->freeze) && keeper_command_is_among(command, copies)
                ? CONTROL_SOCKET_LATER
                : 0;
+}
+
+bool keeper_takes_orders(const struct keeper *keeper)
+{
+    const char *why;
+    return keeper->state != KEEPER_STARTS && !keeper->is_cut &&
+           find_refusal(keeper, "stop", &why) == 0;
 }
 
 int keeper_command(struct keeper *keeper, const struct qmp_request *request,

@@ -24,12 +24,16 @@ enum {
     AGAIN_US = 50000,
     LATE_MS = 200,
     LATE_USAGE_MS = 5000, // its late answer has no disks
+    LATE_ORDER_MS = 1000,
     REFUSAL_MS = 5000,
     WATCHDOG_S = 3,
     REJOIN_S = 2,
     MS_PER_S = 1000,
     QUEUED_MAX = CONTROL_SOCKET_CLIENTS_MAX / 2, // the other connections stay free for `quit`
 };
+
+static const char stalled[] = "the VM's supervisor waits for a volume, so the command was not "
+                              "carried out; check `lunfs nodes` on the VM's host, and try again";
 
 static void watch(struct event_base *base, int file, event_callback_fn call, void *context)
 {
@@ -62,6 +66,9 @@ void keeper_deputy_publish(struct keeper *keeper)
     view->answers = answers;
     vm_run_path(keeper->vm, "", view->folder);
     follow_process(view, has_process ? keeper->life.process : 0);
+    view->life = keeper->life;
+    view->takes_orders = has_process && keeper_takes_orders(keeper);
+    view->is_held = keeper->is_held || keeper->hold.limit != NULL;
     view->has_guest =
         has_process && !keeper_move_is_receiving(&keeper->move) && !keeper_is_standby(keeper);
     view->is_running = keeper->state == KEEPER_RUNS && !keeper->is_cut;
@@ -70,12 +77,26 @@ void keeper_deputy_publish(struct keeper *keeper)
     pthread_mutex_unlock(&deputy->lock);
 }
 
+// With the lock. The main thread ends a life only after it has published the process's end.
+static struct keeper_view look(const struct keeper_deputy *deputy)
+{
+    struct keeper_view view = deputy->view;
+    uint8_t state = view.process != 0 && (view.is_running || view.is_paused)
+                        ? view.life.engine->peek_state(&view.life)
+                        : 0;
+    if (state != 0) {
+        view.is_running = state == REPORT_RUNS;
+        view.is_paused = state == REPORT_PAUSED;
+    }
+    view.answers = NULL;
+    return view;
+}
+
 struct keeper_view keeper_deputy_get_view(struct keeper *keeper)
 {
     pthread_mutex_lock(&keeper->deputy.lock);
-    struct keeper_view view = keeper->deputy.view;
+    struct keeper_view view = look(&keeper->deputy);
     pthread_mutex_unlock(&keeper->deputy.lock);
-    view.answers = NULL;
     return view;
 }
 
@@ -92,9 +113,16 @@ static struct json_object *recall(struct keeper_deputy *deputy, const char *quer
 // 0 while the main thread keeps its ticks.
 static uint64_t count_overdue_s(struct keeper *keeper)
 {
-    uint64_t tick_ms = keeper_deputy_get_view(keeper).tick_ms;
+    pthread_mutex_lock(&keeper->deputy.lock);
+    uint64_t tick_ms = keeper->deputy.view.tick_ms;
+    pthread_mutex_unlock(&keeper->deputy.lock);
     uint64_t seconds = (clock_now_ms(CLOCK_MONOTONIC) - tick_ms) / MS_PER_S;
     return seconds >= WATCHDOG_S ? seconds : 0;
+}
+
+static bool has_ended(const struct keeper_view *view)
+{
+    return view->process != 0 && poll(&(struct pollfd){view->process_file, POLLIN, 0}, 1, 0) > 0;
 }
 
 // The main thread is quick to begin the next life after a reset, unless it waits.
@@ -103,16 +131,24 @@ static bool is_off(struct keeper *keeper)
     struct keeper_deputy *deputy = &keeper->deputy;
     pthread_mutex_lock(&deputy->lock);
     bool is_over = deputy->view.is_over;
-    bool has_ended = deputy->view.process != 0 &&
-                     poll(&(struct pollfd){deputy->view.process_file, POLLIN, 0}, 1, 0) > 0;
+    bool is_gone = has_ended(&deputy->view);
     pthread_mutex_unlock(&deputy->lock);
-    return deputy->has_quit || is_over || (has_ended && count_overdue_s(keeper) > 0);
+    return deputy->has_quit || is_over || (is_gone && count_overdue_s(keeper) > 0);
+}
+
+static void set_status(struct json_object *status, const char *name)
+{
+    json_add_text(status, "status", name);
+    json_add_flag(status, "running", strcmp(name, "running") == 0);
 }
 
 static struct json_object *recall_status(struct keeper *keeper)
 {
     struct json_object *status = recall(&keeper->deputy, "query-status");
     uint64_t waited_s = count_overdue_s(keeper);
+    const struct keeper_view view = keeper_deputy_get_view(keeper);
+    if (view.takes_orders && !view.is_held)
+        set_status(status, view.is_paused ? "paused" : "running");
     keeper_pulse_add_freeze(keeper, status);
     if (waited_s > 0)
         json_add_number(status, "waiting_seconds", waited_s);
@@ -132,10 +168,8 @@ static void kill_process(struct keeper_deputy *deputy)
 static void write_status(struct keeper *keeper)
 {
     CLEANUP_JSON struct json_object *status = recall_status(keeper);
-    if (is_off(keeper)) {
-        json_add_text(status, "status", RUN_STATUS_OFF);
-        json_add_flag(status, "running", false);
-    }
+    if (is_off(keeper))
+        set_status(status, RUN_STATUS_OFF);
     run_status_write(keeper->vm->here, status);
 }
 
@@ -170,6 +204,42 @@ static int keep_stop_cause(struct keeper_deputy *deputy, struct json_object *arg
     json_object_deep_copy(arguments, &deputy->stop_cause, NULL);
     pthread_mutex_unlock(&deputy->lock);
     return 0;
+}
+
+static bool give_order(const struct keeper_deputy *deputy, uint8_t order)
+{
+    return engine_order(&deputy->view.life, order, 0, 0);
+}
+
+// The request comes again until the VM process has obeyed. QEMU takes no order while it waits for a
+// disk, so one that is about to be refused is followed by its opposite.
+static int set_paused(struct keeper *keeper, const struct keeper_view *view, bool is_paused)
+{
+    struct keeper_deputy *deputy = &keeper->deputy;
+    bool is_late = control_socket_get_waited_ms(keeper->control) >= REFUSAL_MS;
+    uint8_t order = (is_late ? view->is_paused : is_paused) ? ORDER_PAUSE : ORDER_RESUME;
+    if (view->is_held)
+        return CONTROL_SOCKET_QUEUED;
+    if (deputy->last_order != order && give_order(deputy, order))
+        deputy->last_order = order;
+    if (deputy->last_order == order && view->is_paused == is_paused)
+        return 0;
+    return is_late ? -CODE_VOLUME_UNAVAILABLE : CONTROL_SOCKET_QUEUED;
+}
+
+// The lock is kept throughout, so the main thread learns of an order before it judges its effect.
+static int control_guest(struct keeper *keeper, const char *command, const char **why)
+{
+    struct keeper_deputy *deputy = &keeper->deputy;
+    int status = CONTROL_SOCKET_QUEUED;
+    *why = stalled;
+    pthread_mutex_lock(&deputy->lock);
+    const struct keeper_view view = look(deputy);
+    bool obeys = view.takes_orders && !deputy->has_quit && !has_ended(&view);
+    if (obeys && (strcmp(command, "stop") == 0 || strcmp(command, "cont") == 0))
+        status = set_paused(keeper, &view, strcmp(command, "stop") == 0);
+    pthread_mutex_unlock(&deputy->lock);
+    return status;
 }
 
 static int answer_query(struct keeper *keeper, const char *query, uint64_t waited_ms,
@@ -207,33 +277,32 @@ static int stand_in(struct keeper *keeper, const struct qmp_request *request, ui
         return keeper_freeze_thaw(keeper, request->arguments, why);
     if (strncmp(command, "query-", strlen("query-")) == 0 && is_bare)
         return answer_query(keeper, command, waited_ms, result, why);
-    return CONTROL_SOCKET_QUEUED;
+    return is_bare && waited_ms >= LATE_ORDER_MS ? control_guest(keeper, command, why)
+                                                 : CONTROL_SOCKET_QUEUED;
 }
 
 // --- commands ------------------------------------------------------------------------------------
 
 // What ends something that is under way is wanted however late it comes.
-static bool is_to_refuse(const struct keeper *keeper, const char *command)
+static bool is_ending(const char *command)
 {
     static const char *const endings[] = {"migrate_cancel", "ft-stop", "release", "relocate", NULL};
-    return control_socket_get_waited_ms(keeper->control) >= REFUSAL_MS &&
-           !keeper_command_is_among(command, endings);
+    return keeper_command_is_among(command, endings);
 }
 
 static int handle_as_deputy(struct keeper *keeper, const struct qmp_request *request,
                             struct json_object **result, const char **why)
 {
     struct keeper_deputy *deputy = &keeper->deputy;
-    uint64_t waited_ms =
-        MAX(control_socket_get_waited_ms(keeper->control), count_overdue_s(keeper) * MS_PER_S);
+    uint64_t own_wait_ms = control_socket_get_waited_ms(keeper->control);
+    uint64_t waited_ms = MAX(own_wait_ms, count_overdue_s(keeper) * MS_PER_S);
     int status = waited_ms < LATE_MS ? CONTROL_SOCKET_QUEUED
                                      : stand_in(keeper, request, waited_ms, result, why);
     eventfd_write(deputy->bell, 1);
     if (status != CONTROL_SOCKET_QUEUED)
         return status;
-    *why = "the VM's supervisor waits for a volume, so the command was not carried out; check "
-           "`lunfs nodes` on the VM's host, and try again";
-    if (is_to_refuse(keeper, request->command))
+    *why = stalled;
+    if (own_wait_ms >= REFUSAL_MS && !is_ending(request->command))
         return -CODE_VOLUME_UNAVAILABLE;
     *why = "the VM's supervisor waits for a volume, and too many commands wait for it";
     if (waited_ms >= LATE_MS && control_socket_count_queued(keeper->control) >= QUEUED_MAX)
@@ -252,6 +321,7 @@ static int handle(void *context, const struct qmp_request *request, struct json_
     if (side_loop_is_current(loop))
         return handle_as_deputy(keeper, request, result, why);
     unsigned depth = keeper_freeze_has_command(request->command) ? 0 : side_loop_leave_all(loop);
+    keeper_deputy_catch_up(keeper);
     int status = keeper_command(keeper, request, result, why);
     side_loop_reenter(loop, depth);
     return status;
@@ -277,6 +347,12 @@ void keeper_deputy_catch_up(struct keeper *keeper)
     pthread_mutex_lock(&deputy->lock);
     CLEANUP_JSON struct json_object *cause = deputy->stop_cause;
     deputy->stop_cause = NULL;
+    // The main thread may have given the opposite order before it came here.
+    if (deputy->last_order != 0) {
+        keeper_note_pause(keeper, deputy->last_order == ORDER_PAUSE);
+        keeper_order(keeper, deputy->last_order, 0);
+    }
+    deputy->last_order = 0;
     pthread_mutex_unlock(&deputy->lock);
     if (cause != NULL)
         keeper_set_stop_cause(keeper, cause, &why);

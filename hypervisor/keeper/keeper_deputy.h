@@ -5,8 +5,8 @@
 //
 //   client ─► deputy ─► queue ─► main thread ─► answer
 //                         └─ not taken in time: the deputy answers a query from what the main
-//                            thread has last published, thaws the guest, or kills the VM process;
-//                            it refuses what needs the main thread
+//                            thread has last published, thaws the guest, or gives the VM process
+//                            an order; it refuses what needs the main thread
 //
 // It also keeps the status in the run folder current while the main thread misses its ticks.
 #pragma once
@@ -14,6 +14,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "hypervisor/engine/engine.h"
 #include "hypervisor/vm/vm.h"
 
 struct keeper;
@@ -25,6 +26,9 @@ struct keeper_view {
     char folder[VM_RUN_PATH_BYTES];
     pid_t process;              // of the life; 0: there is none
     int process_file;           // its pidfd
+    struct life life;           // valid while there is a process
+    bool takes_orders;          // keeper_takes_orders
+    bool is_held;               // paused for a hold or a lost disk
     bool has_guest;             // that is this host's to run
     bool is_running, is_paused; // that guest; neither while it starts or ends
     bool is_over;               // no life follows
@@ -39,7 +43,9 @@ struct keeper_deputy {
     atomic_bool has_quit; // the deputy has answered `quit`
     pthread_mutex_t lock; // of what follows
     struct keeper_view view;
-    struct json_object *stop_cause; // the arguments of a set-stop-cause that it has answered
+    // What it has done, until the main thread catches up:
+    struct json_object *stop_cause; // the arguments of a set-stop-cause
+    uint8_t last_order;             // ORDER_PAUSE, ORDER_RESUME or 0
 };
 
 // Opens the control socket at `path`: 0 or -errno. The end is due in either case; after it the
@@ -52,8 +58,10 @@ void keeper_deputy_meet_nodes(struct keeper *keeper);
 // For the main thread:
 void keeper_deputy_publish(struct keeper *keeper); // after a change, and before it waits
 void keeper_deputy_tick(struct keeper *keeper);    // once a second
-// Before the end of a VM process is judged: takes over a `quit` that the deputy has answered.
+// Before each command and report, and before the end of a VM process is judged: takes over what the
+// deputy has done.
 void keeper_deputy_catch_up(struct keeper *keeper);
 
-// For the deputy: a copy without `answers`.
+// For the deputy: a copy without `answers`. It includes a pause or resume that the VM process has
+// reported since.
 struct keeper_view keeper_deputy_get_view(struct keeper *keeper);

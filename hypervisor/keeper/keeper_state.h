@@ -99,6 +99,10 @@ int keeper_query_commands(struct keeper *keeper, struct json_object **result, co
 int keeper_add_usage(pid_t process, struct json_object *result, const char **why);
 // Waits for events, and handles them.
 void keeper_take_turn(struct keeper *keeper);
+// Whether a command may pause, resume or reset the guest now.
+bool keeper_takes_orders(const struct keeper *keeper);
+// A command has ordered a pause, or its end.
+void keeper_note_pause(struct keeper *keeper, bool is_paused);
 // What `quit` does.
 void keeper_power_off(struct keeper *keeper);
 // False: the machine's process does not listen.

@@ -159,15 +159,20 @@ static int go_on(struct keeper *keeper, struct json_object **result, const char 
     return error != 0 ? error : REPORT_RUNS;
 }
 
+bool keeper_reset(struct keeper *keeper)
+{
+    if (keeper->is_cut && !keeper->begins)
+        return false;
+    keeper->begins = true;
+    keeper_cut(keeper);
+    return true;
+}
+
 static int reset(struct keeper *keeper, struct json_object **result, const char **why)
 {
     (void)result;
     *why = "the VM is being powered off, or has left this host";
-    if (keeper->is_cut && !keeper->begins)
-        return -CODE_VM_OFF;
-    keeper->begins = true;
-    keeper_cut(keeper);
-    return 0;
+    return keeper_reset(keeper) ? 0 : -CODE_VM_OFF;
 }
 
 static int press_button(struct keeper *keeper, struct json_object **result, const char **why)

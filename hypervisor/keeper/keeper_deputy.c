@@ -131,7 +131,7 @@ static bool is_off(struct keeper *keeper)
     struct keeper_deputy *deputy = &keeper->deputy;
     pthread_mutex_lock(&deputy->lock);
     bool is_over = deputy->view.is_over;
-    bool is_gone = has_ended(&deputy->view);
+    bool is_gone = has_ended(&deputy->view) && !deputy->has_reset;
     pthread_mutex_unlock(&deputy->lock);
     return deputy->has_quit || is_over || (is_gone && count_overdue_s(keeper) > 0);
 }
@@ -149,6 +149,13 @@ static struct json_object *recall_status(struct keeper *keeper)
     const struct keeper_view view = keeper_deputy_get_view(keeper);
     if (view.takes_orders && !view.is_held)
         set_status(status, view.is_paused ? "paused" : "running");
+    pthread_mutex_lock(&keeper->deputy.lock);
+    bool has_reset = keeper->deputy.has_reset && !keeper->deputy.has_quit;
+    pthread_mutex_unlock(&keeper->deputy.lock);
+    if (has_reset) {
+        set_status(status, "prelaunch");
+        keeper_pulse_add_pending(status, "reset");
+    }
     keeper_pulse_add_freeze(keeper, status);
     if (waited_s > 0)
         json_add_number(status, "waiting_seconds", waited_s);
@@ -227,6 +234,14 @@ static int set_paused(struct keeper *keeper, const struct keeper_view *view, boo
     return is_late ? -CODE_VOLUME_UNAVAILABLE : CONTROL_SOCKET_QUEUED;
 }
 
+// The main thread boots the guest when it is back.
+static int reset(struct keeper_deputy *deputy)
+{
+    deputy->has_reset = true;
+    pidfd_send_signal(deputy->view.process_file, SIGKILL, NULL, 0);
+    return 0;
+}
+
 // The lock is kept throughout, so the main thread learns of an order before it judges its effect.
 static int control_guest(struct keeper *keeper, const char *command, const char **why)
 {
@@ -235,9 +250,12 @@ static int control_guest(struct keeper *keeper, const char *command, const char 
     *why = stalled;
     pthread_mutex_lock(&deputy->lock);
     const struct keeper_view view = look(deputy);
-    bool obeys = view.takes_orders && !deputy->has_quit && !has_ended(&view);
+    bool obeys = view.takes_orders && !deputy->has_quit && !deputy->has_reset && !has_ended(&view);
     if (obeys && (strcmp(command, "stop") == 0 || strcmp(command, "cont") == 0))
         status = set_paused(keeper, &view, strcmp(command, "stop") == 0);
+    else if ((obeys || (deputy->has_reset && !deputy->has_quit)) &&
+             strcmp(command, "system_reset") == 0)
+        status = reset(deputy);
     pthread_mutex_unlock(&deputy->lock);
     return status;
 }
@@ -353,9 +371,13 @@ void keeper_deputy_catch_up(struct keeper *keeper)
         keeper_order(keeper, deputy->last_order, 0);
     }
     deputy->last_order = 0;
+    bool has_reset = deputy->has_reset;
+    deputy->has_reset = false;
     pthread_mutex_unlock(&deputy->lock);
     if (cause != NULL)
         keeper_set_stop_cause(keeper, cause, &why);
+    if (has_reset)
+        keeper_reset(keeper);
     if (has_quit && (!keeper->is_cut || keeper->begins))
         keeper_power_off(keeper);
 }

@@ -45,7 +45,8 @@ struct keeper_deputy {
     struct keeper_view view;
     // What it has done, until the main thread catches up:
     struct json_object *stop_cause; // the arguments of a set-stop-cause
-    uint8_t last_order;             // ORDER_PAUSE, ORDER_RESUME or 0
+    bool has_reset;
+    uint8_t last_order; // ORDER_PAUSE, ORDER_RESUME or 0
 };
 
 // Opens the control socket at `path`: 0 or -errno. The end is due in either case; after it the

@@ -61,13 +61,18 @@ struct json_object *keeper_pulse_describe(const struct keeper *keeper)
     return result;
 }
 
+void keeper_pulse_add_pending(struct json_object *status, const char *name)
+{
+    json_append_text(json_object_object_get(status, "pending") ?: json_add_array(status, "pending"),
+                     name);
+}
+
 void keeper_pulse_add_freeze(const struct keeper *keeper, struct json_object *status)
 {
     if (keeper->freeze.is_kept)
         json_add_flag(status, "frozen", true);
     if (keeper_freeze_is_pending(&keeper->freeze))
-        json_append_text(
-            json_object_object_get(status, "pending") ?: json_add_array(status, "pending"), "thaw");
+        keeper_pulse_add_pending(status, "thaw");
 }
 
 void keeper_pulse_publish(struct keeper *keeper, struct json_object *status)

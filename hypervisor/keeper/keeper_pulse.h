@@ -24,3 +24,4 @@ void keeper_pulse_publish(struct keeper *keeper, struct json_object *status);
 // The answer to query-status, the caller's, without what the second adds. That is for any thread.
 struct json_object *keeper_pulse_describe(const struct keeper *keeper);
 void keeper_pulse_add_freeze(const struct keeper *keeper, struct json_object *status);
+void keeper_pulse_add_pending(struct json_object *status, const char *name);

@@ -103,6 +103,8 @@ void keeper_take_turn(struct keeper *keeper);
 bool keeper_takes_orders(const struct keeper *keeper);
 // A command has ordered a pause, or its end.
 void keeper_note_pause(struct keeper *keeper, bool is_paused);
+// What `system_reset` does. False: the VM is being powered off, and stays so.
+bool keeper_reset(struct keeper *keeper);
 // What `quit` does.
 void keeper_power_off(struct keeper *keeper);
 // False: the machine's process does not listen.

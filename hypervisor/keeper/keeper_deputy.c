@@ -242,6 +242,15 @@ static int reset(struct keeper_deputy *deputy)
     return 0;
 }
 
+static int press_button(struct keeper *keeper)
+{
+    if (!give_order(&keeper->deputy, ORDER_BUTTON))
+        return CONTROL_SOCKET_QUEUED;
+    keeper->deputy.has_pressed_button = true;
+    control_socket_announce(keeper->control, "POWERDOWN", NULL);
+    return 0;
+}
+
 // The lock is kept throughout, so the main thread learns of an order before it judges its effect.
 static int control_guest(struct keeper *keeper, const char *command, const char **why)
 {
@@ -256,6 +265,8 @@ static int control_guest(struct keeper *keeper, const char *command, const char 
     else if ((obeys || (deputy->has_reset && !deputy->has_quit)) &&
              strcmp(command, "system_reset") == 0)
         status = reset(deputy);
+    else if (obeys && view.is_running && !view.is_held && strcmp(command, "system_powerdown") == 0)
+        status = press_button(keeper);
     pthread_mutex_unlock(&deputy->lock);
     return status;
 }
@@ -371,11 +382,13 @@ void keeper_deputy_catch_up(struct keeper *keeper)
         keeper_order(keeper, deputy->last_order, 0);
     }
     deputy->last_order = 0;
-    bool has_reset = deputy->has_reset;
-    deputy->has_reset = false;
+    bool has_reset = deputy->has_reset, has_pressed_button = deputy->has_pressed_button;
+    deputy->has_reset = deputy->has_pressed_button = false;
     pthread_mutex_unlock(&deputy->lock);
     if (cause != NULL)
         keeper_set_stop_cause(keeper, cause, &why);
+    if (has_pressed_button && !has_quit) // the announced cause serves only once
+        keeper_outcome_request_stop(keeper);
     if (has_reset)
         keeper_reset(keeper);
     if (has_quit && (!keeper->is_cut || keeper->begins))

@@ -45,7 +45,7 @@ struct keeper_deputy {
     struct keeper_view view;
     // What it has done, until the main thread catches up:
     struct json_object *stop_cause; // the arguments of a set-stop-cause
-    bool has_reset;
+    bool has_reset, has_pressed_button;
     uint8_t last_order; // ORDER_PAUSE, ORDER_RESUME or 0
 };
 

@@ -15,6 +15,7 @@
 #include "base/host/clock.h"
 #include "base/json.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/keeper/keeper_screen.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/link/far_line.h"
 #include "hypervisor/link/side_loop.h"
@@ -282,6 +283,8 @@ static int answer_query(struct keeper *keeper, const char *query, uint64_t waite
         return CONTROL_SOCKET_QUEUED;
     if (strcmp(query, "query-commands") == 0)
         return keeper_query_commands(keeper, result, why);
+    if (strcmp(query, "query-vnc") == 0 && keeper_deputy_get_view(keeper).has_guest)
+        return keeper_screen_query(keeper, result, why);
     *result = is_usage || strcmp(query, "query-status") == 0 ? recall_status(keeper)
                                                              : recall(&keeper->deputy, query);
     if (*result == NULL)
@@ -304,6 +307,9 @@ static int stand_in(struct keeper *keeper, const struct qmp_request *request, ui
         return keep_stop_cause(&keeper->deputy, request->arguments);
     if (strcmp(command, "fs-thaw") == 0 && keeper_deputy_get_view(keeper).has_guest)
         return keeper_freeze_thaw(keeper, request->arguments, why);
+    if (strcmp(command, "send-key") == 0 && keeper_deputy_get_view(keeper).takes_orders &&
+        !is_off(keeper))
+        return keeper_screen_send_key(keeper, request->arguments, why);
     if (strncmp(command, "query-", strlen("query-")) == 0 && is_bare)
         return answer_query(keeper, command, waited_ms, result, why);
     return is_bare && waited_ms >= LATE_ORDER_MS ? control_guest(keeper, command, why)

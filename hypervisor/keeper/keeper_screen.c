@@ -17,6 +17,7 @@
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/link/screen/screen_files.h"
 #include "hypervisor/link/screen/screen_keys.h"
+#include "hypervisor/link/side_loop.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 enum { HOLD_MS = 100, HOLD_MS_MAX = 10000 };
@@ -29,10 +30,10 @@ struct entry {
 };
 
 struct keeper_screen {
-    struct event_base *base;
+    struct side_loop *loop;
     struct screen_files files;
     struct entry listeners[2], viewers[KEEPER_SCREEN_VIEWERS_MAX];
-    unsigned viewer_count;
+    _Atomic unsigned viewer_count;
     struct screen_chord held; // by send-key
     struct event *hold_timer;
 };
@@ -42,9 +43,9 @@ static const char *socket_name(bool is_vnc)
     return is_vnc ? "vnc" : "screen";
 }
 
-static void watch(struct entry *entry, int file, event_callback_fn call)
+static void watch(struct entry *entry, struct event_base *base, int file, event_callback_fn call)
 {
-    entry->event = event_new(entry->screen->base, file, EV_READ | EV_PERSIST, call, entry);
+    entry->event = event_new(base, file, EV_READ | EV_PERSIST, call, entry);
     CHECK(entry->event != NULL && event_add(entry->event, NULL) == 0);
 }
 
@@ -107,6 +108,18 @@ static int share_files(const struct keeper_screen *screen, int connection)
     return -1;
 }
 
+static void add_viewer(struct keeper_screen *screen, bool is_vnc, int file)
+{
+    struct entry *viewer = screen->viewers;
+    side_loop_enter(screen->loop);
+    while (viewer->event != NULL)
+        viewer++;
+    *viewer = (struct entry){.screen = screen, .is_vnc = is_vnc};
+    watch(viewer, side_loop_get_base(screen->loop), file, on_viewer_gone);
+    side_loop_leave(screen->loop);
+}
+
+// The viewer is counted first, because both threads take connections.
 static void on_connection(int socket, short what, void *context)
 {
     const struct entry *listener = context;
@@ -115,36 +128,33 @@ static void on_connection(int socket, short what, void *context)
     (void)what;
     if (connection < 0)
         return;
-    if (screen->viewer_count == KEEPER_SCREEN_VIEWERS_MAX) {
+    int file = -1;
+    if (screen->viewer_count++ >= KEEPER_SCREEN_VIEWERS_MAX)
         close(connection);
-        return;
-    }
-    int file = listener->is_vnc ? serve_vnc(screen, connection) : share_files(screen, connection);
-    if (file < 0)
-        return;
-    struct entry *viewer = screen->viewers;
-    while (viewer->event != NULL)
-        viewer++;
-    *viewer = (struct entry){.screen = screen, .is_vnc = listener->is_vnc};
-    watch(viewer, file, on_viewer_gone);
-    screen->viewer_count++;
+    else
+        file = listener->is_vnc ? serve_vnc(screen, connection) : share_files(screen, connection);
+    if (file >= 0)
+        add_viewer(screen, listener->is_vnc, file);
+    else
+        screen->viewer_count--;
 }
 
 // --- QMP -----------------------------------------------------------------------------------------
 
 int keeper_screen_query(struct keeper *keeper, struct json_object **result, const char **why)
 {
-    char path[VM_RUN_PATH_BYTES];
     struct nodes nodes;
+    TEXT(path, VM_RUN_PATH_BYTES + 10);
     TEXT(ignored, 1);
     (void)why;
     *result = json_object_new_object();
     json_add_flag(*result, "enabled", keeper->screen != NULL);
     if (keeper->screen == NULL)
         return 0;
-    vm_run_path(keeper->vm, socket_name(true), path);
+    const struct keeper_view view = keeper_deputy_get_view(keeper);
+    text_add(&path, "%s/%s", view.folder, socket_name(true));
     json_add_text(*result, "family", "unix");
-    json_add_text(*result, "host", path);
+    json_add_text(*result, "host", path.bytes);
     json_add_text(*result, "auth", "none");
     if (nodes_read(&nodes, &ignored))
         json_add_text(*result, "node", nodes.each[nodes.own].name);
@@ -199,19 +209,21 @@ int keeper_screen_send_key(struct keeper *keeper, struct json_object *arguments,
     if (screen == NULL || ms < 0 || ms > HOLD_MS_MAX ||
         !read_chord(json_object_object_get(arguments, "keys"), &chord))
         return -EINVAL;
+    side_loop_enter(screen->loop);
     release_held(-1, 0, screen);
     screen->held = chord;
     CHECK(event_add(screen->hold_timer, &(struct timeval){ms / 1000, ms % 1000 * 1000}) == 0);
+    bool is_sent = true;
+    for (unsigned i = 0; i < chord.count && is_sent; i++)
+        is_sent = send_input(screen, SCREEN_KEY_DOWN, chord.keys[i]);
+    side_loop_leave(screen->loop);
     *why = "the VM process does not respond";
-    for (unsigned i = 0; i < chord.count; i++) {
-        if (!send_input(screen, SCREEN_KEY_DOWN, chord.keys[i]))
-            return -EIO;
-    }
-    return 0;
+    return is_sent ? 0 : -EIO;
 }
 
 // --- life ----------------------------------------------------------------------------------------
 
+// The start of lunvm-vnc closes its copy of the VM's lock, which may wait for the volume.
 static bool listen_at(struct keeper *keeper, bool is_vnc)
 {
     struct entry *listener = &keeper->screen->listeners[is_vnc];
@@ -223,7 +235,10 @@ static bool listen_at(struct keeper *keeper, bool is_vnc)
         return false;
     }
     *listener = (struct entry){.screen = keeper->screen, .is_vnc = is_vnc};
-    watch(listener, socket, on_connection);
+    side_loop_enter(keeper->deputy.loop);
+    watch(listener, is_vnc ? keeper->base : side_loop_get_base(keeper->deputy.loop), socket,
+          on_connection);
+    side_loop_leave(keeper->deputy.loop);
     return true;
 }
 
@@ -234,8 +249,8 @@ bool keeper_screen_open(struct keeper *keeper)
     if (machine->hardware.display == HARDWARE_DISPLAY_NONE)
         return true;
     struct keeper_screen *screen = keeper->screen = memory_new(sizeof(*screen));
-    screen->base = keeper->base;
-    screen->hold_timer = evtimer_new(keeper->base, release_held, screen);
+    screen->loop = keeper->deputy.loop;
+    screen->hold_timer = evtimer_new(side_loop_get_base(screen->loop), release_held, screen);
     CHECK(screen->hold_timer != NULL);
     if (!screen_files_open(&screen->files, &why)) {
         vm_log_failure(&why);
@@ -261,6 +276,7 @@ void keeper_screen_close(struct keeper *keeper)
     struct keeper_screen *screen = keeper->screen;
     if (screen == NULL)
         return;
+    side_loop_enter(keeper->deputy.loop);
     stop_listening(keeper->vm, &screen->listeners[false]);
     stop_listening(keeper->vm, &screen->listeners[true]);
     for (unsigned i = 0; i < KEEPER_SCREEN_VIEWERS_MAX; i++) {
@@ -271,4 +287,5 @@ void keeper_screen_close(struct keeper *keeper)
     screen_files_close(&screen->files);
     free(screen);
     keeper->screen = NULL;
+    side_loop_leave(keeper->deputy.loop);
 }

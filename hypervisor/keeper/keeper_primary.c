@@ -2,6 +2,7 @@
 #include "hypervisor/keeper/keeper_primary.h"
 
 #include <event2/event.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
@@ -116,10 +117,17 @@ static bool yields(const struct keeper_primary *primary)
 
 static void decide(struct keeper *keeper)
 {
-    if (yields(&keeper->primary))
+    struct keeper_primary *primary = &keeper->primary;
+    if (yields(primary)) {
+        if (!primary->has_yielded)
+            vm_log("this host is cut off; the VM waits up to %" PRIu64
+                   " s for its standby to take over",
+                   primary->cut_off_ms / 1000);
+        primary->has_yielded = true;
         return;
-    enum hand_over_outcome outcome = hand_over_renew(&keeper->primary.renewal, false);
-    if (outcome == HAND_OVER_LOST && keeper->primary.departure->may_have_gone)
+    }
+    enum hand_over_outcome outcome = hand_over_renew(&primary->renewal, false);
+    if (outcome == HAND_OVER_LOST && primary->departure->may_have_gone)
         leave_to_standby(keeper);
     else if (outcome != HAND_OVER_OPEN)
         continue_alone(keeper);
@@ -321,6 +329,7 @@ int keeper_primary_start(struct keeper *keeper, struct json_object *arguments, c
         return result;
     }
     primary->cancelled = NULL;
+    primary->has_yielded = false;
     primary->timer = event_new(keeper->base, -1, EV_PERSIST, on_tick, keeper);
     CHECK(primary->timer != NULL &&
           event_add(primary->timer, &(struct timeval){.tv_usec = TICK_US}) == 0);

@@ -25,6 +25,7 @@ struct keeper_primary {
     struct hand_over renewal;    // beyond the generations that the standby knows
     struct reach reach;
     uint64_t cut_off_ms; // how long it waits for a majority
+    bool has_yielded;    // to this standby, which was logged
     struct event *timer;
     uint64_t progress, waits_since_ms; // of the mover, as last seen; for that, or for a majority
     const char *cancelled;             // why the mover was killed; NULL: it was not

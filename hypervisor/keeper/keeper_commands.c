@@ -392,7 +392,7 @@ int keeper_query_commands(struct keeper *keeper, struct json_object **result, co
     return 0;
 }
 
-bool keeper_command_is_among(const char *command, const char *const *names)
+static bool is_among(const char *command, const char *const *names)
 {
     while (*names != NULL && strcmp(*names, command) != 0)
         names++;
@@ -415,16 +415,14 @@ static int find_refusal(const struct keeper *keeper, const char *command, const 
     static const char *const while_loading[] = {"query-status", "query-commands", "query-resources",
                                                 "query-ft",     "migrate_cancel", NULL};
     bool is_loading = keeper_move_is_receiving(&keeper->move) || keeper->life.engine == NULL;
-    if (is_loading && !keeper_command_is_among(command, always) &&
-        !keeper_command_is_among(command, while_loading))
+    if (is_loading && !is_among(command, always) && !is_among(command, while_loading))
         return CONTROL_SOCKET_LATER;
-    if (strncmp(command, "query-", strlen("query-")) == 0 ||
-        keeper_command_is_among(command, always))
+    if (strncmp(command, "query-", strlen("query-")) == 0 || is_among(command, always))
         return 0;
     *why = "another command holds the guest's writes for a moment; try again";
-    if (keeper->hold.limit != NULL && !keeper_command_is_among(command, in_hold))
+    if (keeper->hold.limit != NULL && !is_among(command, in_hold))
         return -CODE_BUSY;
-    if (keeper->description.writer != 0 && !keeper_command_is_among(command, in_hold) &&
+    if (keeper->description.writer != 0 && !is_among(command, in_hold) &&
         strcmp(command, "system_powerdown") != 0)
         return CONTROL_SOCKET_LATER;
     *why = "this is the VM's standby; the guest runs on another host";
@@ -433,13 +431,13 @@ static int find_refusal(const struct keeper *keeper, const char *command, const 
     *why =
         "the VM is fault tolerant, and its standby could not follow this; run `lunvm ft disable` "
         "first";
-    if (keeper->primary.state != PRIMARY_OFF && !keeper_command_is_among(command, with_standby))
+    if (keeper->primary.state != PRIMARY_OFF && !is_among(command, with_standby))
         return -CODE_HAS_STANDBY;
     *why = "a migration, save or snapshot of the VM is in progress; wait for it, or run `lunvm "
            "cancel`";
-    if (keeper_move_is_under_way(&keeper->move) && !keeper_command_is_among(command, in_move))
+    if (keeper_move_is_under_way(&keeper->move) && !is_among(command, in_move))
         return -CODE_MOVE_IN_PROGRESS;
-    return keeper_freeze_is_busy(&keeper->freeze) && keeper_command_is_among(command, copies)
+    return keeper_freeze_is_busy(&keeper->freeze) && is_among(command, copies)
                ? CONTROL_SOCKET_LATER
                : 0;
 }

@@ -318,27 +318,17 @@ static int stand_in(struct keeper *keeper, const struct qmp_request *request, ui
 
 // --- commands ------------------------------------------------------------------------------------
 
-// What ends something that is under way is wanted however late it comes.
-static bool is_ending(const char *command)
-{
-    static const char *const endings[] = {"migrate_cancel", "ft-stop", "release", "relocate", NULL};
-    return keeper_command_is_among(command, endings);
-}
-
 static int handle_as_deputy(struct keeper *keeper, const struct qmp_request *request,
                             struct json_object **result, const char **why)
 {
     struct keeper_deputy *deputy = &keeper->deputy;
-    uint64_t own_wait_ms = control_socket_get_waited_ms(keeper->control);
-    uint64_t waited_ms = MAX(own_wait_ms, count_overdue_s(keeper) * MS_PER_S);
+    uint64_t waited_ms =
+        MAX(control_socket_get_waited_ms(keeper->control), count_overdue_s(keeper) * MS_PER_S);
     int status = waited_ms < LATE_MS ? CONTROL_SOCKET_QUEUED
                                      : stand_in(keeper, request, waited_ms, result, why);
     eventfd_write(deputy->bell, 1);
     if (status != CONTROL_SOCKET_QUEUED)
         return status;
-    *why = stalled;
-    if (own_wait_ms >= REFUSAL_MS && !is_ending(request->command))
-        return -CODE_VOLUME_UNAVAILABLE;
     *why = "the VM's supervisor waits for a volume, and too many commands wait for it";
     if (waited_ms >= LATE_MS && control_socket_count_queued(keeper->control) >= QUEUED_MAX)
         return -CODE_BUSY;

@@ -6,7 +6,7 @@
 //   client ─► deputy ─► queue ─► main thread ─► answer
 //                         └─ not taken in time: the deputy answers a query from what the main
 //                            thread has last published, thaws the guest, or gives the VM process
-//                            an order; it refuses what needs the main thread
+//                            an order; anything else stays in the queue
 //
 // It also keeps the status in the run folder current while the main thread misses its ticks.
 #pragma once

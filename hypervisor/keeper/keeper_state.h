@@ -92,8 +92,6 @@ int keeper_command(struct keeper *keeper, const struct qmp_request *request,
                    struct json_object **result, const char **why);
 // The answers that the deputy can give in its place, by the name of the query; the caller's.
 struct json_object *keeper_describe_queries(struct keeper *keeper);
-// `names` ends with NULL.
-bool keeper_command_is_among(const char *command, const char *const *names);
 // For any thread. The second adds what the VM process uses: 0, or what a command answers.
 int keeper_query_commands(struct keeper *keeper, struct json_object **result, const char **why);
 int keeper_add_usage(pid_t process, struct json_object *result, const char **why);

@@ -68,6 +68,9 @@ extern const struct cli_command tool_cpu_command;
 // False: the host has no random numbers.
 bool tool_choose_mac(uint8_t mac[CARD_MAC_BYTES]);
 
+// For --here: the folder in /run/lunvm of this host's instance of that VM, or of its standby. Does
+// not read the volume. Returns the exit status.
+int tool_find_here(const char *name, char folder[PATH_MAX]);
 // For verbs whose first argument is a machine: `work` gets it loaded, and returns the
 // exit status.
 int tool_on_vm(const struct cli_call *call,

@@ -9,7 +9,6 @@
 #include "base/cli/value.h"
 #include "base/escape.h"
 #include "base/host/clock.h"
-#include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
@@ -187,27 +186,16 @@ static int stop_protected(struct vm *vm, const struct tool_options *options)
 // Does not look at the volume, which a fenced host may not have.
 static int power_off_here(const struct cli_call *call)
 {
-    CLEANUP_PATHS struct paths folders = {.count = 0};
-    const char *name = call->operands[0], *found = NULL;
+    const char *name = call->operands[0];
+    char found[PATH_MAX];
     TEXT(why, WHY_BYTES);
     if (cli_has(call, "json"))
         tool_outcome_keep();
     if (!cli_has(call, "force") || cli_has(call, "timeout"))
         return tool_refuse("--here powers the VM off at once: give --force, and no --timeout");
-    local_vms_list(&folders);
-    local_standbys_list(&folders);
-    for (size_t i = 0; i < folders.count; i++) {
-        if (!local_vm_is_named(folders.each[i], name))
-            continue;
-        if (found != NULL)
-            return tool_fail(CODE_AMBIGUOUS,
-                             "%s: the name is ambiguous; give the VM's absolute path", name);
-        found = folders.each[i];
-    }
-    if (found == NULL)
-        return tool_fail(geteuid() == 0 ? CODE_NO_VM : CODE_PERMISSION, "%s: %s", name,
-                         geteuid() == 0 ? "no VM with this name or absolute path runs on this host"
-                                        : "permission denied: run as root to control the VM");
+    int status = tool_find_here(name, found);
+    if (status != TOOL_EXIT_OK)
+        return status;
     if (local_vm_power_off(found, &why))
         return TOOL_EXIT_OK;
     if (!local_vm_is_powered_off(found))

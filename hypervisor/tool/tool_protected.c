@@ -4,6 +4,7 @@
 #include "hypervisor/store/locks.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/host/stop_request.h"
@@ -19,7 +20,7 @@
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm_labels.h"
 
-enum { WHY_BYTES = 2 * PATH_MAX, MEASURE_MS = 500 };
+enum { WHY_BYTES = 2 * PATH_MAX, MEASURE_MS = 500, VOLUME_SEEN_S = 10 };
 
 const struct cli_option tool_no_ha_options[] = {
     {.name = "no-ha",
@@ -420,13 +421,32 @@ int tool_migrate_group(struct inventory *inventory, struct cib *cib, size_t vm, 
     return status;
 }
 
+static bool lacks_volume(const struct protection *protection, const char *host)
+{
+    return protection->resource != NULL &&
+           resources_lacks_volume(&protection->cib, protection->resource, host);
+}
+
+// Pacemaker learns only at its next monitor that a volume is back. Until then it would take the VM
+// off that host again.
+static bool open_for_host(struct protection *protection, const struct vm *vm, const char *host,
+                          struct text *why)
+{
+    bool is_open = protection_open(protection, vm, why);
+    for (int i = 0; is_open && i < VOLUME_SEEN_S && lacks_volume(protection, host); i++) {
+        sleep(1);
+        is_open = protection_reopen(protection, vm, why);
+    }
+    return is_open;
+}
+
 int tool_protected_migrate(const struct vm *vm, const char *host,
                            const struct tool_options *options, struct stop_request *stop)
 {
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     struct layout layout;
     TEXT(why, WHY_BYTES);
-    if (!tool_is_given(options, "no-ha") && !protection_open(&protection, vm, &why))
+    if (!tool_is_given(options, "no-ha") && !open_for_host(&protection, vm, host, &why))
         return tool_fail_why(CODE_HA, &why);
     if (protection.resource == NULL)
         return tool_move_to(vm, TOOL_TO_NODE, host, options, stop);
@@ -445,6 +465,11 @@ int tool_protected_migrate(const struct vm *vm, const char *host,
     layout_deinit(&layout);
     if (!is_allowed)
         return tool_fail(code_or(&why, CODE_HA), "cannot migrate %s: %s", vm->name, why.bytes);
+    if (lacks_volume(&protection, inventory->model.hosts[target].name))
+        return tool_fail(CODE_HA,
+                         "cannot migrate %s: Pacemaker takes one of its volumes for unavailable on "
+                         "%s, and would move it back; see `lunvm ha status`",
+                         vm->name, inventory->model.hosts[target].name);
     int tolerance = resources_get_tolerance(&protection.cib);
     bool has_tolerated = admission_check(&inventory->model, tolerance, &why);
     int status = tool_migrate_group(inventory, &protection.cib, index, target, options, stop);

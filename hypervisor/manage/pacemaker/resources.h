@@ -78,6 +78,8 @@ void resources_attach_vm(struct cib *cib, const struct xml *vm, const struct pat
 // Makes it depend on no other volume.
 void resources_detach_vm(struct cib *cib, const struct xml *vm, const struct paths *volumes);
 bool resources_uses_volume(const struct cib *cib, const struct xml *vm, const char *mount);
+// Whether Pacemaker takes one of the VM's volumes for unavailable on that host.
+bool resources_lacks_volume(const struct cib *cib, const struct xml *vm, const char *host);
 // With all constraints that name it.
 void resources_remove(struct cib *cib, struct xml *resource);
 

@@ -173,6 +173,20 @@ bool resources_uses_volume(const struct cib *cib, const struct xml *vm, const ch
     return *clone != '\0' && constraint != NULL;
 }
 
+bool resources_lacks_volume(const struct cib *cib, const struct xml *vm, const char *host)
+{
+    CLEANUP_PATHS struct paths all = {.count = 0};
+    bool lacks = false;
+    resources_list_volumes(cib, &all);
+    for (size_t i = 0; i < all.count && !lacks; i++) {
+        char attribute[RESOURCE_ID_BYTES];
+        resources_volume_id(all.each[i], attribute);
+        lacks = cib_is_false(cib_get_transient(cib, host, attribute)) &&
+                resources_uses_volume(cib, vm, all.each[i]);
+    }
+    return lacks;
+}
+
 void resources_detach_vm(struct cib *cib, const struct xml *vm, const struct paths *volumes)
 {
     static const char *const parts[][2] = {{"rsc_order", "after"}, {"rsc_colocation", "with"}};

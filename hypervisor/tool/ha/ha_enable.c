@@ -251,7 +251,9 @@ static bool await_running(const struct inventory *inventory, struct cib *cib, st
     if (late == model->vm_count && model->vm_count > 0)
         late = protection_await_all(places, model->vm_count, &why);
     if (late < model->vm_count)
-        tool_fail(code_or(&why, CODE_HA), "%s: %s", model->vms[late].name, why.bytes);
+        tool_fail(code_or(&why, CODE_HA), "%s: %s%s", model->vms[late].name, why.bytes,
+                  batch.end < model->vm_count ? "; run this again to protect the remaining VMs"
+                                              : "");
     return late == model->vm_count;
 }
 

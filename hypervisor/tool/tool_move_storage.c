@@ -175,6 +175,33 @@ static bool find_again(const struct vm *vm, char directory[PATH_MAX], struct tex
            vm_id_find(vm->id, NULL, directory, why);
 }
 
+// False also if the volume does not tell.
+static bool has_left_directory(const struct vm *vm)
+{
+    struct persistent_id id;
+    return *vm->id != '\0' && (persistent_id_read_path(vm->directory, &id) == 0
+                                   ? strcmp(id.text, vm->id) != 0
+                                   : access(vm->directory, F_OK) != 0 && errno == ENOENT);
+}
+
+// A rename takes the clones along, so the copy can be continued. A move to another volume does not.
+static int fail_after_leaving(const struct vm *vm, const struct mirror *mirror)
+{
+    char directory[PATH_MAX], target[PATH_MAX];
+    TEXT(source, 2 * PATH_MAX);
+    TEXT(ignored, 1); // a VM that is not found continues no copy
+    if (find_again(vm, directory, &ignored))
+        follow(vm, directory, mirror->source, &source);
+    if (source.length > 0 && mirror_is_unfinished(source.bytes, target))
+        return tool_fail(CODE_BUSY,
+                         "%s was renamed meanwhile; repeat the command for %s to continue, or add "
+                         "--abandon to discard the partial copy",
+                         vm->name, directory);
+    mirror_clear(mirror);
+    return tool_fail(CODE_BUSY, "%s was moved meanwhile, and the partial copy was discarded",
+                     vm->name);
+}
+
 // Whether the old file was removed. A running VM can be renamed at any moment after the switch, and
 // its name given to another.
 static bool release_source(const struct vm *vm, const struct mirror *mirror, const char *disk_id,
@@ -254,6 +281,8 @@ static int move_disk(struct moving *moving, unsigned index)
         record(moving->vm->directory,
                &(struct vm_disks_change){.source = source.bytes, .target = target.bytes});
     bool is_switched = is_copied && switch_over(moving, index, &mirror);
+    if (!is_switched && has_left_directory(moving->vm))
+        return fail_after_leaving(moving->vm, &mirror);
     if (!is_switched && why.code == CODE_NO_DEVICE) { // so no repeat would find this copy
         mirror_clear(&mirror);
         return tool_fail_why(CODE_STORAGE, &why);

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The kinds of step. After each, the cluster must equal one of the worlds that the step allows."""
 import collections
+import dataclasses
 import itertools
 import os
 import re
@@ -32,6 +33,14 @@ def doubt_backups(learned, chosen, worlds):
     for key, vm in learned.ever().items():
         if vm.backups and any(newest(world, key) != newest(chosen, key) for world in worlds):
             vm.backups[-1].is_certain = False
+
+
+def as_advised(command, errors):
+    """With the VM's new directory, if the error names one."""
+    if not (renamed := re.search(r"repeat the command for (\S+) to continue", errors)):
+        return command
+    program, verb, _, rest = command.line.split(" ", 3)
+    return dataclasses.replace(command, line=f"{program} {verb} {renamed[1]} {rest}")
 
 
 class Run:
@@ -128,11 +137,11 @@ class Run:
         self.pause_within(first)
         processes.append(Process(second.node, second.line))
         effects = []
-        for command, is_done in zip([first, second], [self.wait(process) for process in processes]):
+        for command, process, is_done in zip([first, second], processes, [self.wait(each) for each in processes]):
             effects.append([command.effect] if is_done else [None, command.halfway])
             self.counts["refused in a race"] += not is_done
             if not is_done and command.abandon:
-                self.execute(command, command.abandon)
+                self.execute(as_advised(command, process.errors), command.abandon)
         self.expect(self.outcomes(*[order for both in itertools.product(*effects)
                                     for order in itertools.permutations(both)]))
 

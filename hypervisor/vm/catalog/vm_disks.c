@@ -90,9 +90,11 @@ static void choose_id(const struct reading *reading, struct json_object *entry,
     const char *owner = reading->disks->vm_id, *name = name_of(reading->vm, disk->path);
     struct disk_owner mark;
     if (persistent_id_parse(json_text(entry, "id"), disk->id)) {
-        if (strcmp(json_text(reading->stored, "vm"), owner) != 0)
+        bool is_inherited = strcmp(json_text(reading->stored, "vm"), owner) != 0;
+        if (is_inherited)
             persistent_id_derive(owner, json_text(entry, "id"), disk->id);
-        reading->disks->is_list_stale |= json_flag(entry, "outside");
+        reading->disks->is_list_stale |=
+            json_flag(entry, "outside") || (is_inherited && *owner != '\0');
     } else if (disk->place != VM_DISK_FOREIGN &&
                (disk->place == VM_DISK_OUTSIDE || disk->index < 0 || reading->has_new) &&
                disk_owner_read(disk->path, &mark)) {

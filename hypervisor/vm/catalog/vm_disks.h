@@ -43,8 +43,9 @@ struct vm_disks {
     char vm_id[PERSISTENT_ID_BYTES]; // "" if the daemon is too old to tell it
     struct vm_disk *each;            // the attached ones first, in their order
     size_t count;
-    struct paths lent;  // files of the directory that are disks of other VMs; relative
-    bool is_list_stale; // the stored list lacks an ID, or is a snapshot's that says where disks lay
+    struct paths lent; // files of the directory that are disks of other VMs; relative
+    // The stored list lacks an ID, is another VM's, or is a snapshot's that says where disks lay.
+    bool is_list_stale;
 };
 
 void vm_disks_deinit(struct vm_disks *disks);

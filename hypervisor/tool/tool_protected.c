@@ -275,6 +275,16 @@ int tool_protected_start(struct vm *vm, const struct tool_options *options, tool
 
 // --- stop ----------------------------------------------------------------------------------------
 
+// As when its host has failed before it could obey. HA is about to restart it then.
+static bool has_died(const struct vm *vm)
+{
+    struct vm_runner runner;
+    struct run_record record;
+    vm_presence_find(vm, &runner);
+    run_record_read(vm, &record);
+    return !runner.is_running && runner.error == 0 && record.end != RUN_STOPPED;
+}
+
 int tool_protected_stop(struct vm *vm, const struct tool_options *options, tool_work *stop)
 {
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
@@ -286,13 +296,14 @@ int tool_protected_stop(struct vm *vm, const struct tool_options *options, tool_
         return stop(vm, options);
     vm_presence_find(vm, &runner);
     const char *off = cib_get(protection.resource, CIB_META, RESOURCE_OFF);
-    bool cancels_restart = !runner.is_running && runner.error == 0 &&
-                           strcmp(options->call->command->name, "stop") == 0 &&
+    bool is_stop = strcmp(options->call->command->name, "stop") == 0;
+    bool cancels_restart = !runner.is_running && runner.error == 0 && is_stop &&
                            (resources_wants_running(&protection.cib, protection.resource) ||
                             (off != NULL && strcmp(off, "crash") == 0));
     int status = cancels_restart ? TOOL_EXIT_OK : stop(vm, options);
     if (status != TOOL_EXIT_OK)
         return status;
+    cancels_restart = cancels_restart || (is_stop && has_died(vm));
     if (!protection_tell_off(&protection.cib, protection.resource, &why))
         return tool_fail(code_or(&why, CODE_HA), "%s may be restarted: %s", vm->name, why.bytes);
     bool has_caught_up = protection_await(protection.resource, NULL, &why);

@@ -82,16 +82,23 @@ bool machine_file_remove(const char *path)
     return result == 0 || result == -ENOENT;
 }
 
+// A command that has opened the directory before it was hidden, as for a snapshot, may still add
+// files to it.
 static bool throw_away(const char *directory, struct text *why)
 {
+    enum { TRIES = 100, REST_US = 50000 };
     char name[NAME_MAX + 1];
     CLEANUP_CLOSE int parent = path_named_parent(directory, name);
     CLEANUP_CLOSE int folder =
         parent >= 0 ? path_beneath_open(parent, name, O_PATH | O_DIRECTORY, 0) : -1;
-    if (folder >= 0 && (errno = -annex_remove(folder, ANNEX_ORPHANED | ANNEX_IN_USE)) != 0)
-        return fail(why, directory);
-    return (parent >= 0 && path_beneath_remove_tree(parent, name, MACHINE_SNAPSHOTS) == 0) ||
-           fail(why, directory);
+    for (int tries = 1;; tries++, usleep(REST_US)) {
+        if (folder >= 0 && (errno = -annex_remove(folder, ANNEX_ORPHANED | ANNEX_IN_USE)) != 0)
+            return fail(why, directory);
+        if (parent >= 0 && path_beneath_remove_tree(parent, name, MACHINE_SNAPSHOTS) == 0)
+            return true;
+        if (errno != ENOTEMPTY || tries == TRIES)
+            return fail(why, directory);
+    }
 }
 
 // Both are in one directory. False with errno.

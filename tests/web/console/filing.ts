@@ -2,6 +2,7 @@
 // Many VMs: folders, tags, selections, templates, the tree of snapshots, networks and buses, and pasting.
 import assert from "node:assert/strict";
 
+import { waitFor } from "../lib/tap";
 import { browserCase, closeBrowser, type User } from "./browser";
 import { expectSerial, expectVm, lunvm, makeLinuxVm, makeVm, script, shell, vmNames } from "./cluster";
 
@@ -128,6 +129,28 @@ await browserCase("a pasted text reaches the guest's screen", async (user) => {
     await user.see("/root #", user.page.locator(".xterm-rows"));
     await user.page.keyboard.type("grep -o 'login: Pa[^ ]*' /dev/vcs1\n");
     await expectSerial("linux", "login: Pa$$-w0rd_{~}");
+});
+
+await browserCase("the screen releases its keys and buttons when it loses the focus", async (user) => {
+    // The last state of the left Shift key and of the buttons, from QEMU's extended key events and the pointer events.
+    const sent = { shift: 0, buttons: 0 };
+    user.page.on("websocket", (socket) =>
+        socket.on("framesent", ({ payload }) => {
+            if (typeof payload === "string") return;
+            if (payload.length === 12 && payload[0] === 255 && payload[11] === 0x2a) sent.shift = payload[3];
+            if (payload.length === 6 && payload[0] === 5) sent.buttons = payload[1];
+        }),
+    );
+    const expectSent = (shift: number, buttons: number) =>
+        waitFor(`Shift ${shift} and the buttons ${buttons}`, () => sent.shift === shift && sent.buttons === buttons);
+    await user.open("vms", "linux", "screen");
+    await user.see(/^Connected$/);
+    await user.main.locator("canvas").hover();
+    await user.page.mouse.down();
+    await user.page.keyboard.down("Shift");
+    await expectSent(1, 1);
+    await user.page.keyboard.press("Escape");
+    await expectSent(0, 0);
 });
 
 await script("for vm in linux child; do lunvm stop --force $vm; done; for vm in linux child a1; do lunvm delete --yes $vm; done");

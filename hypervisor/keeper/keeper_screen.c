@@ -20,7 +20,7 @@
 #include "hypervisor/link/side_loop.h"
 #include "hypervisor/vm/log/vm_log.h"
 
-enum { HOLD_MS = 100, HOLD_MS_MAX = 10000 };
+enum { HOLD_MS = 100, HOLD_MS_MAX = 10000, RELEASE_AGAIN_US = 20000 };
 
 // A socket, or a user of the screen. The event owns its descriptor.
 struct entry {
@@ -35,7 +35,7 @@ struct keeper_screen {
     struct entry listeners[2], viewers[KEEPER_SCREEN_VIEWERS_MAX];
     _Atomic unsigned viewer_count;
     struct screen_chord held; // by send-key
-    struct event *hold_timer;
+    struct event *hold_timer, *release_timer;
 };
 
 static const char *socket_name(bool is_vnc)
@@ -64,6 +64,15 @@ static bool send_input(const struct keeper_screen *screen, uint8_t kind, uint8_t
     return send(screen->files.sent_inputs, &input, sizeof(input), MSG_DONTWAIT | MSG_NOSIGNAL) > 0;
 }
 
+// A viewer's last inputs may have filled the socket.
+static void release_all(int none, short what, void *context)
+{
+    struct keeper_screen *screen = context;
+    (void)none, (void)what;
+    if (!send_input(screen, SCREEN_RELEASE, 0) && errno == EAGAIN)
+        CHECK(event_add(screen->release_timer, &(struct timeval){0, RELEASE_AGAIN_US}) == 0);
+}
+
 // --- viewers -------------------------------------------------------------------------------------
 
 static void drop(struct entry *viewer)
@@ -75,16 +84,20 @@ static void drop(struct entry *viewer)
         close(file);
 }
 
+// A link that holds nothing down ends with a byte, so that a screenshot does not release the keys
+// of another viewer.
 static void on_viewer_gone(int file, short what, void *context)
 {
     struct entry *viewer = context;
     struct keeper_screen *screen = viewer->screen;
-    (void)file, (void)what;
+    char byte;
+    (void)what;
+    bool holds_nothing = !viewer->is_vnc && recv(file, &byte, 1, MSG_DONTWAIT) == 1;
     drop(viewer);
-    if (--screen->viewer_count > 0 && !viewer->is_vnc)
-        return; // a screenshot must not release the keys of a viewer
-    send_input(screen, SCREEN_RELEASE, 0);
-    if (screen->viewer_count == 0)
+    bool is_last = --screen->viewer_count == 0;
+    if (is_last || !holds_nothing)
+        release_all(-1, 0, screen);
+    if (is_last)
         screen_files_trim(&screen->files);
 }
 
@@ -165,8 +178,10 @@ static void release_held(int none, short what, void *context)
 {
     struct keeper_screen *screen = context;
     (void)none, (void)what;
-    while (screen->held.count > 0)
-        send_input(screen, SCREEN_KEY_UP, screen->held.keys[--screen->held.count]);
+    while (screen->held.count > 0) {
+        if (!send_input(screen, SCREEN_KEY_UP, screen->held.keys[--screen->held.count]))
+            release_all(-1, 0, screen);
+    }
 }
 
 // {"type": "qcode", "data": a name} or {"type": "number", "data": a key}; 0 if it is neither.
@@ -251,7 +266,8 @@ bool keeper_screen_open(struct keeper *keeper)
     struct keeper_screen *screen = keeper->screen = memory_new(sizeof(*screen));
     screen->loop = keeper->deputy.loop;
     screen->hold_timer = evtimer_new(side_loop_get_base(screen->loop), release_held, screen);
-    CHECK(screen->hold_timer != NULL);
+    screen->release_timer = evtimer_new(side_loop_get_base(screen->loop), release_all, screen);
+    CHECK(screen->hold_timer != NULL && screen->release_timer != NULL);
     if (!screen_files_open(&screen->files, &why)) {
         vm_log_failure(&why);
         return false;
@@ -284,6 +300,7 @@ void keeper_screen_close(struct keeper *keeper)
             drop(&screen->viewers[i]);
     }
     event_free(screen->hold_timer);
+    event_free(screen->release_timer);
     screen_files_close(&screen->files);
     free(screen);
     keeper->screen = NULL;

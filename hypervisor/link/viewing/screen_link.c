@@ -9,6 +9,7 @@
 #include "base/host/local_socket.h"
 #include "base/host/socket_files.h"
 #include "base/json.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/control_call.h"
@@ -64,6 +65,18 @@ bool screen_link_open_local(struct screen_link *link, const char *path, struct t
     else if (!take_files(link, supervisor))
         close(supervisor);
     return link->frame != NULL;
+}
+
+static void note_input(struct screen_link *link, const struct screen_input *input)
+{
+    if (input->kind == SCREEN_KEY_DOWN || input->kind == SCREEN_KEY_UP) {
+        link->is_held[input->key] = input->kind == SCREEN_KEY_DOWN;
+    } else if (input->kind == SCREEN_POINTER) {
+        link->buttons = input->pointer.buttons;
+    } else if (input->kind == SCREEN_RELEASE) {
+        memset(link->is_held, 0, sizeof(link->is_held));
+        link->buttons = 0;
+    }
 }
 
 bool screen_link_refresh(struct screen_link *link, struct screen_picture *picture)
@@ -169,6 +182,9 @@ bool screen_link_is_open(const struct screen_link *link)
 void screen_link_close(struct screen_link *link)
 {
     if (link->frame != NULL) {
+        // Without this byte, the supervisor releases all keys and buttons.
+        if (link->buttons == 0 && memory_is_zero(link->is_held, sizeof(link->is_held)))
+            send(link->supervisor, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
         screen_frame_unmap(link->frame);
         close(link->inputs);
         close(link->supervisor);
@@ -181,7 +197,10 @@ bool screen_link_send(struct screen_link *link, const struct screen_input *input
 {
     if (link->frame == NULL)
         return section_put(&link->relay, "input", input, sizeof(*input));
-    return screen_send(link->inputs, input) || fail(link);
+    if (!screen_send(link->inputs, input))
+        return fail(link);
+    note_input(link, input);
+    return true;
 }
 
 bool screen_link_capture(struct screen_link *link, struct screen_frame *frame)

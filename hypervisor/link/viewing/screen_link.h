@@ -23,6 +23,8 @@ struct screen_link {
     // On this node:
     const struct screen_frame *frame; // NULL: the link is not local
     int supervisor, inputs;
+    bool is_held[UINT8_MAX + 1]; // the keys that this link has pressed and not released
+    uint8_t buttons;             // likewise
     // To another node, which hangs up after LINK_PATIENCE_S without an input of any kind:
     struct section_stream relay;
     char node[NODE_TEXT_BYTES];
@@ -31,6 +33,7 @@ struct screen_link {
 // Close the link whatever these return. `path` is the socket "screen" of a VM on this node.
 bool screen_link_open(struct screen_link *link, const struct vm *vm, struct text *why);
 bool screen_link_open_local(struct screen_link *link, const char *path, struct text *why);
+// What the link still holds down is released, also if its process is killed or its network fails.
 void screen_link_close(struct screen_link *link);
 bool screen_link_is_open(const struct screen_link *link);
 

@@ -183,7 +183,9 @@ static bool send_all(struct session *session, const struct cli_call *call, const
                      uint64_t delay_ms)
 {
     struct screen_chord chord;
-    bool is_sent = true;
+    // A modifier that a viewer holds would change the text.
+    bool is_sent = *text == '\0' ||
+                   screen_link_send(&session->link, &(struct screen_input){.kind = SCREEN_RELEASE});
     for (const char *next = text; *next != '\0' && is_sent; next++)
         is_sent = screen_chord_of_character((uint8_t)*next, session->frame->picture.leds, &chord) &&
                   press(&session->link, &chord, delay_ms);

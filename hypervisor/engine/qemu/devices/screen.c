@@ -24,13 +24,14 @@ enum { KEY_GAP_US = 4000 };
 struct screen {
     struct driver *driver;
     struct screen_frame *frame; // NULL: the VM has no screen
-    int moved;                  // an eventfd: a move is over, during which keys may have been held
-    atomic_bool is_used;        // the client is open
-    bool has_stayed;            // after any move of this life
+    int resumed;                // an eventfd: the guest runs again, and may have missed releases
     // The thread's own:
     struct vnc_client client;
+    bool is_used; // the client is open
     bool wants_capture, is_capturing, has_failed;
+    bool has_pressed; // the guest may take a key or a button for held
     bool held[KEYS];
+    bool suspect[KEYS]; // pressed since the guest has last certainly got its release
     struct pointer_event pointer;
 };
 
@@ -67,8 +68,14 @@ static bool pass_key(struct screen *screen, uint8_t key, bool is_down)
 {
     bool is_sent = vnc_client_send_key(&screen->client, key, is_down);
     screen->held[key] = is_down;
+    screen->suspect[key] |= is_down;
     usleep(KEY_GAP_US);
     return is_sent;
+}
+
+static bool holds_any(const struct screen *screen)
+{
+    return screen->pointer.buttons != 0 || !memory_is_zero(screen->held, sizeof(screen->held));
 }
 
 static bool release_all(struct screen *screen)
@@ -77,14 +84,17 @@ static bool release_all(struct screen *screen)
         if (screen->held[key] && !pass_key(screen, (uint8_t)key, false))
             return false;
     }
-    if (screen->pointer.buttons == 0 || !screen->is_used)
+    if (screen->pointer.buttons == 0)
         return true;
     screen->pointer = (struct pointer_event){.x = screen->pointer.x, .y = screen->pointer.y};
-    return vnc_client_send_pointer(&screen->client, &screen->pointer);
+    return connect_client(screen) && vnc_client_send_pointer(&screen->client, &screen->pointer);
 }
 
 static bool pass_input(struct screen *screen, const struct screen_input *input)
 {
+    if (input->kind == SCREEN_KEY_DOWN ||
+        (input->kind == SCREEN_POINTER && input->pointer.buttons != 0))
+        screen->has_pressed = true;
     switch (input->kind) {
     case SCREEN_CAPTURE:
         screen->wants_capture = true;
@@ -116,26 +126,36 @@ static bool send_release(struct screen *screen, const char *type, struct json_ob
 
 static bool release_key(struct screen *screen, uint8_t key)
 {
-    if (!screen_key_exists(key) || screen->held[key])
+    if (!screen_key_exists(key) || screen->held[key] || !screen->suspect[key])
         return true;
     struct json_object *number = MEMBERS(STRING("type", "number"), NUMBER("data", key));
     bool runs = send_release(screen, "key", MEMBERS(OBJECT("key", number)));
+    screen->suspect[key] = !runs;
     usleep(KEY_GAP_US);
     return runs;
 }
 
-// QEMU drops input while the guest is frozen, and a destination does not know which keys the guest
-// takes for held. So all are released, by the monitor: the VNC server would leave out those that it
-// has not seen pressed. The modifiers come first, because they fit into the keyboard's buffer
-// however slowly the guest reads it.
-static void release_after_move(struct screen *screen)
+static bool release_button(struct screen *screen, uint8_t button, const char *name)
+{
+    return (screen->pointer.buttons & button) != 0 ||
+           send_release(screen, "btn", MEMBERS(STRING("button", name)));
+}
+
+// QEMU drops input while the guest is paused, and a destination does not know which keys the guest
+// takes for held. So they are released again, by the monitor: the VNC server would leave out those
+// that it has not seen pressed. The modifiers come first, because they fit into the keyboard's
+// buffer however slowly the guest reads it.
+static void release_after_pause(struct screen *screen)
 {
     static const uint8_t modifiers[] = {0x1d, 0x2a, 0x36, 0x38, 0x9d, 0xb8, 0xdb, 0xdc};
-    bool runs = send_release(screen, "btn", MEMBERS(STRING("button", "left")));
+    bool runs = release_button(screen, POINTER_LEFT, "left") &&
+                release_button(screen, POINTER_MIDDLE, "middle") &&
+                release_button(screen, POINTER_RIGHT, "right");
     for (size_t i = 0; i < sizeof(modifiers) && runs; i++)
         runs = release_key(screen, modifiers[i]);
     for (unsigned key = 0; key < KEYS && runs; key++)
         runs = release_key(screen, (uint8_t)key);
+    screen->has_pressed = !runs || holds_any(screen);
 }
 
 // --- the thread ----------------------------------------------------------------------------------
@@ -159,8 +179,7 @@ static bool advance_capture(struct screen *screen)
 
 static bool may_hang_up(const struct screen *screen)
 {
-    return screen->is_used && !screen->is_capturing && screen->pointer.buttons == 0 &&
-           memory_is_zero(screen->held, sizeof(screen->held));
+    return screen->is_used && !screen->is_capturing && !holds_any(screen);
 }
 
 // False: the connection has failed.
@@ -168,13 +187,14 @@ static bool work(struct screen *screen, struct pollfd *inputs)
 {
     struct pollfd sources[] = {*inputs,
                                {screen->is_used ? screen->client.socket : -1, POLLIN, 0},
-                               {screen->moved, POLLIN, 0}};
+                               {screen->resumed, POLLIN, 0}};
     struct screen_input input = {0};
     eventfd_t ignored;
     if (poll(sources, 3, may_hang_up(screen) ? IDLE_MS : -1) == 0)
         disconnect_client(screen);
-    if (sources[2].revents != 0 && eventfd_read(screen->moved, &ignored) == 0)
-        release_after_move(screen);
+    if (sources[2].revents != 0 && eventfd_read(screen->resumed, &ignored) == 0 &&
+        screen->has_pressed)
+        release_after_pause(screen);
     if (sources[0].revents != 0 && !screen_receive(inputs->fd, &input))
         inputs->fd = sources[0].revents & POLLHUP ? -1 : inputs->fd;
     return (sources[1].revents == 0 || vnc_client_hear(&screen->client)) &&
@@ -207,9 +227,11 @@ static void assemble(void *own, struct driver *driver, struct assembly *assembly
     if (driver->machine->hardware.display != HARDWARE_DISPLAY_VGA)
         return;
     screen->driver = driver;
+    screen->has_pressed = json_flag(driver->facts, "screen_used");
+    memset(screen->suspect, screen->has_pressed, sizeof(screen->suspect));
     screen->frame = screen_frame_map(driver->machine->files[MACHINE_FILE_SCREEN], true);
-    screen->moved = screen->frame != NULL ? eventfd(0, EFD_CLOEXEC) : -1;
-    if (screen->moved < 0)
+    screen->resumed = screen->frame != NULL ? eventfd(0, EFD_CLOEXEC) : -1;
+    if (screen->resumed < 0)
         assembly_fail(assembly, CODE_HOST_RESOURCES, "cannot map the screen's memory: %s",
                       strerror(errno));
     assembly_add_to_root(assembly, ROOT_SLOT_DISPLAY,
@@ -237,23 +259,22 @@ static bool tell(void *own, struct driver *driver, struct json_object *facts, st
 {
     const struct screen *screen = own;
     (void)driver, (void)why;
-    if (screen->is_used)
+    // A viewer may press a key after this, while the memory is copied.
+    if (screen->frame != NULL)
         json_add_flag(facts, "screen_used", true);
     return true;
 }
 
-static void has_stayed(void *own, struct driver *driver)
+static void hear(void *own, struct driver *driver, const char *event, struct json_object *data)
 {
-    struct screen *screen = own;
-    bool has_arrived = !screen->has_stayed && driver->facts != NULL;
-    screen->has_stayed = true;
-    if (screen->frame != NULL &&
-        (has_arrived ? json_flag(driver->facts, "screen_used") : screen->is_used))
-        eventfd_write(screen->moved, 1);
+    const struct screen *screen = own;
+    (void)driver, (void)data;
+    if (screen->frame != NULL && strcmp(event, "RESUME") == 0)
+        eventfd_write(screen->resumed, 1);
 }
 
 const struct part screen_part = {.own_bytes = sizeof(struct screen),
                                  .assemble = assemble,
                                  .start = start,
-                                 .tell = tell,
-                                 .has_stayed = has_stayed};
+                                 .hear = hear,
+                                 .tell = tell};

@@ -13,7 +13,7 @@ PURE += hypervisor/engine/native/devices/nvram/tpm_crb.c hypervisor/vm/nvram/var
 PURE += hypervisor/manage/memory/shares.c $(wildcard hypervisor/manage/placement/*.c)
 PURE += hypervisor/manage/backup/retention.c
 PURE += hypervisor/engine/native/machine/epoch_pace.c
-PURE += hypervisor/engine/native/moving/convergence.c hypervisor/link/moving/hand_over_rule.c
+PURE += hypervisor/link/moving/convergence.c hypervisor/link/moving/hand_over_rule.c
 
 # lunvm emulates a PC, and uses the x86 interface of KVM.
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm)

@@ -400,10 +400,9 @@ static struct departure_wish wish_of(enum departure_kind kind, struct json_objec
 {
     uint64_t downtime_ms = json_number(arguments, "downtime_ms");
     uint64_t bytes_per_s = json_number(arguments, "bytes_per_s");
-    downtime_ms = downtime_ms < DOWNTIME_MS_MAX ? downtime_ms : DOWNTIME_MS_MAX;
     return (struct departure_wish){
         .kind = kind,
-        .downtime_ms = downtime_ms > 0 ? downtime_ms : DEPARTURE_DOWNTIME_MS,
+        .downtime_ms = downtime_ms < DOWNTIME_MS_MAX ? downtime_ms : DOWNTIME_MS_MAX,
         .bytes_per_s =
             bytes_per_s > 0 && bytes_per_s < BYTES_PER_S_MIN ? BYTES_PER_S_MIN : bytes_per_s,
         .if_busy = DEPARTURE_FORCE,

@@ -276,7 +276,6 @@ static bool read_wish(struct json_object *arguments, struct departure_wish *wish
     bool has_timeout = json_object_object_get_ex(arguments, "timeout_ms", NULL);
     *wish = (struct departure_wish){
         .kind = DEPARTURE_REPLICATES,
-        .downtime_ms = DEPARTURE_DOWNTIME_MS,
         .timeout_ms = has_timeout ? json_number(arguments, "timeout_ms") : DEPARTURE_TIMEOUT_MS,
         .if_busy = DEPARTURE_FORCE,
         .compresses = json_flag(arguments, "compress"),

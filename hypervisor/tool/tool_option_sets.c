@@ -117,7 +117,7 @@ const struct cli_option tool_copy_options[] = {
      .value = "TIME",
      .id = TOOL_OPTION_DOWNTIME,
      .help = "Pause the guest once the remaining memory can be copied in this time; a plain "
-             "number is milliseconds (default: 20ms)"},
+             "number is milliseconds (default: 20ms, and up to 2s for a busy guest)"},
     {.name = "bandwidth",
      .value = "RATE",
      .id = TOOL_OPTION_BANDWIDTH,

@@ -99,7 +99,7 @@ static void hear(void *context, const char *event, struct json_object *data)
     }
     if (strcmp(event, "STOP") == 0)
         hear_stop(process);
-    if (strcmp(event, "MIGRATION") == 0)
+    if (strcmp(event, "MIGRATION") == 0 || strcmp(event, "MIGRATION_PASS") == 0)
         eventfd_write(process->transfer.news, 1);
     parts_hear(&process->parts, event, data);
 }

@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -12,16 +13,14 @@
 #include "hypervisor/engine/qemu/devices/memory.h"
 #include "hypervisor/engine/qemu/devices/tpm.h"
 #include "hypervisor/engine/qemu/devices/uefi.h"
+#include "hypervisor/engine/qemu/rounds.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/departure.h"
 #include "hypervisor/vm/log/vm_log.h"
 
-enum { LOOK_MS = 100, DOWNTIME_MS_MAX = 2000000, THROTTLE_MAX = 99, THROTTLED_MS_MAX = 5000 };
-enum { EMULATED_DOWNTIME_MS = 300 }; // an emulator copies too slowly for lunvm's default
-enum { SNAPSHOT_ROUNDS = 2, PAGE_BYTES = 4096 };
+enum { LOOK_MS = 100, PAGE_BYTES = 4096 };
 enum { TPM_PATIENCE_S = 15 }; // less than the destination's for a silent link
 enum { VARIABLES_REST_MS = 10000 };
-#define NO_BANDWIDTH_LIMIT (UINT64_C(1) << 40)
 
 struct run {
     struct transfer *transfer;
@@ -29,10 +28,10 @@ struct run {
     struct section_stream peer;
     struct text *why;
     struct departure_wish wish;
-    uint64_t throttled_ms;      // when QEMU began to throttle the guest fully
+    struct rounds rounds;
     uint64_t variables_version; // when the copy began
     uint64_t tpm_deadline_s;    // 0: the TPM has not been busy
-    bool is_in_last_round;
+    bool is_in_last_round, is_forced;
 };
 
 static bool has_status(struct json_object *answer, const char *status)
@@ -114,20 +113,7 @@ static bool get_wish(struct run *run)
     if (!section_expect(&run->peer, "wish") || run->peer.length != sizeof(run->wish))
         return false;
     memcpy(&run->wish, run->peer.bytes, sizeof(run->wish));
-    if (run->transfer->parts->driver->is_emulated && run->wish.downtime_ms == DEPARTURE_DOWNTIME_MS)
-        run->wish.downtime_ms = EMULATED_DOWNTIME_MS;
     return true;
-}
-
-// A snapshot's file must not outgrow the memory by much, so its guest is not given long.
-static bool is_stuck(struct run *run, const struct transfer_progress *progress)
-{
-    uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
-    if (run->wish.kind == DEPARTURE_SNAPSHOTS)
-        return progress->round_count > SNAPSHOT_ROUNDS;
-    if (progress->throttle_percent < THROTTLE_MAX)
-        run->throttled_ms = now_ms;
-    return now_ms - run->throttled_ms > THROTTLED_MS_MAX;
 }
 
 static bool may_wait_for_tpm(struct run *run)
@@ -166,6 +152,22 @@ static bool has_same_variables(const struct run *run)
     return false;
 }
 
+// The limit of the bandwidth is only for a guest that runs.
+static bool follow_rounds(struct run *run, struct json_object *state)
+{
+    if (!rounds_look(&run->rounds, state, clock_now_ns(CLOCK_MONOTONIC)))
+        return true;
+    if (run->rounds.judge.is_stuck && run->wish.if_busy != DEPARTURE_FORCE) {
+        departure_fail_busy(&run->rounds.judge, run->why);
+        return false;
+    }
+    run->is_forced = run->rounds.judge.is_stuck;
+    return (!run->is_forced || monitor_do(run->monitor, "stop", NULL, run->why)) &&
+           monitor_do(run->monitor, "migrate-set-parameters",
+                      rounds_parameters(&run->rounds, run->is_forced ? 0 : run->wish.bytes_per_s),
+                      run->why);
+}
+
 // It also gets the last state, in which the guest is frozen.
 static bool look_at_copy(struct run *run, struct json_object *state)
 {
@@ -178,20 +180,13 @@ static bool look_at_copy(struct run *run, struct json_object *state)
             megabits_per_s > 0 && megabits_per_s < 1e9 ? (uint64_t)(megabits_per_s * 1e6 / 8) : 0,
         .dirty_bytes_per_s = json_number(ram, "dirty-pages-rate") * PAGE_BYTES,
         .round_count = json_number(ram, "dirty-sync-count"),
-        .throttle_percent = json_number(state, "cpu-throttle-percentage")};
+        .throttle_percent = MAX(rounds_throttle_percent(state), run->rounds.throttle_percent)};
     if (!section_put(&run->peer, "progress", &progress, sizeof(progress)) ||
         !has_same_variables(run))
         return false;
     if (has_status(state, "pre-switchover"))
         return begin_last_round(run);
-    if (!is_stuck(run, &progress) || !has_status(state, "active"))
-        return true;
-    if (run->wish.if_busy == DEPARTURE_FORCE)
-        return monitor_do(run->monitor, "stop", NULL, run->why);
-    text_fail(run->why, CODE_TOO_BUSY,
-              "the guest writes to its memory faster than it can be copied; raise --downtime, or "
-              "use --if-busy force");
-    return false;
+    return !has_status(state, "active") || run->is_forced || follow_rounds(run, state);
 }
 
 // QEMU sends a guest only once unless it has run since. So a paused one, whose last move ended
@@ -237,17 +232,14 @@ static bool send_guest(struct run *run)
 {
     const struct departure_wish *wish = &run->wish;
     struct transfer *transfer = run->transfer;
-    run->throttled_ms = clock_now_ms(CLOCK_MONOTONIC);
+    const struct machine_options *machine = transfer->parts->driver->machine;
     bool stops_first =
         wish->kind == DEPARTURE_SAVES || misses_writes(run) || must_outrun_variables(run);
     if (!make_movable(run) || (stops_first && !monitor_do(run->monitor, "stop", NULL, run->why)))
         return false;
     run->variables_version = uefi_variables_version(transfer->parts->driver);
-    struct json_object *parameters = MEMBERS(
-        NUMBER("max-bandwidth", wish->bytes_per_s != 0 ? wish->bytes_per_s : NO_BANDWIDTH_LIMIT),
-        NUMBER("downtime-limit",
-               wish->downtime_ms < DOWNTIME_MS_MAX ? wish->downtime_ms : DOWNTIME_MS_MAX),
-        NUMBER("cpu-throttle-initial", 50), NUMBER("cpu-throttle-increment", 20));
+    run->rounds.judge = departure_judge(wish, machine_all_memory(machine));
+    struct json_object *parameters = rounds_parameters(&run->rounds, wish->bytes_per_s);
     return begin_migration(run, "migrate", parameters) && await_migration(run, look_at_copy) &&
            has_all_devices(run) && parts_leave(transfer->parts, run->why) &&
            section_put_number(&run->peer, "frozen", transfer->is_paused ? 0 : transfer->frozen_ns);

@@ -6,6 +6,7 @@
 
 #include <stdatomic.h>
 
+#include "hypervisor/link/moving/convergence.h"
 #include "hypervisor/link/moving/epoch_figures.h"
 #include "hypervisor/link/moving/manifest.h"
 #include "hypervisor/link/nodes.h"
@@ -23,7 +24,6 @@ enum departure_kind {
 enum departure_busy { DEPARTURE_CANCEL, DEPARTURE_FORCE, DEPARTURE_THROUGH_LUN };
 bool departure_parse_busy(const char *text, enum departure_busy *busy);
 
-enum { DEPARTURE_DOWNTIME_MS = 20 };
 enum {
     DEPARTURE_TIMEOUT_MS = 1000,
     DEPARTURE_TIMEOUT_MS_MIN = 100,
@@ -34,7 +34,7 @@ enum { STREAMS_MAX = 8 }; // with the first
 struct departure_wish {
     enum departure_kind kind;
     char name[NODE_TEXT_BYTES]; // of the node, or of the snapshot
-    uint64_t downtime_ms;       // for the last of the memory
+    uint64_t downtime_ms;       // for the last of the memory; 0: as convergence.h finds
     uint64_t timeout_ms;        // for a standby's answer
     uint64_t bytes_per_s;       // while the guest runs; 0: no limit
     unsigned stream_count;      // up to STREAMS_MAX; 0: one
@@ -45,6 +45,11 @@ struct departure_wish {
     bool compresses;
     bool is_through_lun; // the memory, from the beginning
 };
+
+// The judge of its rounds, for a guest with so much memory.
+struct convergence departure_judge(const struct departure_wish *wish, uint64_t memory_bytes);
+// Adds why a guest that is stuck stays where it is.
+void departure_fail_busy(const struct convergence *convergence, struct text *why);
 
 // What the disks of a wish for a standby have after the first renewal.
 void departure_renewed_generations(const struct departure_wish *wish,

@@ -4,7 +4,8 @@
 #include "hypervisor/web/api/route_table.h"
 
 const struct field fields_copy[] = {
-    {FIELD("downtime", TEXT, "Longest pause to aim for (default: 20ms)")},
+    {FIELD("downtime", TEXT,
+           "Longest pause to aim for (default: 20ms, and up to 2s for a busy guest)")},
     {FIELD("bandwidth", TEXT, "Bytes per second to copy (default: no limit)")},
     {FIELD("compress", FLAG, "Compress the memory")},
     {0},

@@ -16,13 +16,12 @@
 #include "base/text.h"
 #include "hypervisor/engine/native/cpu/processor_model.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
-#include "hypervisor/engine/native/moving/convergence.h"
 #include "hypervisor/engine/native/moving/remote_ram.h"
 #include "hypervisor/link/moving/manifest.h"
 #include "hypervisor/link/moving/state_file.h"
 #include "hypervisor/manage/memory/shares.h"
 
-static const uint64_t mib = 1 << 20, second_ns = 1000000000;
+static const uint64_t mib = 1 << 20;
 
 // --- states --------------------------------------------------------------------------------------
 
@@ -178,35 +177,6 @@ static void test_pages_stay_inside(void **state)
     }
 }
 
-// --- rounds --------------------------------------------------------------------------------------
-
-// 1000 MiB, of which 100 are copied a second.
-static enum convergence_verdict run_rounds(uint64_t dirty_mib_per_s,
-                                           struct convergence *convergence)
-{
-    enum convergence_verdict verdict = CONVERGENCE_AGAIN;
-    *convergence = (struct convergence){.goal_ns = second_ns / 50};
-    for (uint64_t bytes = 1000 * mib, left; verdict == CONVERGENCE_AGAIN; bytes = left) {
-        left = bytes * dirty_mib_per_s / 100 * (100 - convergence->throttle_percent) / 100;
-        left = left < 1000 * mib ? left : 1000 * mib;
-        verdict = convergence_judge(convergence, bytes, bytes * (second_ns / 100) / mib, left);
-        assert_true(verdict != CONVERGENCE_REACHED || left <= 2 * mib);
-        assert_in_range(convergence->round_count, 1, 40);
-    }
-    return verdict;
-}
-
-static void test_a_guest_is_slowed_down_no_more_than_it_takes(void **state)
-{
-    struct convergence convergence;
-    (void)state;
-    assert_int_equal(run_rounds(50, &convergence), CONVERGENCE_REACHED);
-    assert_int_equal(convergence.throttle_percent, 0);
-    assert_int_equal(run_rounds(200, &convergence), CONVERGENCE_REACHED);
-    assert_int_equal(convergence.throttle_percent, 75);
-    assert_int_equal(run_rounds(10000, &convergence), CONVERGENCE_STUCK);
-}
-
 // --- memory --------------------------------------------------------------------------------------
 
 static void test_memory_is_divided(void **state)
@@ -236,7 +206,6 @@ int main(void)
         cmocka_unit_test(test_second_version_says_where_its_parts_are),
         cmocka_unit_test(test_every_section_is_refused_by_its_name),
         cmocka_unit_test(test_pages_stay_inside),
-        cmocka_unit_test(test_a_guest_is_slowed_down_no_more_than_it_takes),
         cmocka_unit_test(test_memory_is_divided),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -12,8 +12,9 @@
 #include "hypervisor/engine/native/devices/device_state.h"
 #include "hypervisor/engine/native/machine/kvm_machine.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
+#include "hypervisor/link/moving/convergence.h"
 
-enum { THROTTLE_PERCENT_MAX = 98, THROTTLE_RUNS_MS = 2, MS_NS = 1000000 };
+enum { THROTTLE_RUNS_MS = 2, MS_NS = 1000000 };
 
 static bool fail(struct machine *machine, const char *what)
 {
@@ -151,7 +152,7 @@ static bool follow(struct machine *machine)
         return machine_pass_state(machine, &move->mover, false);
     uint64_t percent = section_number(&move->mover);
     move->throttle_percent =
-        percent < THROTTLE_PERCENT_MAX ? (unsigned)percent : THROTTLE_PERCENT_MAX;
+        percent < CONVERGENCE_THROTTLE_MAX ? (unsigned)percent : CONVERGENCE_THROTTLE_MAX;
     return section_require(&move->mover, "throttle");
 }
 

@@ -9,7 +9,6 @@
 
 #include "base/host/clock.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/moving/convergence.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/link.h"
 
@@ -153,21 +152,25 @@ bool precopy_add_streams(struct precopy *copy)
     return true;
 }
 
-static bool run_rounds(struct precopy *copy, enum convergence_verdict *verdict)
+static bool run_rounds(struct precopy *copy, struct convergence *convergence,
+                       enum convergence_verdict *verdict)
 {
     struct departure *departure = copy->departure;
-    struct convergence convergence = {.goal_ns = departure->wish.downtime_ms * 1000000};
+    *convergence = departure_judge(&departure->wish, copy->ram.length);
     do {
-        uint64_t begun_ns = clock_now_ns(CLOCK_MONOTONIC), bytes = departure->left_bytes;
-        if (!section_put_number(copy->machine, "throttle", convergence.throttle_percent) ||
+        uint64_t begun_ns = clock_now_ns(CLOCK_MONOTONIC);
+        struct convergence_round round = {.copied_bytes = departure->left_bytes,
+                                          .throttle_percent = convergence->throttle_percent};
+        departure->throttle_percent = round.throttle_percent;
+        if (!section_put_number(copy->machine, "throttle", round.throttle_percent) ||
             !copy_dirty(copy, false) || !drain(copy) || !precopy_harvest(copy))
             return false;
-        *verdict = convergence_judge(&convergence, bytes, clock_now_ns(CLOCK_MONOTONIC) - begun_ns,
-                                     departure->left_bytes);
+        round.took_ns = clock_now_ns(CLOCK_MONOTONIC) - begun_ns;
+        round.left_bytes = departure->left_bytes;
+        *verdict = convergence_judge(convergence, &round);
         departure->round_count++;
-        departure->bytes_per_s = convergence.bytes_per_s;
-        departure->dirty_bytes_per_s = convergence.dirty_bytes_per_s;
-        departure->throttle_percent = convergence.throttle_percent;
+        departure->bytes_per_s = convergence->bytes_per_s;
+        departure->dirty_bytes_per_s = convergence->dirty_bytes_per_s;
     } while (*verdict == CONVERGENCE_AGAIN);
     return true;
 }
@@ -175,19 +178,20 @@ static bool run_rounds(struct precopy *copy, enum convergence_verdict *verdict)
 bool precopy_converge(struct precopy *copy)
 {
     struct departure_wish *wish = &copy->departure->wish;
+    struct convergence convergence;
     enum convergence_verdict verdict;
     if ((wish->is_through_lun && !open_spool(copy)) || !precopy_harvest(copy) ||
-        !run_rounds(copy, &verdict))
+        !run_rounds(copy, &convergence, &verdict))
         return false;
     if (verdict == CONVERGENCE_STUCK && wish->if_busy == DEPARTURE_THROUGH_LUN &&
         !is_spooled(copy)) {
         wish->bytes_per_s = 0; // it was the network's
-        return open_spool(copy) && run_rounds(copy, &verdict);
+        return open_spool(copy) && run_rounds(copy, &convergence, &verdict);
     }
-    return verdict == CONVERGENCE_REACHED || wish->if_busy != DEPARTURE_CANCEL ||
-           section_stream_refuse(copy->machine, CODE_TOO_BUSY,
-                                 "the guest writes to its memory faster than it can be copied; "
-                                 "increase --downtime, or use --if-busy force");
+    if (verdict == CONVERGENCE_REACHED || wish->if_busy != DEPARTURE_CANCEL)
+        return true;
+    departure_fail_busy(&convergence, copy->machine->why);
+    return false;
 }
 
 bool precopy_finish(struct precopy *copy)

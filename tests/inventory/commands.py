@@ -14,6 +14,7 @@ from model import (BACKUPS_IN_CHAIN, BACKUPS_KEPT, VOLUMES, Backup, Disk, Imposs
 NAMES, SNAPSHOTS = ["a", "b", "c"], ["x", "y"]
 VMS_MAX, DISKS_MAX, DELETED_MAX = 3, 4, 2
 ALL_STEPS = ("one", "two", "killed", "full")
+COPYING = ("snapshot", "back_up", "replicate", "clone")  # they copy a VM's disks as these are at one moment
 MAKERS = {}
 
 
@@ -25,6 +26,7 @@ class Command:
     preparation: callable = None  # what the administrator does before, with the node; its effect is `prepared`
     prepared: callable = None
     halfway: callable = None  # the effect that it may have if it fails or is killed
+    rest: callable = None  # the effect that completes `halfway`; a copy of the VM may be taken between the two
     abandon: str = None  # the option that removes what it leaves then
     verb: str = None
     node: str = None
@@ -239,8 +241,12 @@ def write(choice):
 def attach_new(choice):
     size = choice.size()
     need(len(choice.vm.disks) < DISKS_MAX)
+
+    def rest(world):
+        world.vm(choice.vm.id).disks[-1].attached = True
     return choice.changing(f"lunvm attach {choice.address()} --disk {size}", lambda vm: vm.disks.append(Disk(size)),
-                           halfway=lambda world: world.vm(choice.vm.id).disks.append(Disk(size, attached=False)))
+                           halfway=lambda world: world.vm(choice.vm.id).disks.append(Disk(size, attached=False)),
+                           rest=rest)
 
 
 @command(4)
@@ -325,20 +331,24 @@ def move_storage(choice):
     volume = other(chosen.volume or choice.vm.volume)
     need(len(choice.vm.disks) <= DISKS_MAX and chosen.file not in choice.world.files_in_images(volume))
 
-    def move(world):
+    def halfway(world):
         disk = world.vm(choice.vm.id).disk(chosen.id)
         need(disk.attached)
         old = replace(disk, attached=False, id=unknown("id"))
         if disk.volume != volume:
             disk.volume, disk.file = volume, unknown("file")
-        return old
+        world.vm(choice.vm.id).disks.append(old)
 
-    def effect(world):
-        old = move(world)
+    def rest(world):
+        old = world.vm(choice.vm.id).disks.pop()
         if old.volume not in (None, volume):  # only a file in the VM's directory is removed
             world.images.append(old)
+
+    def effect(world):
+        halfway(world)
+        rest(world)
     return Command(f"lunvm move-storage {choice.address()} {ROOT}/{volume}/images --disk {chosen.id}", effect,
-                   abandon="--abandon", halfway=lambda world: world.vm(choice.vm.id).disks.append(move(world)))
+                   abandon="--abandon", halfway=halfway, rest=rest)
 
 
 @command(20)

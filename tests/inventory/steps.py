@@ -142,8 +142,11 @@ class Run:
             self.counts["refused in a race"] += not is_done
             if not is_done and command.abandon:
                 self.execute(as_advised(command, process.errors), command.abandon)
-        self.expect(self.outcomes(*[order for both in itertools.product(*effects)
-                                    for order in itertools.permutations(both)]))
+        orders = [order for both in itertools.product(*effects) for order in itertools.permutations(both)]
+        for (outer, outers), (inner, inners) in itertools.permutations(zip([first, second], effects)):
+            if outer.rest and outers == [outer.effect] and inner.verb in commands.COPYING:
+                orders += [(outer.halfway, effect, outer.rest) for effect in inners]
+        self.expect(self.outcomes(*orders))
 
     def killed(self, command):
         """A repeat completes it, or fails because it was complete."""

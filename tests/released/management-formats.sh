@@ -31,7 +31,7 @@ read_level_3_vms() {
 
 # These run the real lunvm, because the mock would tell QEMU of a KVM that the host may lack.
 qemu_memory() { # the QEMU of the last run may not be reaped yet
-    on n1 sh -c 'find "/proc/$(pgrep --newest "^qemu-system")/fd" -lname "*memory-backend-memfd*" -print -quit'
+    on n1 sh -c 'find "/proc/$(pgrep --newest "^qemu-system")/fd" -lname "*memory-backend-memfd*" -print -quit -o -lname "*guest memory*" -print -quit'
 }
 qemu_memory_is_kept() { on n1 cmp -n 256K "$WORK/qemu-memory" "$(qemu_memory)" 0 20M; }
 

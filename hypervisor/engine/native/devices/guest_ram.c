@@ -3,17 +3,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/memfd.h>
 #include <linux/userfaultfd.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
-#include <sys/mount.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/cleanup.h"
+#include "hypervisor/vm/hardware/guest_memory.h"
 
 enum { READ_WRITE = PROT_READ | PROT_WRITE, PRIVATE = MAP_PRIVATE | MAP_NORESERVE };
 enum { BASE_PIECES = 512 }; // of 2 MiB they are whole pages
@@ -51,32 +49,11 @@ static void add_region(struct guest_ram *ram, uint64_t address, uint64_t offset,
             (struct guest_ram_region){address, end - offset, ram->bytes + offset, offset};
 }
 
-// A memfd is a file in the kernel's own tmpfs, which has no huge pages as distributions set it up.
-// This is the same in one that is ours, and is mounted nowhere. -1: the host does not allow it.
-static int open_with_huge_pages(const char *name)
-{
-    CLEANUP_CLOSE int tmpfs = fsopen("tmpfs", FSOPEN_CLOEXEC);
-    if (tmpfs < 0 || fsconfig(tmpfs, FSCONFIG_SET_STRING, "huge", "advise", 0) != 0 ||
-        fsconfig(tmpfs, FSCONFIG_SET_STRING, "size", "0", 0) != 0 ||
-        fsconfig(tmpfs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) != 0)
-        return -1;
-    CLEANUP_CLOSE int root = fsmount(tmpfs, FSMOUNT_CLOEXEC, MOUNT_ATTR_NOEXEC);
-    return root < 0 ? -1 : openat(root, name, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-}
-
-static int open_memory(enum guest_pages pages)
-{
-    static const char name[] = "guest memory";
-    unsigned huge = pages == GUEST_PAGES_HUGETLB ? MFD_HUGETLB | MFD_HUGE_2MB : 0;
-    int file = pages == GUEST_PAGES_THP ? open_with_huge_pages(name) : -1;
-    return file >= 0 ? file : memfd_create(name, MFD_CLOEXEC | huge);
-}
-
 int guest_ram_init(struct guest_ram *ram, uint64_t bytes, uint64_t spare_bytes,
                    enum guest_pages pages)
 {
     uint64_t low = bytes < GUEST_RAM_LOW_END ? bytes : GUEST_RAM_LOW_END;
-    *ram = (struct guest_ram){.file = open_memory(pages),
+    *ram = (struct guest_ram){.file = guest_memory_open(pages),
                               .length = bytes + spare_bytes,
                               .is_private = pages == GUEST_PAGES_KSM,
                               .faults = -1,

@@ -4,7 +4,9 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/text.h"
+#include "hypervisor/vm/hardware/guest_memory.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
 
 enum { STATISTICS_INTERVAL_S = 2, PADDING_BYTES = 8192 };
@@ -26,15 +28,18 @@ static uint64_t first_bytes(const struct driver *driver)
     return driver->machine->memory_bytes + (memory_is_padded(driver) ? PADDING_BYTES : 0);
 }
 
-// The exports map it, so it is shared.
+// The exports map it, so it is shared. QEMU advises huge pages by itself, but does not align them.
 static void add_backend(struct assembly *assembly, const char *id, uint64_t bytes,
                         enum guest_pages pages, bool allocates_now)
 {
+    CLEANUP_CLOSE int file = guest_memory_open(pages);
+    TEXT(path, sizeof(struct name) + 16);
+    text_add(&path, "/proc/self/fd/%s", assembly_add_file(assembly, file).text);
     assembly_add(assembly, ASSEMBLY_OBJECT,
-                 MEMBERS(STRING("qom-type", "memory-backend-memfd"), STRING("id", id),
-                         NUMBER("size", bytes), FLAG("share", true), FLAG("merge", false),
-                         FLAG("hugetlb", pages == GUEST_PAGES_HUGETLB),
-                         FLAG("prealloc", allocates_now),
+                 MEMBERS(STRING("qom-type", "memory-backend-file"), STRING("id", id),
+                         STRING("mem-path", path.bytes), NUMBER("size", bytes),
+                         NUMBER("align", GUEST_MEMORY_HUGE_BYTES), FLAG("share", true),
+                         FLAG("merge", false), FLAG("prealloc", allocates_now),
                          NUMBER("prealloc-threads", ALLOCATING_THREADS)));
 }
 

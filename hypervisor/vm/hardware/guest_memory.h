@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+// The file that is a guest's memory, on any engine (docs/internals/guest-memory.md).
+#pragma once
+
+#include "hypervisor/vm/hardware/machine_options.h"
+
+// Its name in /proc/PID/maps ends with this, and " (deleted)" if it is a memfd.
+#define GUEST_MEMORY_NAME "guest memory"
+
+enum { GUEST_MEMORY_HUGE_BYTES = 2 << 20 };
+
+// An empty file that no path leads to, and that any user may open again through /proc/self/fd. For
+// transparent huge pages, a mapping needs MADV_HUGEPAGE and must be aligned. -1 and errno.
+int guest_memory_open(enum guest_pages pages);

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "hypervisor/engine/qemu/transfer.h"
+#include "hypervisor/engine/qemu/unused_pages.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/mover.h"
 #include "hypervisor/link/moving/step.h"
@@ -18,7 +19,7 @@ enum { PIECE_BYTES = 1 << 20, PATIENCE_S = 60, SIGN_OF_LIFE_MS = 2000 };
 
 // --- sending -------------------------------------------------------------------------------------
 
-// QEMU reads every page on both sides, which allocates it, also if it is in the balloon.
+// A destination allocates every page at first, also one that is in the balloon.
 static bool meet(struct mover *mover)
 {
     struct manifest *manifest = &mover->departure->manifest;
@@ -93,13 +94,19 @@ static bool put_guest(struct mover *mover)
 {
     struct pollfd files[] = {{mover->machine.file, POLLIN, 0}, {*(int *)mover->own, POLLIN, 0}};
     CLEANUP_FREE uint8_t *piece = memory_resize(NULL, PIECE_BYTES, 1);
+    struct unused_pages unused;
+    unused_pages_find(&unused, mover->departure->process);
+    unused_pages_leave(&unused);
     bool goes_on = put_wish(mover);
     move_step_reach(MOVE_copied);
     while (goes_on && (files[0].fd >= 0 || files[1].fd >= 0)) {
         if (poll(files, 2, -1) > 0)
             goes_on = (files[0].revents == 0 || hear_driver(mover, &files[0].fd)) &&
                       (files[1].revents == 0 || pass_piece(mover, piece, &files[1].fd));
+        if (files[0].fd >= 0) // QEMU waits meanwhile, which bounds what it allocates
+            unused_pages_follow(&unused);
     }
+    unused_pages_close(&unused);
     if (!goes_on || !mover_leave_nvram(mover) || !mover_await_nvram(mover))
         return false;
     if (mover_is_live(mover))
@@ -152,8 +159,8 @@ static bool take_stream(struct section_stream *from, int stream, struct text *he
     return false;
 }
 
-// QEMU allocates the guest's memory first, which can outlast the link's patience. It gets a second
-// for each 100 MiB.
+// QEMU allocates the pages of hugetlb first, which can outlast the link's patience. It gets a
+// second for each 100 MiB.
 static bool await_start(struct arrival *arrival, struct section_stream *driver)
 {
     struct pollfd answer = {driver->file, POLLIN, 0};
@@ -166,7 +173,21 @@ static bool await_start(struct arrival *arrival, struct section_stream *driver)
     return section_expect(driver, "fits");
 }
 
-bool carrier_receive(struct arrival *arrival, int sections, int stream, struct text *here)
+static bool say_starts(void *arrival)
+{
+    return arrival_say(arrival, "starts");
+}
+
+// An empty page takes 9 bytes of the stream, so the sockets hold gigabytes of them. A destination
+// that allocated each as it came would fall that far behind, and catch up while the guest is
+// frozen.
+static bool allocate(struct arrival *arrival, pid_t qemu)
+{
+    return !arrival->is_live || unused_pages_allocate(qemu, say_starts, arrival);
+}
+
+bool carrier_receive(struct arrival *arrival, pid_t qemu, int sections, int stream,
+                     struct text *here)
 {
     const struct timeval patience = {.tv_sec = PATIENCE_S};
     struct section_stream driver;
@@ -174,8 +195,8 @@ bool carrier_receive(struct arrival *arrival, int sections, int stream, struct t
     setsockopt(stream, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
     section_stream_open(&driver, sections, "", here);
     bool is_offered = arrival_greet(arrival) && section_expect(&arrival->from, "model") &&
-                      await_start(arrival, &driver) && arrival_say(arrival, "fits") &&
-                      take_stream(&arrival->from, stream, here) &&
+                      await_start(arrival, &driver) && allocate(arrival, qemu) &&
+                      arrival_say(arrival, "fits") && take_stream(&arrival->from, stream, here) &&
                       section_expect(&driver, "loaded") && arrival_await_offer(arrival);
     section_stream_close(&driver);
     close(stream);

@@ -11,4 +11,5 @@ void carrier_send(struct departure *departure, const struct disk_exports *export
                   int stream);
 // In the supervisor; closes both. True: the disks are offered. False with one sentence in the
 // arrival's `why`, or in `here` if it is QEMU or the driver that has failed.
-bool carrier_receive(struct arrival *arrival, int sections, int stream, struct text *here);
+bool carrier_receive(struct arrival *arrival, pid_t qemu, int sections, int stream,
+                     struct text *here);

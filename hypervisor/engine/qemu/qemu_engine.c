@@ -23,6 +23,7 @@
 #include "hypervisor/engine/qemu/driver_process.h"
 #include "hypervisor/engine/qemu/program.h"
 #include "hypervisor/engine/qemu/transfer.h"
+#include "hypervisor/engine/qemu/unused_pages.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/mover.h"
 #include "hypervisor/vm/vm.h"
@@ -171,6 +172,7 @@ static pid_t depart(const struct life *life, struct departure *departure,
 {
     CLEANUP_CLOSE int sections = -1;
     CLEANUP_CLOSE int stream = -1;
+    departure->process = life->process;
     pid_t child = call_driver(life, TRANSFER_LEAVES, &sections, &stream) ? mover_fork() : -1;
     if (child != 0)
         return child;
@@ -201,7 +203,7 @@ static bool receive(struct life *life, struct arrival *arrival, const struct vm 
     TEXT(here, 600);
     (void)vm;
     call_driver(life, TRANSFER_ARRIVES, &sections, &stream);
-    if (carrier_receive(arrival, sections, stream, &here))
+    if (carrier_receive(arrival, life->process, sections, stream, &here))
         return true;
     if (here.length > 0 && await_driver(life) && *outcome->why != '\0')
         text_fail(&arrival->why, outcome->code != CODE_NONE ? outcome->code : CODE_START, "%s",
@@ -213,7 +215,8 @@ static bool receive(struct life *life, struct arrival *arrival, const struct vm 
 
 static void end_receiving(struct life *life)
 {
-    (void)life;
+    if (life->process > 0)
+        unused_pages_release_all(life->process);
 }
 
 const struct engine qemu_engine = {

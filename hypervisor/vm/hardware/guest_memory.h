@@ -4,11 +4,12 @@
 
 #include "hypervisor/vm/hardware/machine_options.h"
 
-// Its name in /proc/PID/maps ends with this, and " (deleted)" if it is a memfd.
-#define GUEST_MEMORY_NAME "guest memory"
+// Names in /proc/PID/maps. The second is for a separate file with the memory that can be added.
+#define GUEST_MEMORY_NAME       "guest memory"
+#define GUEST_MEMORY_SPARE_NAME "spare " GUEST_MEMORY_NAME
 
 enum { GUEST_MEMORY_HUGE_BYTES = 2 << 20 };
 
 // An empty file that no path leads to, and that any user may open again through /proc/self/fd. For
 // transparent huge pages, a mapping needs MADV_HUGEPAGE and must be aligned. -1 and errno.
-int guest_memory_open(enum guest_pages pages);
+int guest_memory_open(const char *name, enum guest_pages pages);

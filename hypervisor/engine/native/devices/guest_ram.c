@@ -53,7 +53,7 @@ int guest_ram_init(struct guest_ram *ram, uint64_t bytes, uint64_t spare_bytes,
                    enum guest_pages pages)
 {
     uint64_t low = bytes < GUEST_RAM_LOW_END ? bytes : GUEST_RAM_LOW_END;
-    *ram = (struct guest_ram){.file = guest_memory_open(pages),
+    *ram = (struct guest_ram){.file = guest_memory_open(GUEST_MEMORY_NAME, pages),
                               .length = bytes + spare_bytes,
                               .is_private = pages == GUEST_PAGES_KSM,
                               .faults = -1,

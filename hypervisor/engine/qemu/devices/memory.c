@@ -29,10 +29,10 @@ static uint64_t first_bytes(const struct driver *driver)
 }
 
 // The exports map it, so it is shared. QEMU advises huge pages by itself, but does not align them.
-static void add_backend(struct assembly *assembly, const char *id, uint64_t bytes,
+static void add_backend(struct assembly *assembly, const char *id, const char *name, uint64_t bytes,
                         enum guest_pages pages, bool allocates_now)
 {
-    CLEANUP_CLOSE int file = guest_memory_open(pages);
+    CLEANUP_CLOSE int file = guest_memory_open(name, pages);
     TEXT(path, sizeof(struct name) + 16);
     text_add(&path, "/proc/self/fd/%s", assembly_add_file(assembly, file).text);
     assembly_add(assembly, ASSEMBLY_OBJECT,
@@ -66,12 +66,11 @@ static bool can_release(const struct machine_options *machine)
     return machine->pages != GUEST_PAGES_HUGETLB;
 }
 
-// An empty page takes 9 bytes of the stream, so the sockets hold gigabytes of them. A destination
-// that allocated each as it came would fall that far behind, and catch up while the guest is
-// frozen.
-static bool is_migrating(const struct driver *driver)
+// For the reason, see `allocate` in carrier.c, which does it for the other kinds of pages.
+static bool must_allocate(const struct driver *driver)
 {
-    return driver->facts != NULL && !driver->is_restored;
+    return driver->facts != NULL && !driver->is_restored &&
+           driver->machine->pages == GUEST_PAGES_HUGETLB;
 }
 
 static void assemble(void *own, struct driver *driver, struct assembly *assembly)
@@ -79,7 +78,8 @@ static void assemble(void *own, struct driver *driver, struct assembly *assembly
     const struct machine_options *machine = driver->machine;
     uint64_t spare = machine_spare_memory(machine);
     (void)own;
-    add_backend(assembly, "ram", first_bytes(driver), machine->pages, is_migrating(driver));
+    add_backend(assembly, "ram", GUEST_MEMORY_NAME, first_bytes(driver), machine->pages,
+                must_allocate(driver));
     assembly_add_option(assembly, "-machine", "memory-backend=ram");
     keep_padding_from_smm(driver, assembly);
     assembly_add_option(assembly, "-m", "size=%" PRIu64 "B,maxmem=%" PRIu64 "B",
@@ -91,7 +91,7 @@ static void assemble(void *own, struct driver *driver, struct assembly *assembly
                                      FLAG("free-page-reporting", can_release(machine))));
     if (spare == 0)
         return;
-    add_backend(assembly, "spare-ram", spare, machine->pages, false);
+    add_backend(assembly, "spare-ram", GUEST_MEMORY_SPARE_NAME, spare, machine->pages, false);
     assembly_add_to_root(assembly, ROOT_SLOT_MEMORY,
                          MEMBERS(STRING("driver", "virtio-mem-pci"), STRING("id", "spare"),
                                  STRING("memdev", "spare-ram"),

@@ -7,7 +7,9 @@
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/random.h>
+#include <sys/sysinfo.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -410,6 +412,15 @@ static struct departure_wish wish_of(enum departure_kind kind, struct json_objec
     };
 }
 
+// One connection carries about 4 Gbit/s, so a small guest gains less than a second from more. The
+// guest keeps half of the host's CPUs.
+static unsigned choose_stream_count(const struct machine_options *machine)
+{
+    enum { GIB_FOR_EACH = 2, GIB_SHIFT = 30, DEFAULT_MAX = 4 };
+    uint64_t count = (machine->memory_bytes >> GIB_SHIFT) / GIB_FOR_EACH;
+    return (unsigned)MIN(MIN(count, (uint64_t)get_nprocs() / 2), DEFAULT_MAX);
+}
+
 int keeper_migrate(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     struct departure_wish wish = wish_of(DEPARTURE_MIGRATES, arguments);
@@ -420,7 +431,8 @@ int keeper_migrate(struct keeper *keeper, struct json_object *arguments, const c
         return -EINVAL;
     text_copy(wish.name, sizeof(wish.name), node);
     uint64_t streams = json_number(arguments, "streams");
-    wish.stream_count = streams < STREAMS_MAX ? (unsigned)streams : STREAMS_MAX;
+    wish.stream_count = streams == 0 ? choose_stream_count(&keeper->vm->machine)
+                                     : (unsigned)MIN(streams, STREAMS_MAX);
     wish.is_through_lun = json_flag(arguments, "through_lun");
     return depart(keeper, &wish, why);
 }

@@ -221,7 +221,7 @@ static bool shake_hands(struct section_stream *stream, int (*shake)(SSL *tls))
 
 uint64_t link_protocol(void)
 {
-    return LINK_PROTOCOL_STREAMS;
+    return LINK_PROTOCOL_STRIPES;
 }
 
 unsigned link_listen(int sockets[NODE_LINKS_MAX], struct text *why)
@@ -259,6 +259,22 @@ bool link_connect(struct section_stream *stream, const char *node, struct text *
 bool link_connect_any(struct section_stream *stream, const char *node, struct text *why)
 {
     return connect_to(stream, node, true, why);
+}
+
+bool link_connect_beside(struct section_stream *stream, const struct section_stream *first,
+                         struct text *why)
+{
+    struct sockaddr_storage address;
+    socklen_t length = sizeof(address);
+    struct node node = {.address_count = 1};
+    section_stream_open(stream, -1, first->name, why);
+    text_copy(node.name, sizeof(node.name), first->name);
+    if (getpeername(first->file, (struct sockaddr *)&address, &length) != 0 ||
+        getnameinfo((struct sockaddr *)&address, length, node.addresses[0], NODE_TEXT_BYTES, NULL,
+                    0, NI_NUMERICHOST) != 0)
+        return section_stream_refuse(stream, CODE_STREAM, "the first connection has ended");
+    stream->file = connect_any_link(&node, why);
+    return stream->file >= 0 && shake_hands(stream, SSL_connect);
 }
 
 bool link_accept(struct section_stream *stream, int socket, const char *peer, struct text *why)

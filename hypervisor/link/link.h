@@ -11,8 +11,9 @@
 
 enum { LINK_PATIENCE_S = 20 };
 
-// Both ends speak the lower of their versions. 2 has further streams (streams.h).
-enum { LINK_PROTOCOL_FIRST = 1, LINK_PROTOCOL_STREAMS = 2 };
+// Both ends speak the lower of their versions. 2 has further streams for the compact engine, and 3
+// for QEMU (hypervisor/link/moving/streams.h).
+enum { LINK_PROTOCOL_FIRST = 1, LINK_PROTOCOL_STREAMS = 2, LINK_PROTOCOL_STRIPES = 3 };
 uint64_t link_protocol(void);
 
 // Sockets that listen at this node's addresses, and do not block. Returns their number. `why` gets
@@ -23,6 +24,9 @@ unsigned link_listen(int sockets[NODE_LINKS_MAX], struct text *why);
 bool link_connect(struct section_stream *stream, const char *node, struct text *why);
 // The same, but `node` may be this one.
 bool link_connect_any(struct section_stream *stream, const char *node, struct text *why);
+// The same, to the address that `first` is connected to.
+bool link_connect_beside(struct section_stream *stream, const struct section_stream *first,
+                         struct text *why);
 bool link_accept(struct section_stream *stream, int socket, const char *peer, struct text *why);
 // From now on the other end counts as gone after so long a silence.
 void link_set_patience(const struct section_stream *stream, uint64_t ms);

@@ -12,6 +12,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/arrival.h"
+#include "hypervisor/link/moving/stripes.h"
 #include "hypervisor/link/viewing/screen_relay.h"
 #include "hypervisor/manage/cluster/host_request.h"
 #include "hypervisor/manage/cluster/start_checks.h"
@@ -65,6 +66,11 @@ int incoming_serve(int socket, const struct sockaddr *address, socklen_t length,
     bool is_known = arrival_accept(&arrival, socket, peer);
     if (is_known && section_is(&arrival.from, "stream")) {
         engine_default()->serve_stream(&arrival.from);
+        arrival_end(&arrival);
+        return EXIT_SUCCESS;
+    }
+    if (is_known && section_is(&arrival.from, "stripe")) {
+        stripes_serve(&arrival.from);
         arrival_end(&arrival);
         return EXIT_SUCCESS;
     }

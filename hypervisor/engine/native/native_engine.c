@@ -14,10 +14,10 @@
 #include "base/text.h"
 #include "hypervisor/engine/channel/nic_orders.h"
 #include "hypervisor/engine/native/machine/life.h"
+#include "hypervisor/engine/native/moving/page_streams.h"
 #include "hypervisor/engine/native/moving/receiving.h"
 #include "hypervisor/engine/native/moving/sending.h"
 #include "hypervisor/engine/native/moving/shared_base.h"
-#include "hypervisor/engine/native/moving/streams.h"
 #include "hypervisor/engine/native/parts/parts.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/mover.h"
@@ -191,5 +191,5 @@ const struct engine native_engine = {
     .can_receive = can_receive,
     .receive = receive,
     .end_receiving = end_receiving,
-    .serve_stream = streams_serve,
+    .serve_stream = page_streams_serve,
 };

@@ -7,15 +7,20 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/cleanup.h"
-#include "base/memory.h"
 #include "hypervisor/engine/qemu/transfer.h"
 #include "hypervisor/engine/qemu/unused_pages.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/mover.h"
 #include "hypervisor/link/moving/step.h"
+#include "hypervisor/link/moving/stripes.h"
 
-enum { PIECE_BYTES = 1 << 20, PATIENCE_S = 60, SIGN_OF_LIFE_MS = 2000 };
+enum { PATIENCE_S = 60, SIGN_OF_LIFE_MS = 2000 };
+
+struct carrier {
+    int stream; // QEMU's
+    unsigned stream_count;
+};
 
 // --- sending -------------------------------------------------------------------------------------
 
@@ -32,7 +37,10 @@ static bool meet(struct mover *mover)
 
 static bool put_model(struct mover *mover, uint64_t protocol)
 {
-    (void)protocol;
+    struct carrier *carrier = mover->own;
+    const struct departure_wish *wish = &mover->departure->wish;
+    if (protocol >= LINK_PROTOCOL_STRIPES && wish->bytes_per_s == 0)
+        carrier->stream_count = wish->stream_count;
     if (!section_say(&mover->to, "model"))
         return false;
     while (mover_is_live(mover)) {
@@ -79,33 +87,46 @@ static bool hear_driver(struct mover *mover, int *file)
     return true;
 }
 
-static bool pass_piece(struct mover *mover, uint8_t *piece, int *file)
+static bool pass_piece(struct mover *mover, struct stripes *stripes, int *file)
 {
-    ssize_t count = TEMP_FAILURE_RETRY(read(*file, piece, PIECE_BYTES));
+    uint8_t *piece = stripes_take(stripes);
+    if (piece == NULL)
+        return false;
+    ssize_t count = TEMP_FAILURE_RETRY(read(*file, piece, STRIPES_PIECE_BYTES));
     if (count == 0)
         *file = -1;
     if (count < 0)
         text_fail(&mover->why, CODE_MOVE, "cannot read QEMU's stream: %s", strerror(errno));
-    return count == 0 || (count > 0 && section_put(&mover->to, "qemu", piece, (size_t)count));
+    return stripes_send(stripes, count > 0 ? (size_t)count : 0) && count >= 0;
+}
+
+static bool pass_stream(struct mover *mover, struct unused_pages *unused)
+{
+    const struct carrier *carrier = mover->own;
+    struct pollfd files[] = {{mover->machine.file, POLLIN, 0}, {carrier->stream, POLLIN, 0}};
+    struct stripes stripes;
+    bool goes_on =
+        stripes_begin(&stripes, &mover->to, carrier->stream_count, mover->departure->manifest.id) &&
+        put_wish(mover);
+    mover->departure->further_streams = stripes.count - 1;
+    move_step_reach(MOVE_copied);
+    while (goes_on && (files[0].fd >= 0 || files[1].fd >= 0)) {
+        if (poll(files, 2, -1) > 0)
+            goes_on = (files[0].revents == 0 || hear_driver(mover, &files[0].fd)) &&
+                      (files[1].revents == 0 || pass_piece(mover, &stripes, &files[1].fd));
+        if (files[0].fd >= 0) // QEMU waits meanwhile, which bounds what it allocates
+            unused_pages_follow(unused);
+    }
+    return stripes_end(&stripes, goes_on);
 }
 
 // QEMU decides when the guest is frozen, so the NVRAM is left only afterwards.
 static bool put_guest(struct mover *mover)
 {
-    struct pollfd files[] = {{mover->machine.file, POLLIN, 0}, {*(int *)mover->own, POLLIN, 0}};
-    CLEANUP_FREE uint8_t *piece = memory_resize(NULL, PIECE_BYTES, 1);
     struct unused_pages unused;
     unused_pages_find(&unused, mover->departure->process);
     unused_pages_leave(&unused);
-    bool goes_on = put_wish(mover);
-    move_step_reach(MOVE_copied);
-    while (goes_on && (files[0].fd >= 0 || files[1].fd >= 0)) {
-        if (poll(files, 2, -1) > 0)
-            goes_on = (files[0].revents == 0 || hear_driver(mover, &files[0].fd)) &&
-                      (files[1].revents == 0 || pass_piece(mover, piece, &files[1].fd));
-        if (files[0].fd >= 0) // QEMU waits meanwhile, which bounds what it allocates
-            unused_pages_follow(&unused);
-    }
+    bool goes_on = pass_stream(mover, &unused);
     unused_pages_close(&unused);
     if (!goes_on || !mover_leave_nvram(mover) || !mover_await_nvram(mover))
         return false;
@@ -125,38 +146,20 @@ void carrier_send(struct departure *departure, const struct disk_exports *export
                   int stream)
 {
     static const struct mover_work work = {meet, put_model, put_guest, measure, NULL};
+    struct carrier carrier = {.stream = stream};
     struct mover mover = {
-        .departure = departure, .exports = exports, .work = &work, .own = &stream};
+        .departure = departure, .exports = exports, .work = &work, .own = &carrier};
     mover_run(&mover, sections);
 }
 
 // --- receiving -----------------------------------------------------------------------------------
 
-static bool feed(int stream, const struct section_stream *from, struct text *here)
-{
-    for (size_t done = 0; done < from->length;) {
-        ssize_t count =
-            TEMP_FAILURE_RETRY(send(stream, from->bytes + done, from->length - done, MSG_NOSIGNAL));
-        if (count < 0) {
-            text_fail(here, CODE_STREAM, "QEMU does not take the guest's state: %s",
-                      strerror(errno));
-            return false;
-        }
-        done += (size_t)count;
-    }
-    return true;
-}
-
-static bool take_stream(struct section_stream *from, int stream, struct text *here)
+static bool take_stream(struct arrival *arrival, int stream, struct text *here)
 {
     move_step_reach(MOVE_fits);
-    while (section_get(from)) {
-        if (!section_is(from, "qemu"))
-            return section_require(from, "end") && shutdown(stream, SHUT_WR) == 0;
-        if (!feed(stream, from, here))
-            return false;
-    }
-    return false;
+    return stripes_receive(&arrival->from, arrival->is_live ? arrival->manifest.id : 0, stream,
+                           here) &&
+           shutdown(stream, SHUT_WR) == 0;
 }
 
 // QEMU allocates the pages of hugetlb first, which can outlast the link's patience. It gets a
@@ -196,7 +199,7 @@ bool carrier_receive(struct arrival *arrival, pid_t qemu, int sections, int stre
     section_stream_open(&driver, sections, "", here);
     bool is_offered = arrival_greet(arrival) && section_expect(&arrival->from, "model") &&
                       await_start(arrival, &driver) && allocate(arrival, qemu) &&
-                      arrival_say(arrival, "fits") && take_stream(&arrival->from, stream, here) &&
+                      arrival_say(arrival, "fits") && take_stream(arrival, stream, here) &&
                       section_expect(&driver, "loaded") && arrival_await_offer(arrival);
     section_stream_close(&driver);
     close(stream);

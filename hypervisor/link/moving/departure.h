@@ -9,6 +9,7 @@
 #include "hypervisor/link/moving/convergence.h"
 #include "hypervisor/link/moving/epoch_figures.h"
 #include "hypervisor/link/moving/manifest.h"
+#include "hypervisor/link/moving/streams.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/vm/disk_exports.h"
 
@@ -29,7 +30,6 @@ enum {
     DEPARTURE_TIMEOUT_MS_MIN = 100,
     DEPARTURE_TIMEOUT_MS_MAX = 20000
 };
-enum { STREAMS_MAX = 8 }; // with the first
 
 struct departure_wish {
     enum departure_kind kind;

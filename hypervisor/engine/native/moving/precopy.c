@@ -145,7 +145,8 @@ bool precopy_add_streams(struct precopy *copy)
         stream->copy = copy;
         text_init(&stream->why, stream->why_bytes, sizeof(stream->why_bytes));
         page_sender_init(&stream->sender, remote_ram_read, &copy->ram, wish->compresses);
-        if (!streams_connect(&stream->to, wish->name, copy->departure->manifest.id, &stream->why))
+        if (!streams_connect(&stream->to, copy->to, "stream", copy->departure->manifest.id,
+                             &stream->why))
             return is_well(stream);
     }
     copy->departure->further_streams = copy->further_count;

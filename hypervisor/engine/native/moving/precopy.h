@@ -6,12 +6,11 @@
 
 #include "base/text.h"
 #include "hypervisor/engine/native/moving/remote_ram.h"
-#include "hypervisor/engine/native/moving/streams.h"
 #include "hypervisor/link/moving/departure.h"
 #include "hypervisor/link/moving/state_file.h"
 #include "hypervisor/link/pages.h"
 
-// One of streams.h, with a thread in each round.
+// One of page_streams.h, with a thread in each round.
 struct precopy_stream {
     struct precopy *copy;
     struct section_stream to;

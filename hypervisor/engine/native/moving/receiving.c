@@ -6,8 +6,8 @@
 
 #include "base/host/path_beneath.h"
 #include "hypervisor/engine/native/moving/following.h"
+#include "hypervisor/engine/native/moving/page_streams.h"
 #include "hypervisor/engine/native/moving/saved_msrs.h"
-#include "hypervisor/engine/native/moving/streams.h"
 #include "hypervisor/link/moving/step.h"
 
 struct receiving {
@@ -56,7 +56,7 @@ static bool take_pages(struct receiving *r)
         else if (section_is(from, "round"))
             goes_on = arrival_say(r->arrival, "round");
         else if (section_is(from, "streams") && r->arrival->is_live)
-            goes_on = streams_admit(from, r->arrival->manifest.id, &r->target->ram, pages);
+            goes_on = page_streams_admit(from, r->arrival->manifest.id, &r->target->ram, pages);
         else
             return section_require(from, r->arrival->is_standby ? "cards" : "state");
     }

@@ -113,12 +113,17 @@ static bool lists_listener(const char *table, const char *no_address)
     return sockets != NULL && strstr(sockets, entry.bytes) != NULL;
 }
 
+static bool lunvm_listens(void)
+{
+    return lists_listener("/proc/net/tcp", "00000000") ||
+           lists_listener("/proc/net/tcp6", "00000000000000000000000000000000");
+}
+
 static void check_lunvm(const struct host_facts *host, const struct volume_facts *volume)
 {
     struct probes probes = {0};
     (void)volume;
-    if (!lists_listener("/proc/net/tcp", "00000000") &&
-        !lists_listener("/proc/net/tcp6", "00000000000000000000000000000000")) {
+    if (!lunvm_listens()) {
         // Without a key it does not listen, and corosync.key says so.
         if (host_file_unit_is_enabled("lunvm-listen.service") &&
             *json_text(host->corosync, "key_error") == '\0') {
@@ -138,11 +143,26 @@ static void check_lunvm(const struct host_facts *host, const struct volume_facts
                  "host, and open the port.");
 }
 
+// The file is this host's copy of the setting (hypervisor/store/kinds.c).
+static void check_migration_network(const struct host_facts *host,
+                                    const struct volume_facts *volume)
+{
+    (void)volume;
+    if (json_count(host->corosync, "nodes") < 2 || !lunvm_listens() ||
+        host_file_matches("/var/lib/lunvm/migration-network.json"))
+        return;
+    check_finding(CHECK_WARNING, "live migrations and standbys use corosync's first link, and can "
+                                 "congest it until the cluster loses its quorum");
+    check_remedy("Give them a network of their own, as in: lunvm settings network 10.0.1.0/24");
+}
+
 const struct check ports_checks[] = {
     {"ports.corosync", "All corosync links are up", IF_CLUSTERED | NEEDS_COROSYNC, check_corosync},
     {"ports.locks", "The lock manager's port is reachable on the other hosts",
      FOR_VOLUME | IF_CLUSTERED | NEEDS_COROSYNC, check_locks},
     {"ports.lunvm", "lunvm's migration port is reachable, if this host uses it",
      IF_CLUSTERED | NEEDS_COROSYNC, check_lunvm},
+    {"ports.migration", "lunvm has a network for live migrations, if this host uses it",
+     IF_CLUSTERED | NEEDS_COROSYNC, check_migration_network},
     {0},
 };

@@ -49,6 +49,8 @@ static void announce(const struct keeper *keeper, const char *status)
     json_add_text(data, "status", status);
     for (size_t i = 0; i < sizeof(figures) / sizeof(figures[0]); i++)
         json_add_number(data, figures[i].name, figures[i].number);
+    if (departure->has_detour)
+        json_add_text(data, "detour", departure->detour);
     control_socket_announce(keeper->control, "MIGRATION", data);
 }
 

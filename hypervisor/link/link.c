@@ -113,12 +113,12 @@ static int await_any(struct attempts *attempts, int wait_ms)
 }
 
 // Over the first link that answers. Each has a head start over the next.
-static int connect_any_link(const struct node *node, struct text *why)
+static int connect_any_link(const struct node *node, uint64_t patience_ms, struct text *why)
 {
     enum { HEAD_START_MS = 300 };
     TEXT(refusal, 2 * NODE_TEXT_BYTES);
     struct attempts attempts = {.node = node, .refusal = &refusal};
-    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + LINK_PATIENCE_S * UINT64_C(1000), now_ms;
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + patience_ms, now_ms;
     int file = -1;
     while (file < 0 && attempts.count < node->address_count) {
         begin_next(&attempts);
@@ -238,6 +238,20 @@ unsigned link_listen(int sockets[NODE_LINKS_MAX], struct text *why)
     return count;
 }
 
+static struct node node_at(const char *address)
+{
+    struct node node = {.address_count = 1};
+    text_copy(node.name, sizeof(node.name), address);
+    text_copy(node.addresses[0], sizeof(node.addresses[0]), address);
+    return node;
+}
+
+int link_listen_at(const char *address, struct text *why)
+{
+    const struct node node = node_at(address);
+    return open_socket(&node, 0, true, why);
+}
+
 static bool connect_to(struct section_stream *stream, const char *node, bool may_be_own,
                        struct text *why)
 {
@@ -247,7 +261,7 @@ static bool connect_to(struct section_stream *stream, const char *node, bool may
     if (found == NULL || (found == &nodes.each[nodes.own] && !may_be_own))
         return section_stream_refuse(stream, CODE_VM_RUNNING,
                                      "the VM is already running on that node");
-    stream->file = connect_any_link(found, why);
+    stream->file = connect_any_link(found, LINK_PATIENCE_S * UINT64_C(1000), why);
     return stream->file >= 0 && shake_hands(stream, SSL_connect);
 }
 
@@ -261,20 +275,26 @@ bool link_connect_any(struct section_stream *stream, const char *node, struct te
     return connect_to(stream, node, true, why);
 }
 
+bool link_connect_at(struct section_stream *stream, const char *node, const char *address,
+                     uint64_t patience_ms, struct text *why)
+{
+    const struct node there = node_at(address);
+    section_stream_open(stream, connect_any_link(&there, patience_ms, why), node, why);
+    return stream->file >= 0 && shake_hands(stream, SSL_connect);
+}
+
 bool link_connect_beside(struct section_stream *stream, const struct section_stream *first,
                          struct text *why)
 {
-    struct sockaddr_storage address;
-    socklen_t length = sizeof(address);
-    struct node node = {.address_count = 1};
+    struct sockaddr_storage peer;
+    socklen_t length = sizeof(peer);
+    char address[NODE_TEXT_BYTES];
+    if (getpeername(first->file, (struct sockaddr *)&peer, &length) == 0 &&
+        getnameinfo((struct sockaddr *)&peer, length, address, sizeof(address), NULL, 0,
+                    NI_NUMERICHOST) == 0)
+        return link_connect_at(stream, first->name, address, LINK_PATIENCE_S * UINT64_C(1000), why);
     section_stream_open(stream, -1, first->name, why);
-    text_copy(node.name, sizeof(node.name), first->name);
-    if (getpeername(first->file, (struct sockaddr *)&address, &length) != 0 ||
-        getnameinfo((struct sockaddr *)&address, length, node.addresses[0], NODE_TEXT_BYTES, NULL,
-                    0, NI_NUMERICHOST) != 0)
-        return section_stream_refuse(stream, CODE_STREAM, "the first connection has ended");
-    stream->file = connect_any_link(&node, why);
-    return stream->file >= 0 && shake_hands(stream, SSL_connect);
+    return section_stream_refuse(stream, CODE_STREAM, "the first connection has ended");
 }
 
 bool link_accept(struct section_stream *stream, int socket, const char *peer, struct text *why)

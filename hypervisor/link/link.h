@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The connection between two nodes over which a machine moves: TLS 1.3 without certificates, with a
 // key that each makes from corosync's. Who is silent for LINK_PATIENCE_S counts as gone. It
-// uses the first of corosync's links that answers, and stays on that.
+// uses the first of corosync's links that answers, or the address of network.h, and stays on that.
 #pragma once
 
 #include "hypervisor/link/nodes.h"
@@ -19,11 +19,16 @@ uint64_t link_protocol(void);
 // Sockets that listen at this node's addresses, and do not block. Returns their number. `why` gets
 // a sentence if one is missing; without the first there is none.
 unsigned link_listen(int sockets[NODE_LINKS_MAX], struct text *why);
+// One more, at another address of this host; or -1.
+int link_listen_at(const char *address, struct text *why);
 // Both open the stream, also when they return false, and have this process ignore SIGPIPE. `node`,
 // its name in corosync's list, and `peer` outlive the stream.
 bool link_connect(struct section_stream *stream, const char *node, struct text *why);
 // The same, but `node` may be this one.
 bool link_connect_any(struct section_stream *stream, const char *node, struct text *why);
+// The same, to one address of the node, which has so long to accept the connection.
+bool link_connect_at(struct section_stream *stream, const char *node, const char *address,
+                     uint64_t patience_ms, struct text *why);
 // The same, to the address that `first` is connected to.
 bool link_connect_beside(struct section_stream *stream, const struct section_stream *first,
                          struct text *why);

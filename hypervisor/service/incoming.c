@@ -13,6 +13,7 @@
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/arrival.h"
 #include "hypervisor/link/moving/stripes.h"
+#include "hypervisor/link/network.h"
 #include "hypervisor/link/viewing/screen_relay.h"
 #include "hypervisor/manage/cluster/host_request.h"
 #include "hypervisor/manage/cluster/start_checks.h"
@@ -54,6 +55,24 @@ static bool has_left_silently(int socket)
            recv(socket, &byte, 1, MSG_PEEK) <= 0;
 }
 
+// False: the peer brings a VM.
+static bool serve_other(struct section_stream *from)
+{
+    if (section_is(from, "stream"))
+        engine_default()->serve_stream(from);
+    else if (section_is(from, "stripe"))
+        stripes_serve(from);
+    else if (section_is(from, "route"))
+        network_answer(from);
+    else if (section_is(from, "screen"))
+        screen_relay_serve(from);
+    else if (section_is(from, "request"))
+        host_request_serve(from, health_answer);
+    else
+        return false;
+    return true;
+}
+
 int incoming_serve(int socket, const struct sockaddr *address, socklen_t length,
                    incoming_launcher *launch)
 {
@@ -64,23 +83,7 @@ int incoming_serve(int socket, const struct sockaddr *address, socklen_t length,
         return EXIT_SUCCESS;
     getnameinfo(address, length, peer, sizeof(peer), NULL, 0, NI_NUMERICHOST);
     bool is_known = arrival_accept(&arrival, socket, peer);
-    if (is_known && section_is(&arrival.from, "stream")) {
-        engine_default()->serve_stream(&arrival.from);
-        arrival_end(&arrival);
-        return EXIT_SUCCESS;
-    }
-    if (is_known && section_is(&arrival.from, "stripe")) {
-        stripes_serve(&arrival.from);
-        arrival_end(&arrival);
-        return EXIT_SUCCESS;
-    }
-    if (is_known && section_is(&arrival.from, "screen")) {
-        screen_relay_serve(&arrival.from);
-        arrival_end(&arrival);
-        return EXIT_SUCCESS;
-    }
-    if (is_known && section_is(&arrival.from, "request")) {
-        host_request_serve(&arrival.from, health_answer);
+    if (is_known && serve_other(&arrival.from)) {
         arrival_end(&arrival);
         return EXIT_SUCCESS;
     }

@@ -20,6 +20,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/departure.h"
+#include "hypervisor/link/network.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/ha/watcher.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
@@ -61,11 +62,12 @@ struct service {
     size_t worker_count;
     struct child helpers[AT_ONCE_MAX]; // they outlive the service
     size_t helper_count;
-    int listeners[NODE_LINKS_MAX];
+    int listeners[NODE_LINKS_MAX + 1];
     unsigned listener_count;
-    int listens;      // their ability, or -1
-    struct node self; // at whose addresses they listen
-    struct vm_log_once silence, refusal;
+    int listens;                            // their ability, or -1
+    struct node self;                       // at whose addresses they listen
+    char network_address[INET6_ADDRSTRLEN]; // of the last one, on the migration network; or empty
+    struct vm_log_once silence, refusal, network_lack;
     struct paths volumes; // on which this host's CPU is recorded
 };
 
@@ -114,6 +116,8 @@ static void run_settings(const struct service_config *config)
     (void)config;
     for (struct vm_log_once failure = {0};; sleep(TEND_S)) {
         TEXT(why, STORE_WHY_BYTES);
+        TEXT(ignored, 1); // store_tend fails for the same reasons
+        network_refresh(&ignored);
         if (store_tend(&why) || why.code == CODE_NO_VOLUME)
             failure = (struct vm_log_once){0};
         else
@@ -220,6 +224,7 @@ static void close_listener(struct service *service)
     if (service->listens >= 0)
         close(service->listens);
     service->listens = -1;
+    *service->network_address = '\0';
 }
 
 static void announce(struct service *service, const struct text *lack)
@@ -250,6 +255,28 @@ static void follow_cluster(struct service *service)
     }
     if (service->listener_count == 0)
         vm_log_once(&service->silence, "other hosts cannot reach this one yet: %s", why.bytes);
+}
+
+// The address may be one of corosync's, where the service listens already.
+static void follow_network(struct service *service)
+{
+    const struct network network = network_recall();
+    char address[INET6_ADDRSTRLEN] = "";
+    TEXT(why, WHY_BYTES);
+    TEXT(ignored, 1); // `lunvm settings network` shows a host that does not answer
+    if (*network.text != '\0' && !network_find_own(&network, address, &why))
+        vm_log_once(&service->network_lack, "cannot use the migration network: %s", why.bytes);
+    if (service->listener_count == 0 || strcmp(address, service->network_address) == 0)
+        return;
+    if (*service->network_address != '\0')
+        close(service->listeners[--service->listener_count]);
+    int listener = *address != '\0' ? link_listen_at(address, &ignored) : -1;
+    text_copy(service->network_address, INET6_ADDRSTRLEN, listener >= 0 ? address : "");
+    if (listener < 0)
+        return;
+    service->listeners[service->listener_count++] = listener;
+    service->network_lack = (struct vm_log_once){0};
+    vm_log("listening on the migration network, at %s", address);
 }
 
 static void accept_one(struct service *service, int listener)
@@ -291,7 +318,7 @@ static bool lock_service(struct text *why)
 // Also ends when a child does. Accepts the connections that are waiting.
 static void wait_for_work(struct service *service)
 {
-    struct pollfd all[NODE_LINKS_MAX + WORKERS + AT_ONCE_MAX];
+    struct pollfd all[NODE_LINKS_MAX + 1 + WORKERS + AT_ONCE_MAX];
     nfds_t count = 0,
            listener_count = service->helper_count < AT_ONCE_MAX ? service->listener_count : 0;
     for (; count < listener_count; count++)
@@ -337,8 +364,10 @@ void service_run(const struct service_config *config, struct text *why)
             record_cpu_on_new_volumes(&service);
             volumes_ms = clock_now_ms(CLOCK_MONOTONIC) + VOLUMES_EVERY_MS;
         }
-        if (!config->is_listener_only && clock_now_ms(CLOCK_MONOTONIC) >= look_ms) {
-            follow_cluster(&service);
+        if (clock_now_ms(CLOCK_MONOTONIC) >= look_ms) {
+            if (!config->is_listener_only)
+                follow_cluster(&service);
+            follow_network(&service);
             look_ms = clock_now_ms(CLOCK_MONOTONIC) + LOOK_EVERY_MS;
         }
         wait_for_work(&service);

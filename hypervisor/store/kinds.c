@@ -95,9 +95,22 @@ const struct record_kind task_records = {
     .inner_file = "tasks.json",
 };
 
+const struct record_kind network_records = {
+    .folder = "networks",
+    .noun = "migration network",
+    .list = "lunvm settings network",
+    .missing_code = CODE_NO_FILE,
+    .ending = ".json",
+    .only_name = "migration",
+    .lock = "lock",
+    .is_setting = true,
+    .host_copy = "/var/lib/lunvm/migration-network.json",
+};
+
 const struct record_kind *const record_kinds[] = {
-    &place_records, &backup_job_records, &alert_records, &people_records,
-    &token_records, &plan_records,       &task_records,  NULL};
+    &place_records,  &backup_job_records, &alert_records,
+    &people_records, &token_records,      &plan_records,
+    &task_records,   &network_records,    NULL};
 
 const struct record_kind *record_kind_of_folder(const char *folder)
 {

@@ -194,6 +194,9 @@ int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
     if (is_done && !options->json)
         tool_say("%s %s%s: %s copied, downtime %.0f ms", vm->name, ways[way].outcome, name,
                  copied.bytes, (double)figure(&watch, "downtime_us") / 1000);
+    if (json_string(watch.last, "detour") != NULL)
+        tool_warn("warning: %s used corosync's links in place of the migration network: %s",
+                  vm->name, json_text(watch.last, "detour"));
     if (way == TOOL_TO_NODE)
         record_migration(&watch, name, is_done ? NULL : why.bytes);
     json_object_put(watch.last);

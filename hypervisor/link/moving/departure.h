@@ -55,6 +55,8 @@ void departure_fail_busy(const struct convergence *convergence, struct text *why
 void departure_renewed_generations(const struct departure_wish *wish,
                                    uint64_t generations[MACHINE_DISKS_MAX]);
 
+enum { DEPARTURE_DETOUR_BYTES = 400 };
+
 struct departure {
     struct departure_wish wish;
     pid_t process;            // the machine's
@@ -64,6 +66,8 @@ struct departure {
     _Atomic uint64_t round_count, further_streams, throttle_percent;
     _Atomic uint64_t downtime_us, hand_over_us; // until the other side has said that it runs
     struct epoch_figures epochs;
+    atomic_bool has_detour; // the migration network could not be used, for this reason:
+    char detour[DEPARTURE_DETOUR_BYTES];
     atomic_bool leaves_nvram; // the destination saves what the guest changes from now on
     // For when the mover has ended. With a standby, the first two say that the disks may be
     // renewed, and that the standby may have a checkpoint.

@@ -12,7 +12,9 @@
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/state_file.h"
 #include "hypervisor/link/moving/step.h"
+#include "hypervisor/link/network.h"
 #include "hypervisor/vm/catalog/snapshot.h"
+#include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/nvram/nvram_file.h"
 
 static const uint64_t skew_ns_max = 2000000000; // by so much a guest's clock may jump
@@ -98,11 +100,24 @@ static bool knock(struct mover *mover)
     return mover->work->put_model(mover, protocol);
 }
 
+static bool connect_to_node(struct mover *mover)
+{
+    struct departure *departure = mover->departure;
+    struct text detour;
+    text_init(&detour, departure->detour, sizeof(departure->detour));
+    if (!network_connect(&mover->to, departure->wish.name, &detour, &mover->why))
+        return false;
+    departure->has_detour = detour.length > 0;
+    if (departure->has_detour)
+        vm_log("using corosync's links in place of the migration network: %s", detour.bytes);
+    return true;
+}
+
 static bool migrate(struct mover *mover)
 {
-    if (!link_connect(&mover->to, mover->departure->wish.name, &mover->why) ||
-        !vm_lock_share(mover->exports->vm, &mover->why) || !knock(mover) ||
-        !mover->work->put_guest(mover) || !section_expect(&mover->to, "loaded") || !offer(mover))
+    if (!connect_to_node(mover) || !vm_lock_share(mover->exports->vm, &mover->why) ||
+        !knock(mover) || !mover->work->put_guest(mover) || !section_expect(&mover->to, "loaded") ||
+        !offer(mover))
         return false;
     mover->departure->may_have_gone = true;
     if (!section_say(&mover->to, "go"))
@@ -141,8 +156,8 @@ static bool ask_for_standby(struct mover *mover)
 
 static bool replicate(struct mover *mover)
 {
-    if (link_connect(&mover->to, mover->departure->wish.name, &mover->why) &&
-        vm_lock_share(mover->exports->vm, &mover->why) && ask_for_standby(mover) && knock(mover))
+    if (connect_to_node(mover) && vm_lock_share(mover->exports->vm, &mover->why) &&
+        ask_for_standby(mover) && knock(mover))
         mover->work->replicate(mover);
     return false;
 }

@@ -12,6 +12,7 @@
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/members.h"
+#include "hypervisor/link/network.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/command.h"
@@ -117,12 +118,31 @@ static bool quit_standby(const char *name, struct text *why)
     return !local_vm_is_standby(folder.bytes) || local_vm_power_off(folder.bytes, why);
 }
 
+// Whether it listens in the end is for the caller to find out.
+static bool use_network(const char *argument, struct text *why)
+{
+    enum { LISTEN_MS = 10000 };
+    char address[INET6_ADDRSTRLEN];
+    TEXT(ignored, 1);
+    (void)argument;
+    if (!network_refresh(why))
+        return false;
+    const struct network network = network_recall();
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + LISTEN_MS;
+    while (network_find_own(&network, address, &ignored) &&
+           !network_probe(&network, address, address, &ignored) &&
+           clock_now_ms(CLOCK_MONOTONIC) < deadline_ms)
+        usleep(LOOK_EVERY_US);
+    return true;
+}
+
 static const struct step {
     const char *name;
     bool (*run)(const char *argument, struct text *why);
 } steps[] = {{"ready", do_nothing},       {"close", close_host},         {"shutdown", shut_down},
              {"unmount", unmount_volume}, {"mount", mount_volume},       {"resume", resume},
-             {"ft-on", enable_tolerance}, {"ft-off", disable_tolerance}, {"ft-quit", quit_standby}};
+             {"ft-on", enable_tolerance}, {"ft-off", disable_tolerance}, {"ft-quit", quit_standby},
+             {"network", use_network}};
 
 static const struct step *find_step(const char *name)
 {

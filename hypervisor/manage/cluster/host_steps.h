@@ -7,6 +7,7 @@
 //   mount V    from /etc/fstab, unless it is
 //   ft-on F, ft-off F   local_tolerance_mark for the folder F of /run/lunvm
 //   ft-quit F           ends the standby in that folder, if there is one
+//   network             network_refresh, and waits until its service listens there
 #pragma once
 
 #include <stdbool.h>

@@ -8,6 +8,7 @@
 #include "base/plural.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/link/network.h"
 #include "hypervisor/manage/alerts/destination.h"
 #include "hypervisor/manage/backup/job.h"
 #include "hypervisor/manage/places/place.h"
@@ -72,6 +73,8 @@ static bool check_record(const struct record_kind *kind, struct json_object *val
 {
     if (kind == &alert_records)
         return are_destinations(value, problem);
+    if (kind == &network_records)
+        return network_of_record(value, &(struct network){0}, problem);
     const struct layout *layout = kind == &place_records        ? &place_layout
                                   : kind == &backup_job_records ? &job_settings_layout
                                   : kind == &people_records     ? &user_list_layout

@@ -7,10 +7,11 @@
 #include "hypervisor/store/home.h"
 #include "hypervisor/store/recovery.h"
 #include "hypervisor/store/store.h"
+#include "hypervisor/tool/settings/settings_network.h"
 #include "hypervisor/tool/settings/settings_show.h"
 #include "hypervisor/tool/tool.h"
 
-enum { SHOW = 1, MOVE, SAVE, RESTORE, ADOPT, RESET };
+enum { SHOW = 1, MOVE, SAVE, RESTORE, ADOPT, RESET, NETWORK };
 
 static bool move(const struct cli_call *call, struct text *why)
 {
@@ -77,12 +78,14 @@ static int run(const struct cli_call *call)
         [MOVE] = move, [SAVE] = save, [RESTORE] = restore, [ADOPT] = adopt, [RESET] = reset};
     TEXT(why, 2 * STORE_WHY_BYTES);
     int id = call->command->id;
-    if (id != SHOW && cli_has(call, "json"))
+    if (id != SHOW && id != NETWORK && cli_has(call, "json"))
         tool_outcome_keep();
     if (geteuid() != 0)
         return tool_fail(CODE_PERMISSION, "permission denied: run `%s` as root", call->name);
     if (id == SHOW)
         return settings_show(call);
+    if (id == NETWORK)
+        return settings_network(call);
     return works[id](call, &why) ? TOOL_EXIT_OK : tool_fail_why(CODE_SETTINGS, &why);
 }
 
@@ -173,9 +176,23 @@ static const struct cli_command reset_command = {
     .run = run,
 };
 
+static const struct cli_command network_command = {
+    .name = "network",
+    .operands = "[NETWORK]",
+    .summary = "Show or name the network for live migrations and standbys",
+    .notes = "Each host needs an address in it, with TCP port 7712 open. With 'none', and whenever "
+             "it fails, corosync's links are used.",
+    .examples = "lunvm settings network 10.0.1.0/24\nlunvm settings network\n",
+    .options = {CLI_OPTIONS(
+        {.name = "force", .help = "Name it although a host has no address in it"},
+        {.name = "json", .help = "Print the result as JSON"})},
+    .id = NETWORK,
+    .run = run,
+};
+
 const struct cli_command tool_settings_command = {
     .name = "settings",
     .summary = "Show, move, save or restore the cluster's settings",
     .subcommands = CLI_COMMANDS(&show_command, &move_command, &save_command, &restore_command,
-                                &adopt_command, &reset_command),
+                                &adopt_command, &reset_command, &network_command),
 };

@@ -37,6 +37,8 @@ static size_t count_entries(const char *mount, const struct record_kind *kind, s
         return 0;
     if (kind->entries != NULL)
         return json_count(record.value, kind->entries);
+    if (kind != &people_records)
+        return record.value != NULL;
     struct json_object *users = json_object_object_get(record.value, "users");
     if (json_object_is_type(users, json_type_object)) {
         json_object_object_foreach(users, name, user)

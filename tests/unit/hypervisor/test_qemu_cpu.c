@@ -24,7 +24,8 @@ static struct host_cpu host_of(const char *vendor, const char *lacking)
     struct host_cpu host = {.all = {.features = {HARDWARE_CPU_HOST, 46},
                                     .signature = 0xa00f11,
                                     .name = "Some(R) CPU @ 2.0GHz",
-                                    .pmu = 1}};
+                                    .pmu = 1,
+                                    .tsc_khz = 2000000}};
     text_copy(host.all.features.vendor, sizeof(host.all.features.vendor), vendor);
     memset(host.all.features.words, 0xff, sizeof(host.all.features.words));
     cpu_features_remove(&host.all.features, lacking);
@@ -68,6 +69,27 @@ static void a_destination_needs_what_the_guest_has_seen(void **state)
     expect_refusal(&cpu, host, "PMU");
     host.all.features.address_bits = 39;
     expect_refusal(&cpu, host, "39 physical address bits");
+}
+
+static void the_tsc_is_scaled_or_refused(void **state)
+{
+    struct host_cpu host = host_of("GenuineIntel", "svm");
+    struct guest_cpu cpu = boot(&host, &(struct hardware){0});
+    TEXT(option, GUEST_CPU_OPTION_BYTES);
+    TEXT(why, 500);
+    (void)state;
+    guest_cpu_format(&cpu, &(struct hardware){0}, &option);
+    assert_non_null(strstr(option.bytes, ",tsc-frequency=2000000000,"));
+    host.tsc_tolerance_ppm = 250;
+    host.all.tsc_khz = 2000400;
+    assert_true(guest_cpu_fits(&cpu, &host, &why));
+    host.all.tsc_khz = 1999000;
+    expect_refusal(&cpu, host, "TSC runs at 1999000 kHz");
+    host.all.tsc_khz = 3000000;
+    expect_refusal(&cpu, host, "the guest's 2000000 kHz");
+    assert_true(guest_cpu_fits(&(struct guest_cpu){.features = cpu.features}, &host, &why));
+    host.tsc_tolerance_ppm = UINT32_MAX;
+    assert_true(guest_cpu_fits(&cpu, &host, &why));
 }
 
 static void a_baseline_hides_features(void **state)
@@ -191,6 +213,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_destination_needs_what_the_guest_has_seen),
+        cmocka_unit_test(the_tsc_is_scaled_or_refused),
         cmocka_unit_test(a_baseline_hides_features),
         cmocka_unit_test(facts_do_not_become_properties),
         cmocka_unit_test(qemu_knows_each_name_as_the_same_bit),

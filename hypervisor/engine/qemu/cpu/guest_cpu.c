@@ -74,6 +74,14 @@ bool guest_cpu_choose(struct guest_cpu *cpu, const struct host_cpu *host,
     return true;
 }
 
+// QEMU itself would only warn, and the guest's timers would run at the wrong speed.
+static bool can_run_tsc(const struct guest_cpu *cpu, const struct host_cpu *host)
+{
+    uint64_t guests = cpu->tsc_khz, hosts = host->all.tsc_khz;
+    uint64_t difference = guests > hosts ? guests - hosts : hosts - guests;
+    return guests == 0 || hosts == 0 || difference * 1000000 <= hosts * host->tsc_tolerance_ppm;
+}
+
 bool guest_cpu_fits(const struct guest_cpu *cpu, const struct host_cpu *host, struct text *why)
 {
     const struct cpu_features *wanted = &cpu->features, *offered = &host->all.features;
@@ -89,6 +97,10 @@ bool guest_cpu_fits(const struct guest_cpu *cpu, const struct host_cpu *host, st
                   offered->address_bits, wanted->address_bits);
     else if (cpu->pmu != 0 && cpu->pmu != host->all.pmu)
         text_fail(why, CODE_CPU, "this host's PMU differs from the one that the guest has seen");
+    else if (!can_run_tsc(cpu, host))
+        text_fail(why, CODE_CPU,
+                  "this host's TSC runs at %u kHz and cannot be scaled to the guest's %u kHz",
+                  host->all.tsc_khz, cpu->tsc_khz);
     else
         return true;
     return false;
@@ -106,6 +118,7 @@ void guest_cpu_save(const struct guest_cpu *cpu, struct json_object *facts)
     json_add_number(object, "signature", cpu->signature);
     json_add_text(object, "name", cpu->name);
     json_add_number(object, "pmu", cpu->pmu);
+    json_add_number(object, "tsc_khz", cpu->tsc_khz);
 }
 
 bool guest_cpu_load(struct guest_cpu *cpu, struct json_object *facts, struct text *why)
@@ -113,7 +126,8 @@ bool guest_cpu_load(struct guest_cpu *cpu, struct json_object *facts, struct tex
     struct json_object *object = json_object_object_get(facts, "cpu");
     TEXT(expected, 200);
     *cpu = (struct guest_cpu){.signature = (uint32_t)json_number(object, "signature"),
-                              .pmu = json_number(object, "pmu")};
+                              .pmu = json_number(object, "pmu"),
+                              .tsc_khz = (uint32_t)json_number(object, "tsc_khz")};
     text_copy(cpu->name, sizeof(cpu->name), json_text(object, "name"));
     if (!cpu_features_parse(&cpu->features, json_text(object, "features"), true, &expected)) {
         text_fail(why, CODE_STREAM, "the state does not describe the guest's CPU: it must %s",
@@ -182,6 +196,9 @@ void guest_cpu_format(const struct guest_cpu *cpu, const struct hardware *hardwa
     text_add(option, ",host-phys-bits=off,phys-bits=%u,min-level=0xd,min-xlevel=%s,pmu=%s",
              features->address_bits, has_amd_threads ? "0x8000001e,topoext=on" : "0x80000008",
              hardware->has_pmu ? "on" : "off");
+    // It holds for vCPUs that are added later too. With a frequency, QEMU would add a CPUID leaf.
+    if (cpu->tsc_khz != 0)
+        text_add(option, ",tsc-frequency=%u000,vmware-cpuid-freq=off", cpu->tsc_khz);
     feature_names_format(features, has_vmx, option);
     if (has_vmx)
         format_vmx_controls(features, option);

@@ -16,12 +16,14 @@ struct guest_cpu {
     struct cpu_features features;
     uint32_t signature; // CPUID.1.eax: family, model and stepping
     char name[49];
-    uint64_t pmu; // tells one kind of counters from another; 0: there are none
+    uint64_t pmu;     // tells one kind of counters from another; 0: there are none
+    uint32_t tsc_khz; // 0: not known, as for a guest that release 0.3.0 has run
 };
 
 struct host_cpu {
     struct guest_cpu all;         // that KVM offers
     struct cpu_features portable; // its part in a baseline
+    uint32_t tsc_tolerance_ppm;   // for a guest's TSC; UINT32_MAX: it can be scaled
 };
 
 bool host_cpu_find(struct host_cpu *host, struct text *why);

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
 #include "base/cleanup.h"
 #include "base/text.h"
@@ -15,7 +16,7 @@
 #include <cpuid.h>
 #endif
 
-enum { LEAF_NAME = 0x80000002, NAME_LEAVES = 3 };
+enum { LEAF_NAME = 0x80000002, NAME_LEAVES = 3, QEMU_TOLERANCE_PPM = 250 };
 
 // KVM leaves these leaves empty.
 static void find_name(char name[49])
@@ -37,6 +38,18 @@ static uint64_t find_pmu(const struct processor_model *model, const struct cpu_f
     return (uint8_t)intel != 0 ? intel | fixed << 24 : cpu_features_have(features, "perfctr_core");
 }
 
+// Only a vCPU tells the frequency.
+static void find_tsc(struct host_cpu *host, int system)
+{
+    CLEANUP_CLOSE int machine = TEMP_FAILURE_RETRY(ioctl(system, KVM_CREATE_VM, 0));
+    CLEANUP_CLOSE int vcpu = ioctl(machine, KVM_CREATE_VCPU, 0);
+    int khz = ioctl(vcpu, KVM_GET_TSC_KHZ, 0);
+    uint32_t ppm = cpu_host_tsc_tolerance_ppm(machine);
+    host->all.tsc_khz = khz > 0 ? (uint32_t)khz : 0;
+    host->tsc_tolerance_ppm =
+        ppm == UINT32_MAX || ppm < QEMU_TOLERANCE_PPM ? ppm : QEMU_TOLERANCE_PPM;
+}
+
 bool host_cpu_find(struct host_cpu *host, struct text *why)
 {
     struct processor_model model;
@@ -52,5 +65,6 @@ bool host_cpu_find(struct host_cpu *host, struct text *why)
     host->all.signature = processor_model_word(&model, LEAF_FEATURES, 0, 'a');
     host->all.pmu = find_pmu(&model, &host->all.features);
     find_name(host->all.name);
+    find_tsc(host, system);
     return true;
 }

@@ -10,6 +10,7 @@
 #include "base/host/clock.h"
 #include "base/host/paths.h"
 #include "base/text.h"
+#include "fs/protocol/startup.h"
 #include "hypervisor/link/members.h"
 #include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/ha/protection.h"
@@ -52,11 +53,15 @@ static void warn_of_absent_hosts(void)
 
 // Each step ends on all hosts before the next begins, so no VM goes to a host that is about to
 // close.
-static int run_everywhere(const char *const *steps, uint64_t timeout_ms, const char *outcome)
+static int run_everywhere(const struct cli_call *call, const char *const *steps,
+                          uint64_t timeout_ms, const char *outcome)
 {
     TEXT(timeout, NAME_MAX);
     TEXT(why, 2 * PATH_MAX);
-    text_add(&timeout, "%llums", (unsigned long long)timeout_ms);
+    if (cli_has(call, "timeout"))
+        text_add(&timeout, "%llums", (unsigned long long)timeout_ms);
+    else
+        text_add(&timeout, HOST_SHUTDOWN_DEFAULT_TIME);
     for (const char *const *step = steps; *step != NULL; step++) {
         if (!host_step_run_everywhere(*step, timeout.bytes, &why))
             return tool_fail(code_or(&why, CODE_HOST_STEP), "%s%s", why.bytes,
@@ -67,23 +72,53 @@ static int run_everywhere(const char *const *steps, uint64_t timeout_ms, const c
     return TOOL_EXIT_OK;
 }
 
+// A --timeout alone has always been the limit for everything.
+static int parse_extension(const struct cli_call *call, uint64_t timeout_ms, uint64_t *extension_ms)
+{
+    static const struct value_rule rule = {
+        .name = "--at-most", .example = "28min", .min = TIMEOUT_MS_MIN, .max = TIMEOUT_MS_MAX};
+    const char *given = cli_value(call, "at-most");
+    uint64_t most_ms = cli_has(call, "timeout") ? timeout_ms : TIMEOUT_MS_MAX;
+    TEXT(why, VALUE_WHY_BYTES);
+    if (given != NULL && cli_has(call, "all-hosts"))
+        return tool_refuse("--at-most cannot be used with --all-hosts");
+    if (given != NULL && !value_parse_duration(given, &rule, &most_ms, &why))
+        return tool_refuse("%s", why.bytes);
+    *extension_ms = most_ms > timeout_ms ? most_ms - timeout_ms : 0;
+    return CLI_CONTINUE;
+}
+
+// An administrator's TimeoutStopSec may be meant for --timeout alone.
+static void ask_systemd_for_time(uint64_t ms)
+{
+    enum { SPARE_MS = 120000 };
+    TEXT(state, NAME_MAX);
+    text_add(&state, "EXTEND_TIMEOUT_USEC=%llu000", (unsigned long long)ms + SPARE_MS);
+    startup_notify_systemd(state.bytes);
+}
+
 static int run_host_shutdown(const struct cli_call *call)
 {
     struct tool_options options;
-    uint64_t timeout_ms;
+    uint64_t timeout_ms, extension_ms = 0;
     int status = parse(call, &options, &timeout_ms);
+    if (status == CLI_CONTINUE)
+        status = parse_extension(call, timeout_ms, &extension_ms);
     if (status != CLI_CONTINUE)
         return status;
     if (cli_has(call, "all-hosts"))
-        return run_everywhere((const char *[]){"ready", "close", "shutdown", NULL}, timeout_ms,
+        return run_everywhere(call, (const char *[]){"ready", "close", "shutdown", NULL},
+                              timeout_ms,
                               "No VM runs on the hosts that are up. Power them off, in any order.");
     vm_log_begin();
     if (!host_shutdown_begin())
         return TOOL_EXIT_FAILURE;
+    ask_systemd_for_time(timeout_ms + extension_ms);
     uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
     standby_end_all_here(timeout_ms / 2);
     timeout_ms -= MIN(clock_now_ms(CLOCK_MONOTONIC) - begun_ms, timeout_ms / 2);
-    return host_shutdown_run(timeout_ms, protection_may_migrate) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+    return host_shutdown_run(timeout_ms, extension_ms, protection_may_migrate) ? TOOL_EXIT_OK
+                                                                               : TOOL_EXIT_FAILURE;
 }
 
 // In a child, so that the supervisor inherits nothing of the VMs before it.
@@ -165,7 +200,7 @@ static int run_host_start(const struct cli_call *call)
     if (status != CLI_CONTINUE)
         return status;
     if (cli_has(call, "all-hosts"))
-        return run_everywhere((const char *[]){"ready", "resume", NULL}, timeout_ms,
+        return run_everywhere(call, (const char *[]){"ready", "resume", NULL}, timeout_ms,
                               "All hosts take VMs again. HA restores the protected ones.");
     vm_log_begin();
     host_shutdown_forget();
@@ -195,7 +230,11 @@ const struct cli_command tool_host_shutdown_command = {
         {.name = "timeout",
          .value = "TIME",
          .help = "Power off the VMs that still run after this time (default: "
-                 "10min)"},
+                 "10min, in which the copying of their memory does not count)"},
+        {.name = "at-most",
+         .value = "TIME",
+         .help = "Let that copying extend --timeout up to this time (default: not at all if "
+                 "--timeout is given, else without a limit)"},
         {.name = "all-hosts", .help = "On all hosts, before the whole cluster is powered off"})},
     .run = run_host_shutdown,
 };

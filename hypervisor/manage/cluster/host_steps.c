@@ -41,8 +41,9 @@ static bool close_host(const char *argument, struct text *why)
 
 static bool shut_down(const char *timeout, struct text *why)
 {
-    return command_run((const char *[]){CHILD_SELF, "host-shutdown", "--timeout", timeout, NULL},
-                       NULL, NULL, why);
+    const char *option = strcmp(timeout, HOST_SHUTDOWN_DEFAULT_TIME) != 0 ? "--timeout" : NULL;
+    return command_run((const char *[]){CHILD_SELF, "host-shutdown", option, timeout, NULL}, NULL,
+                       NULL, why);
 }
 
 static bool resume(const char *timeout, struct text *why)

@@ -3,11 +3,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/cleanup.h"
 #include "base/host/child.h"
 #include "base/host/clock.h"
@@ -35,8 +39,17 @@ enum {
     LOOK_EVERY_MS = 100,
     ALONE_TRIES = 3,
     MS_PER_S = 1000,
-    GRACE_S = 15, // after the time limit, for a process that hangs on the volume
+    US_PER_MS = 1000,
+    MIGRATIONS_MAX = 4, // at once; more would share the link until no busy guest converges
+    PROGRESS_MS = 2000, // a copy that has stood for longer does not stop the clock
+    GRACE_S = 15,       // after the time limit, for a process that hangs on the volume
     WHY_BYTES = PATH_MAX + 500,
+};
+
+// Shared by the processes of all VMs.
+struct common {
+    _Atomic uint64_t migrated_ms;  // when a migration has last made progress
+    _Atomic uint64_t silent_nodes; // a bit for each that has not answered
 };
 
 struct leaver {
@@ -44,6 +57,8 @@ struct leaver {
     const char *name;   // for the log
     unsigned index;     // among the host's VMs
     uint64_t begun_ms, limit_ms;
+    uint64_t extension_ms; // that is left
+    struct common *common;
     host_shutdown_filter *may_migrate;
     struct vm vm;
 };
@@ -51,6 +66,13 @@ struct leaver {
 static uint64_t deadline_of(const struct leaver *leaver, unsigned percent)
 {
     return leaver->begun_ms + leaver->limit_ms * percent / ALL_PERCENT;
+}
+
+static void stop_clock(struct leaver *leaver, uint64_t ms)
+{
+    ms = MIN(ms, leaver->extension_ms);
+    leaver->extension_ms -= ms;
+    leaver->begun_ms += ms;
 }
 
 static void announce(const char *folder)
@@ -97,33 +119,55 @@ static void record_departure(const struct leaver *leaver, const char *node)
                                                 .vm_id = id});
 }
 
+struct copy {
+    struct leaver *leaver;
+    unsigned percent; // of the time limit, at which it is given up
+    uint64_t copied_bytes, copied_ms;
+};
+
+static uint64_t hear_progress(void *context, struct json_object *event)
+{
+    struct copy *copy = context;
+    uint64_t bytes = json_number(json_object_object_get(event, "data"), "copied_bytes");
+    uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
+    if (bytes > copy->copied_bytes) {
+        stop_clock(copy->leaver, MIN(now_ms - copy->copied_ms, PROGRESS_MS));
+        copy->copied_bytes = bytes;
+        copy->copied_ms = now_ms;
+        if (copy->percent == MIGRATE_PERCENT)
+            copy->leaver->common->migrated_ms = now_ms;
+    }
+    return deadline_of(copy->leaver, copy->percent);
+}
+
 // A standby has to go first. One that was being made may come in between, but no later one: this
 // host is closed.
-static bool call_alone(const struct leaver *leaver, const char *command,
-                       struct json_object *arguments, uint64_t deadline_ms, struct text *why)
+static bool call_alone(struct leaver *leaver, const char *command, struct json_object *arguments,
+                       unsigned percent, struct text *why)
 {
-    for (int tries = 1; !local_vm_call(leaver->folder, command, arguments, deadline_ms, why);
+    struct copy copy = {leaver, percent, 0, clock_now_ms(CLOCK_MONOTONIC)};
+    for (int tries = 1; !local_vm_follow(leaver->folder, command, arguments,
+                                         deadline_of(leaver, percent), hear_progress, &copy, why);
          tries++) {
         if (why->code != CODE_HAS_STANDBY || tries == ALONE_TRIES)
             return false;
         text_init(why, why->bytes, why->capacity);
-        if (!local_vm_call(leaver->folder, "ft-stop", NULL, deadline_ms, why))
+        if (!local_vm_call(leaver->folder, "ft-stop", NULL, deadline_of(leaver, percent), why))
             return false;
     }
     return true;
 }
 
 // `node` is NULL for a save.
-static bool depart(const struct leaver *leaver, const char *node, uint64_t deadline_ms)
+static bool depart(struct leaver *leaver, const char *node, struct text *why)
 {
-    TEXT(why, WHY_BYTES);
+    unsigned percent = node != NULL ? MIGRATE_PERCENT : SAVE_PERCENT;
     struct json_object *arguments = json_object_new_object();
     json_add_text(arguments, "name", node != NULL ? node : "");
     json_add_text(arguments, "if_busy", "force");
     if (node == NULL)
         announce(leaver->folder);
-    bool is_done =
-        call_alone(leaver, node != NULL ? "migrate" : "save", arguments, deadline_ms, &why);
+    bool is_done = call_alone(leaver, node != NULL ? "migrate" : "save", arguments, percent, why);
     json_object_put(arguments);
     if (is_done) {
         record_departure(leaver, node);
@@ -131,40 +175,78 @@ static bool depart(const struct leaver *leaver, const char *node, uint64_t deadl
     }
     vm_log("%s: cannot %s%s: %s", leaver->name, node != NULL ? "migrate to " : "save",
            node != NULL ? node : "",
-           clock_now_ms(CLOCK_MONOTONIC) < deadline_ms ? why.bytes : "out of time");
+           clock_now_ms(CLOCK_MONOTONIC) < deadline_of(leaver, percent) ? why->bytes
+                                                                        : "out of time");
     settle(leaver);
     return false;
 }
 
+static bool may_still_migrate(const struct leaver *leaver)
+{
+    return clock_now_ms(CLOCK_MONOTONIC) < deadline_of(leaver, MIGRATE_PERCENT) && !is_gone(leaver);
+}
+
+// A turn is a lock on one of the marker's first bytes, which ends when `marker` is closed.
+static void await_turn(struct leaver *leaver, int marker)
+{
+    for (; may_still_migrate(leaver); usleep(LOOK_EVERY_MS * US_PER_MS)) {
+        for (off_t turn = 0; turn < MIGRATIONS_MAX; turn++) {
+            struct flock lock = {.l_type = F_WRLCK, .l_start = turn, .l_len = 1};
+            if (fcntl(marker, F_OFD_SETLK, &lock) == 0 || errno != EAGAIN)
+                return;
+        }
+        if (leaver->common->migrated_ms + PROGRESS_MS > clock_now_ms(CLOCK_MONOTONIC))
+            stop_clock(leaver, LOOK_EVERY_MS);
+    }
+    if (!is_gone(leaver))
+        vm_log("%s: cannot migrate: out of time", leaver->name);
+}
+
+// A host that is down would cost each VM its turn.
+static bool migrate_to(struct leaver *leaver, const struct nodes *nodes, unsigned index)
+{
+    const char *node = nodes->each[index].name;
+    TEXT(why, WHY_BYTES);
+    if ((leaver->common->silent_nodes >> index & 1) != 0) {
+        vm_log("%s: cannot migrate to %s: it does not answer", leaver->name, node);
+        return false;
+    }
+    if (!leaver->may_migrate(&leaver->vm, node))
+        return false;
+    bool has_left = depart(leaver, node, &why);
+    if (has_left)
+        vm_log("%s: migrated to %s", leaver->name, node);
+    if (why.code == CODE_HOST_SILENT)
+        leaver->common->silent_nodes |= UINT64_C(1) << index;
+    return has_left;
+}
+
 // Each VM tries the other nodes in another order, which spreads the VMs over them.
-static bool migrate(const struct leaver *leaver)
+static bool migrate(struct leaver *leaver)
 {
     static struct nodes nodes;
     TEXT(why, WHY_BYTES);
-    uint64_t deadline_ms = deadline_of(leaver, MIGRATE_PERCENT);
     if (!nodes_read(&nodes, &why)) {
         vm_log("%s: cannot migrate: %s", leaver->name, why.bytes);
         return false;
     }
-    for (unsigned i = 0;
-         i + 1 < nodes.count && clock_now_ms(CLOCK_MONOTONIC) < deadline_ms && !is_gone(leaver);
-         i++) {
+    CLEANUP_CLOSE int marker = open(MARKER, O_WRONLY | O_CLOEXEC);
+    await_turn(leaver, marker);
+    for (unsigned i = 0; i + 1 < nodes.count && may_still_migrate(leaver); i++) {
         unsigned distance = 1 + (leaver->index + i) % (nodes.count - 1);
-        const char *node = nodes.each[(nodes.own + distance) % nodes.count].name;
-        if (leaver->may_migrate(&leaver->vm, node) && depart(leaver, node, deadline_ms)) {
-            vm_log("%s: migrated to %s", leaver->name, node);
+        if (migrate_to(leaver, &nodes, (nodes.own + distance) % nodes.count))
             return true;
-        }
     }
     return false;
 }
 
-static bool save(const struct leaver *leaver)
+static bool save(struct leaver *leaver)
 {
     TEXT(why, WHY_BYTES);
     if (!resume_list_add(&leaver->vm, &why))
         vm_log("%s: will need `lunvm restore`: %s", leaver->name, why.bytes);
-    bool is_saved = depart(leaver, NULL, deadline_of(leaver, SAVE_PERCENT));
+    text_init(&why, why.bytes, why.capacity);
+    bool is_saved = depart(leaver, NULL, &why);
     if (is_saved)
         vm_log("%s: saved", leaver->name);
     return is_saved;
@@ -184,7 +266,7 @@ static bool press_button(const struct leaver *leaver, uint64_t deadline_ms)
 }
 
 // A disk gets one interval to return, as it does after a restart of lunfsd.
-static bool shut_down(const struct leaver *leaver)
+static bool shut_down(struct leaver *leaver)
 {
     uint64_t deadline_ms = deadline_of(leaver, ALL_PERCENT);
     for (unsigned misses = 0; clock_now_ms(CLOCK_MONOTONIC) < deadline_ms;) {
@@ -250,7 +332,7 @@ static enum vm_host_shutdown choose_policy(struct leaver *leaver)
 
 static bool leave(struct leaver *leaver)
 {
-    static bool (*const steps[])(const struct leaver *) = {
+    static bool (*const steps[])(struct leaver *) = {
         [VM_HOST_SHUTDOWN_MIGRATE] = migrate,
         [VM_HOST_SHUTDOWN_SAVE] = save,
         [VM_HOST_SHUTDOWN_SHUTDOWN] = shut_down,
@@ -281,7 +363,7 @@ bool host_shutdown_begin(void)
     return marker >= 0;
 }
 
-static bool leave_in_parallel(const struct paths *folders, uint64_t limit_ms,
+static bool leave_in_parallel(const struct paths *folders, uint64_t limit_ms, uint64_t extension_ms,
                               host_shutdown_filter *may_migrate)
 {
     static struct leaver leaver;
@@ -289,13 +371,17 @@ static bool leave_in_parallel(const struct paths *folders, uint64_t limit_ms,
     CLEANUP_FREE pid_t *children = memory_new((folders->count + 1) * sizeof(*children));
     leaver.begun_ms = clock_now_ms(CLOCK_MONOTONIC);
     leaver.limit_ms = limit_ms;
+    leaver.extension_ms = extension_ms;
+    leaver.common = mmap(NULL, sizeof(*leaver.common), PROT_READ | PROT_WRITE,
+                         MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    CHECK(leaver.common != MAP_FAILED);
     leaver.may_migrate = may_migrate;
     for (; leaver.index < folders->count; leaver.index++) {
         leaver.folder = folders->each[leaver.index];
         leaver.name = basename(leaver.folder);
         pid_t child = children[leaver.index] = fork();
         if (child == 0) {
-            alarm((unsigned)(limit_ms / MS_PER_S) + GRACE_S);
+            alarm((unsigned)((limit_ms + extension_ms) / MS_PER_S) + GRACE_S);
             _exit(leave(&leaver) ? EXIT_SUCCESS : EXIT_FAILURE);
         }
         if (child < 0)
@@ -306,13 +392,13 @@ static bool leave_in_parallel(const struct paths *folders, uint64_t limit_ms,
     return is_done;
 }
 
-bool host_shutdown_run(uint64_t limit_ms, host_shutdown_filter *may_migrate)
+bool host_shutdown_run(uint64_t limit_ms, uint64_t extension_ms, host_shutdown_filter *may_migrate)
 {
     CLEANUP_PATHS struct paths folders = {.count = 0};
     if (!host_shutdown_begin())
         return false;
     local_vms_list(&folders);
-    bool is_done = leave_in_parallel(&folders, limit_ms, may_migrate);
+    bool is_done = leave_in_parallel(&folders, limit_ms, extension_ms, may_migrate);
     for (size_t i = 0; i < folders.count; i++) {
         if (!local_vm_wait_gone(folders.each[i], 0)) {
             power_off(folders.each[i], basename(folders.each[i]));

@@ -168,13 +168,16 @@ bool local_vm_wait_gone(const char *folder, uint64_t deadline_ms)
 struct call {
     int socket;
     uint64_t deadline_ms;
+    local_vm_listener *hear; // may be NULL
+    void *context;
 };
 
 static void limit_call(void *context, struct json_object *event)
 {
-    const struct call *call = context;
+    struct call *call = context;
+    if (event != NULL && call->hear != NULL)
+        call->deadline_ms = call->hear(call->context, event);
     uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
-    (void)event;
     control_limit_wait(call->socket, now_ms < call->deadline_ms ? call->deadline_ms - now_ms : 1);
 }
 
@@ -193,7 +196,13 @@ static bool begin_call(struct call *call, const char *folder, struct text *why)
 bool local_vm_call(const char *folder, const char *command, struct json_object *arguments,
                    uint64_t deadline_ms, struct text *why)
 {
-    struct call call = {.deadline_ms = deadline_ms};
+    return local_vm_follow(folder, command, arguments, deadline_ms, NULL, NULL, why);
+}
+
+bool local_vm_follow(const char *folder, const char *command, struct json_object *arguments,
+                     uint64_t deadline_ms, local_vm_listener *hear, void *context, struct text *why)
+{
+    struct call call = {.deadline_ms = deadline_ms, .hear = hear, .context = context};
     return begin_call(&call, folder, why) &&
            control_follow(call.socket, command, arguments,
                           &(struct control_listener){limit_call, &call}, why);

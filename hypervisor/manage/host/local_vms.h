@@ -44,6 +44,11 @@ bool local_vm_await_shutdown(const char *folder, uint64_t deadline_ms);
 // control_call at its socket. It fails at the deadline, but the command may continue.
 bool local_vm_call(const char *folder, const char *command, struct json_object *arguments,
                    uint64_t deadline_ms, struct text *why);
+// The same, but each event goes to `hear`, which returns the new deadline.
+typedef uint64_t local_vm_listener(void *context, struct json_object *event);
+bool local_vm_follow(const char *folder, const char *command, struct json_object *arguments,
+                     uint64_t deadline_ms, local_vm_listener *hear, void *context,
+                     struct text *why);
 // The answer to a command without arguments, which is the caller's; NULL if none by the deadline.
 struct json_object *local_vm_ask(const char *folder, const char *command, uint64_t deadline_ms);
 // The answer to query-status, or else the last one that a busy supervisor has left

@@ -122,7 +122,7 @@ static enum export_turn serve(struct export_source *source)
             return queue->ring.problem != NULL || virtio_ring_sleep(&queue->ring) ? EXPORT_IDLE
                                                                                   : EXPORT_AGAIN;
         bytes += request->block.length;
-        export_limit_charge(&queue->disk->limit, now_ns, request->block.length);
+        export_limit_charge(&queue->disk->limit, now_ns, export_request_data_bytes(request));
         if (is_paced)
             share_pace_start(&queue->disk->pace, &queue->meter, export_request_data_bytes(request));
         export_request_begin(request);

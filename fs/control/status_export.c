@@ -198,19 +198,30 @@ int status_export_resize(struct exports *exports, struct json_object *arguments,
     return error;
 }
 
+static uint64_t take_limit(struct json_object *arguments, const char *name)
+{
+    return json_object_object_get(arguments, name) != NULL ? json_number(arguments, name)
+                                                           : EXPORT_LIMIT_KEPT;
+}
+
 int status_export_set(struct exports *exports, struct json_object *arguments,
                       struct json_object *result, const char **why)
 {
-    uint64_t inode, shares;
-    (void)result;
+    uint64_t inode;
+    struct export_tuning tuning = {.requests_per_s = take_limit(arguments, "requests_per_s"),
+                                   .bytes_per_s = take_limit(arguments, "bytes_per_s")};
+    bool sets_limits =
+        tuning.requests_per_s != EXPORT_LIMIT_KEPT || tuning.bytes_per_s != EXPORT_LIMIT_KEPT;
     if (!status_export_take_inode(arguments, &inode, why) ||
-        !status_export_take_shares(arguments, &shares, why))
+        !status_export_take_shares(arguments, &tuning.shares, why))
         return -EINVAL;
-    *why = "missing argument: shares";
-    if (shares == 0)
+    *why = "missing argument: shares, requests_per_s or bytes_per_s";
+    if (tuning.shares == 0 && !sets_limits)
         return -EINVAL;
+    if (sets_limits)
+        json_add_flag(result, "limits_set", true);
     const char *socket = json_text_or(arguments, "socket", NULL);
-    int error = exports_set_shares(exports, inode, socket, shares);
+    int error = exports_tune(exports, inode, socket, &tuning);
     *why = error != -ENOENT ? NULL
            : socket != NULL ? "the file is not exported at that socket by this node"
                             : "the file is not exported by this node";

@@ -10,7 +10,8 @@
 //                  "no_space": "wait" or "fail"}                   all but the first may be missing
 //   export-delete {"inode": 8241}
 //   export-resize {"inode": 8241, "size_bytes": 21474836480}  the file and the disk grow
-//   export-set    {"inode": 8241, "shares": 2000}             also "socket", to choose one export
+//   export-set    {"inode": 8241, "shares": 2000}             also "socket", to choose one export,
+//                                                             "requests_per_s" and "bytes_per_s"
 //   export-await  {"inode": 8241}                             its VM will arrive on the mount
 //   export-release {"inode": 8241}                            ends an ownership without an export
 //   export-list                                               "exports": one object each

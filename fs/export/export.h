@@ -213,9 +213,14 @@ void exports_keep_all(struct exports *exports, int depot);
 // I/O shares (export_shares.h). A threshold of 0 turns them off.
 void exports_set_io_threshold(struct exports *exports, uint32_t threshold_ms);
 struct exports_io_control exports_io_control(const struct exports *exports);
+struct export_tuning {
+    uint64_t shares;                      // 0: as before
+    uint64_t requests_per_s, bytes_per_s; // EXPORT_LIMIT_KEPT: as before
+};
+#define EXPORT_LIMIT_KEPT UINT64_MAX
 // Of the export at `socket`, or of all the disk's exports if that is NULL. -ENOENT.
-int exports_set_shares(struct exports *exports, uint64_t inode, const char *socket,
-                       uint64_t shares);
+int exports_tune(struct exports *exports, uint64_t inode, const char *socket,
+                 const struct export_tuning *tuning);
 
 // Whether a disk on the volume is exported for writing, or about to be.
 bool exports_may_write(const struct exports *exports);

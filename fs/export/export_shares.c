@@ -137,13 +137,23 @@ void exports_set_io_threshold(struct exports *exports, uint32_t threshold_ms)
     export_shares_update(exports);
 }
 
-static int set_shares(struct export *export, uint64_t shares)
+static int tune(struct export *export, const struct export_tuning *tuning)
 {
-    export->options.shares = shares;
+    struct export_options *options = &export->options;
+    if (tuning->shares != 0)
+        options->shares = tuning->shares;
+    if (tuning->requests_per_s != EXPORT_LIMIT_KEPT)
+        options->requests_per_s = tuning->requests_per_s;
+    if (tuning->bytes_per_s != EXPORT_LIMIT_KEPT)
+        options->bytes_per_s = tuning->bytes_per_s;
+    export_limit_set(&export->served.disk.limit, options->requests_per_s, options->bytes_per_s);
+    if (export->block != NULL) // the direct path would pass the limits by
+        export_block_review_routes(export);
     return export_state_save(export->exports->run_id, &export->options, &export->claim);
 }
 
-int exports_set_shares(struct exports *exports, uint64_t inode, const char *socket, uint64_t shares)
+int exports_tune(struct exports *exports, uint64_t inode, const char *socket,
+                 const struct export_tuning *tuning)
 {
     struct export *export;
     int result = -ENOENT;
@@ -151,7 +161,7 @@ int exports_set_shares(struct exports *exports, uint64_t inode, const char *sock
         if (export->options.inode != inode || !export_has_server(export) || export->is_ending ||
             (socket != NULL && strcmp(export->options.path, socket) != 0))
             continue;
-        result = set_shares(export, shares);
+        result = tune(export, tuning);
         if (result != 0)
             break;
     }

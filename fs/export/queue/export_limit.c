@@ -11,14 +11,22 @@ static void spend(_Atomic uint64_t *spent_ns, uint64_t now_ns, uint64_t burst_ns
                                                     memory_order_relaxed));
 }
 
+void export_limit_set(struct export_limit *limit, uint64_t requests_per_s, uint64_t bytes_per_s)
+{
+    if (atomic_exchange(&limit->requests_per_s, requests_per_s) != requests_per_s)
+        atomic_store(&limit->requests_spent_ns, 0);
+    if (atomic_exchange(&limit->bytes_per_s, bytes_per_s) != bytes_per_s)
+        atomic_store(&limit->bytes_spent_ns, 0);
+}
+
 void export_limit_charge(struct export_limit *limit, uint64_t now_ns, uint64_t bytes)
 {
-    if (limit->requests_per_s > 0)
-        spend(&limit->requests_spent_ns, now_ns, limit->burst_ns,
-              1000000000u / limit->requests_per_s);
-    if (limit->bytes_per_s > 0)
-        spend(&limit->bytes_spent_ns, now_ns, limit->burst_ns,
-              bytes * 1000000000u / limit->bytes_per_s);
+    uint64_t requests_per_s = atomic_load_explicit(&limit->requests_per_s, memory_order_relaxed);
+    uint64_t bytes_per_s = atomic_load_explicit(&limit->bytes_per_s, memory_order_relaxed);
+    if (requests_per_s > 0)
+        spend(&limit->requests_spent_ns, now_ns, limit->burst_ns, 1000000000u / requests_per_s);
+    if (bytes_per_s > 0)
+        spend(&limit->bytes_spent_ns, now_ns, limit->burst_ns, bytes * 1000000000u / bytes_per_s);
 }
 
 uint64_t export_limit_next_ns(const struct export_limit *limit)

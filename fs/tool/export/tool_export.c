@@ -359,9 +359,18 @@ static int resize(struct request *request)
 
 static int set(struct request *request)
 {
-    if (!cli_has(request->call, "shares"))
-        return cli_refuse(request->call, "export set needs --shares");
-    return name_file(request) ? change(request, "export-set") : TOOL_EXIT_FAILURE;
+    bool sets_limits = cli_has(request->call, "iops") || cli_has(request->call, "bandwidth");
+    if (!cli_has(request->call, "shares") && !sets_limits)
+        return cli_refuse(request->call, "export set needs --shares, --iops or --bandwidth");
+    CLEANUP_JSON struct json_object *result =
+        name_file(request) ? ask(request, "export-set") : NULL;
+    if (result == NULL || !sets_limits || json_flag(result, "limits_set"))
+        return result != NULL ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+    tool_fail(
+        0,
+        "%s: the daemon is of an earlier release, which cannot change limits; run `lunfs restart`",
+        request->what);
+    return TOOL_EXIT_FAILURE;
 }
 
 static int offer(struct request *request)
@@ -469,7 +478,7 @@ static const struct cli_command resize_command = {
 static const struct cli_command set_command = {
     .name = "set",
     .operands = "FILE",
-    .summary = "Change the I/O shares of an exported disk, also while it is in use",
+    .summary = "Change the I/O shares or limits of an exported disk, also while it is in use",
     .examples = "lunfs export set /vm/guest1.img --shares high\n",
     .options = {tool_export_set_options, tool_no_result_options},
     .run = run_export,

@@ -228,6 +228,8 @@ static void take_state(struct keeper *keeper, uint8_t report)
     keeper_move_hear_state(keeper);
     if (keeper->move.arrival == NULL)
         keeper_outcome_begin(keeper);
+    if (before == KEEPER_STARTS) // not before, or the limit would slow an incoming migration down
+        keeper_limits_begin(keeper);
     keeper_tell_started(keeper);
     if (before != keeper->state && before != KEEPER_STARTS)
         control_socket_announce(keeper->control, report == REPORT_PAUSED ? "STOP" : "RESUME", NULL);
@@ -459,6 +461,7 @@ static void keep(struct keeper *keeper)
     keeper_tpm_end(keeper);
     keeper_nvram_close(keeper);
     keeper_devices_release(keeper);
+    cpu_limit_end(&keeper->cpu_limit);
     if (!keeper->primary.fails_over)
         disk_exports_end(&keeper->exports);
     keeper_outcome_end(keeper);

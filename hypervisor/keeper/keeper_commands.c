@@ -343,6 +343,7 @@ static const struct {
     {"quit", quit, NULL},
     {"set-host-shutdown", NULL, set_host_shutdown},
     {"set-disk-shares", NULL, keeper_shares_set},
+    {"set-settings", NULL, keeper_settings_set},
     {"set-vcpus", NULL, keeper_vcpus_set},
     {"set-action", NULL, keeper_set_action},
     {"set-stop-cause", NULL, keeper_set_stop_cause},

@@ -17,6 +17,7 @@
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/events/vm_event.h"
 #include "hypervisor/vm/hardware/pci_places.h"
+#include "hypervisor/vm/limits/nic_limit.h"
 #include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_drives.h"
@@ -108,10 +109,20 @@ void keeper_devices_get_slots(const struct keeper *keeper, struct machine_slots 
     }
 }
 
+// If no guest has run here, the tap device may be another VM's.
+static void lift_limit(const struct keeper *keeper, const struct card_options *card)
+{
+    TEXT(why, 400);
+    if (keeper->started < 0 && !nic_limit_set(card, 0, &why))
+        vm_log_failure(&why);
+}
+
 void keeper_devices_release(struct keeper *keeper)
 {
-    for (unsigned i = 0; i < keeper->vm->machine.card_count; i++)
+    for (unsigned i = 0; i < keeper->vm->machine.card_count; i++) {
+        lift_limit(keeper, &keeper->vm->machine.cards[i]);
         card_close(&keeper->vm->machine.cards[i].held);
+    }
 }
 
 // --- what the description says -------------------------------------------------------------------
@@ -126,6 +137,7 @@ static bool forget_card(struct keeper *keeper, unsigned index, struct text *why)
 {
     uint8_t mac[CARD_MAC_BYTES];
     memcpy(mac, keeper->vm->machine.cards[index].mac, sizeof(mac));
+    lift_limit(keeper, &keeper->vm->machine.cards[index]);
     vm_remove_card(keeper->vm, index);
     memmove(keeper->card_slots + index, keeper->card_slots + index + 1,
             keeper->vm->machine.card_count - index);
@@ -249,11 +261,14 @@ static bool add_card(struct keeper *keeper, struct json_object *arguments, struc
     struct card_options card;
     struct card_files files = {.count = 0};
     TEXT(ignored, PATH_MAX + 100);
-    if (!read_card(&card, arguments, why))
+    if (!read_card(&card, arguments, why) ||
+        !vm_nic_check_limit(&card, &keeper->vm->machine.hardware, why))
         return false;
     bool is_taken = card_hold(&card, 0, why) && card_open(&files, &card, 0, why) &&
                     take_card(keeper, &card, why);
-    bool is_done = is_taken && card_pool_claim(keeper->vm, vm_id_find, why) && save(keeper, why) &&
+    uint64_t limit = keeper->vm->machine.hardware.limits.nic_bytes_per_s;
+    bool is_done = is_taken && nic_limit_set(&card, limit, why) &&
+                   card_pool_claim(keeper->vm, vm_id_find, why) && save(keeper, why) &&
                    send_plug(keeper, keeper->change.slot, &card, &files, why);
     card_close(&files);
     if (!is_taken)

@@ -33,8 +33,10 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
 int keeper_set_link(struct keeper *keeper, struct json_object *arguments, const char **why);
 // keeper_network.c. {"name": such a card, "network": "bridge=NAME[,vlan=N]"}
 int keeper_set_network(struct keeper *keeper, struct json_object *arguments, const char **why);
-// keeper_shares.c. {"shares": as --disk-shares}: changes vm.json and the exports.
+// keeper_settings.c. {"now": live changes of vm_changes.h}, and {"shares": as --disk-shares}
+int keeper_settings_set(struct keeper *keeper, struct json_object *arguments, const char **why);
 int keeper_shares_set(struct keeper *keeper, struct json_object *arguments, const char **why);
+void keeper_limits_begin(struct keeper *keeper); // when a life's guest is there
 // keeper_vcpus.c. {"count": N}
 int keeper_vcpus_set(struct keeper *keeper, struct json_object *arguments, const char **why);
 void keeper_vcpus_hear(struct keeper *keeper, uint64_t count); // REPORT_VCPUS

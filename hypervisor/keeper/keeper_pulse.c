@@ -38,6 +38,8 @@ static void add_pending(const struct keeper *keeper, struct json_object *result)
         json_append_text(pending, "reset");
     if (keeper->description.is_due)
         json_append_text(pending, "description");
+    if (keeper->lacks_limit)
+        json_append_text(pending, "limit");
     if (json_length(devices) > 0) {
         json_append_text(pending, "detach");
         json_object_object_add(result, "detaching", json_object_get(devices));

@@ -16,6 +16,7 @@
 #include "hypervisor/keeper/keeper_lock.h"
 #include "hypervisor/keeper/keeper_pulse.h"
 #include "hypervisor/vm/disk_exports.h"
+#include "hypervisor/vm/limits/cpu_limit.h"
 
 #include "hypervisor/keeper/keeper_cdrom.h"
 #include "hypervisor/keeper/keeper_move.h"
@@ -73,11 +74,13 @@ struct keeper {
     struct keeper_nvram nvram[NVRAM_KINDS];
     struct keeper_tpm tpm;
     struct keeper_outcome outcome;
+    struct cpu_limit cpu_limit;
     bool is_slot_full[MACHINE_SLOTS_END]; // REPORT_FULL
     struct event *exit_limit;             // of a process that is killed; NULL: there is no life
     int guest_patience_s;
     char why[PATH_MAX + 300]; // the answer to the last wish for a device
     bool has_generation;      // the VM generation ID has been checked or renewed
+    bool lacks_limit;         // this host could not apply one
     bool is_stopped;          // somebody has asked for a pause; `state` follows a moment later
     bool is_held;             // paused by us, until its disks are back
     bool awaits_export;       // between two lives, and for longer than usual

@@ -12,12 +12,14 @@
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/tool/tool_revision.h"
+#include "hypervisor/vm/files/vm_changes.h"
 #include "hypervisor/vm/hardware/pci_places.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_drives.h"
+#include "hypervisor/vm/vm_settings.h"
 #include "hypervisor/vm/vm_uuid.h"
 
 // --- set -----------------------------------------------------------------------------------------
@@ -109,7 +111,14 @@ static bool alter_settings(struct vm *vm, const struct tool_options *options, st
     return true;
 }
 
-// Three settings can change while the VM runs, and its supervisor owns vm.json.
+static bool is_limit(const struct cli_option *option)
+{
+    const struct vm_setting *setting = vm_setting_of_option(option->name);
+    return setting != NULL && vm_change_is_live(setting->member) &&
+           strcmp(option->name, "disk-shares") != 0;
+}
+
+// Some settings can change while the VM runs, and its supervisor owns vm.json.
 static bool is_for_supervisor(const struct vm *vm, const struct cli_call *call)
 {
     struct vm_runner runner;
@@ -119,7 +128,7 @@ static bool is_for_supervisor(const struct vm *vm, const struct cli_call *call)
         if (option->id == TOOL_OPTION_OUTCOME || option->id == TOOL_OPTION_IF_REVISION)
             continue;
         has_setting = option->id == TOOL_OPTION_ON_HOST_SHUTDOWN ||
-                      strcmp(option->name, "disk-shares") == 0 ||
+                      strcmp(option->name, "disk-shares") == 0 || is_limit(option) ||
                       (strcmp(option->name, "vcpus") == 0 && vm->machine.hardware.vcpus_max != 0);
         if (!has_setting)
             return false;
@@ -143,6 +152,19 @@ static int tell_supervisor(const struct vm *vm, const char *command, const char 
                    : tool_fail(code_or(&why, CODE_CHANGE), "%s: %s", vm->name, why.bytes);
 }
 
+static int set_limits(const struct vm *vm, const struct cli_call *call)
+{
+    CLEANUP_JSON struct json_object *changes = json_object_new_object();
+    for (int i = 0; i < call->given_count; i++) {
+        const struct cli_given *given = &call->given[i];
+        if (is_limit(given->option))
+            json_add_text(changes, vm_setting_of_option(given->option->name)->member, given->value);
+    }
+    return json_object_object_length(changes) > 0
+               ? tell_supervisor(vm, "set-settings", "now", json_object_get(changes))
+               : TOOL_EXIT_OK;
+}
+
 static int set_running(const struct vm *vm, const struct tool_options *options)
 {
     const char *shares = cli_value(options->call, "disk-shares");
@@ -161,7 +183,7 @@ static int set_running(const struct vm *vm, const struct tool_options *options)
         status = tell_supervisor(
             vm, "set-host-shutdown", "policy",
             json_object_new_string(vm_host_shutdown_names[options->on_host_shutdown]));
-    return status;
+    return status == TOOL_EXIT_OK ? set_limits(vm, options->call) : status;
 }
 
 static int set_stopped(struct vm *vm, const struct tool_options *options,
@@ -220,7 +242,8 @@ const struct cli_command tool_set_command = {
     .operands = "NAME",
     .summary = "Change the settings of a stopped VM",
     .notes = "Settings that are not given stay as they are; the defaults are those of a new VM. "
-             "--on-host-shutdown and --disk-shares can also be set while the VM runs, and "
+             "The limits of CPU, disks and NICs, --on-host-shutdown and --disk-shares can also be "
+             "set while the VM runs, and "
              "--vcpus can be raised up to --vcpus-max.",
     .examples = "lunvm set web --memory 4G --vcpus 4\n",
     .options = {tool_hardware_options, tool_setting_options, tool_firmware_reset_options,

@@ -3,12 +3,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/cli/value_shares.h"
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
@@ -149,15 +151,29 @@ static bool serve(const char *disk, const char *const *arguments, struct text *w
     return false;
 }
 
+// Also those that have their default values.
+static void format_options(const struct hardware *hardware, struct disk_export_options *options)
+{
+    snprintf(options->shares, sizeof(options->shares), "--shares=%u",
+             hardware->disk_shares != 0 ? hardware->disk_shares : VALUE_SHARES_NORMAL);
+    snprintf(options->iops, sizeof(options->iops), "--iops=%u", hardware->limits.disk_iops);
+    snprintf(options->rate, sizeof(options->rate), "--bandwidth=%" PRIu64,
+             hardware->limits.disk_bytes_per_s);
+}
+
 static bool serve_foreign(const struct disk_exports *exports, const char *disk, const char *socket,
                           const char *serial, struct text *why)
 {
     struct foreign_disk foreign;
+    struct disk_export_options options;
     foreign_disk_name(&foreign, exports->vm, disk);
+    format_options(&exports->vm->machine.hardware, &options);
     const char *const arguments[] = {
-        "lunfs",          "export",        "create",   foreign.stand_in, "--socket",
-        socket,           "--foreign",     disk,       "--changes",      foreign.changes,
-        "--while-locked", exports->folder, "--serial", serial,           NULL};
+        "lunfs",     "export",        "create",         foreign.stand_in,
+        "--socket",  socket,          "--foreign",      disk,
+        "--changes", foreign.changes, "--while-locked", exports->folder,
+        "--serial",  serial,          options.iops,     options.rate,
+        NULL};
     int created = path_named_open(foreign.stand_in, O_RDONLY | O_CREAT | O_EXCL, 0600);
     bool is_new = created >= 0;
     if (is_new)
@@ -181,9 +197,17 @@ bool disk_exports_resume(struct disk_exports *exports, unsigned index, struct te
     if (access == VM_ACCESS_DENIED)
         return false;
     disk_serials_find(exports->vm, disk, serial);
-    const char *const arguments[] = {"lunfs",    "export", "create",         disk,
-                                     "--socket", socket,   "--while-locked", exports->folder,
-                                     "--serial", serial,   options.each[0],  options.each[1],
+    const char *const arguments[] = {"lunfs",
+                                     "export",
+                                     "create",
+                                     disk,
+                                     "--socket",
+                                     socket,
+                                     "--while-locked",
+                                     exports->folder,
+                                     "--serial",
+                                     serial,
+                                     DISK_EXPORT_OPTIONS(options),
                                      NULL};
     // The daemon opens a foreign disk by its path, which a user must not be able to redirect.
     exports->is_foreign[index] = access == VM_ACCESS_GRANTED && mount_type_is_foreign(disk) &&
@@ -442,39 +466,49 @@ struct json_object *disk_exports_find(const struct disk_exports *exports, unsign
     return found;
 }
 
-// NULL for the default shares.
-static const char *shares_option(const struct hardware *hardware,
-                                 char option[DISK_SHARES_OPTION_BYTES])
-{
-    snprintf(option, DISK_SHARES_OPTION_BYTES, "--shares=%u", hardware->disk_shares);
-    return hardware->disk_shares != 0 ? option : NULL;
-}
-
 void disk_exports_choose_options(const struct hardware *hardware, unsigned index,
                                  struct disk_export_options *options)
 {
-    const char *shares = shares_option(hardware, options->shares);
-    bool needs_device = hardware->engine == HARDWARE_ENGINE_QEMU &&
-                        hardware_disk_bus(hardware, index) != HARDWARE_BUS_VIRTIO;
-    options->each[0] = needs_device ? "--also-block" : shares;
-    options->each[1] = needs_device ? shares : NULL;
+    unsigned count = 0;
+    *options = (struct disk_export_options){.each = {NULL}};
+    format_options(hardware, options);
+    if (hardware->engine == HARDWARE_ENGINE_QEMU &&
+        hardware_disk_bus(hardware, index) != HARDWARE_BUS_VIRTIO)
+        options->each[count++] = "--also-block";
+    if (hardware->disk_shares != 0)
+        options->each[count++] = options->shares;
+    if (hardware->limits.disk_iops != 0)
+        options->each[count++] = options->iops;
+    if (hardware->limits.disk_bytes_per_s != 0)
+        options->each[count] = options->rate;
+}
+
+// A daemon of release 0.3.0 needs the shares to get as far as saying that it ignores the limits.
+static bool tune(const struct disk_exports *exports, bool sets_limits, struct text *why)
+{
+    struct disk_export_options options;
+    format_options(&exports->vm->machine.hardware, &options);
+    for (unsigned i = 0; i < exports->count; i++) {
+        struct foreign_disk foreign;
+        foreign_disk_name(&foreign, exports->vm, exports->vm->disks[i]);
+        const char *file = exports->is_foreign[i] ? foreign.stand_in : exports->vm->disks[i];
+        const char *const arguments[] = {"lunfs",        "export",
+                                         "set",          file,
+                                         "--socket",     exports->used[i],
+                                         options.shares, sets_limits ? options.iops : NULL,
+                                         options.rate,   NULL};
+        if ((sets_limits || !exports->is_foreign[i]) && !program_run_quietly(arguments, why))
+            return false;
+    }
+    return true;
 }
 
 bool disk_exports_set_shares(const struct disk_exports *exports, struct text *why)
 {
-    char buffer[DISK_SHARES_OPTION_BYTES];
-    const char *option = shares_option(&exports->vm->machine.hardware, buffer);
-    for (unsigned i = 0; i < exports->count; i++) {
-        const char *const arguments[] = {"lunfs",
-                                         "export",
-                                         "set",
-                                         exports->vm->disks[i],
-                                         "--socket",
-                                         exports->used[i],
-                                         option != NULL ? option : "--shares=normal",
-                                         NULL};
-        if (!exports->is_foreign[i] && !program_run_quietly(arguments, why))
-            return false;
-    }
-    return true;
+    return tune(exports, false, why);
+}
+
+bool disk_exports_set_limits(const struct disk_exports *exports, struct text *why)
+{
+    return tune(exports, true, why);
 }

@@ -63,15 +63,20 @@ struct json_object *disk_exports_count(const struct disk_exports *exports, const
 // What `lunfs export list` says of one, the caller's; NULL: it is not served.
 struct json_object *disk_exports_find(const struct disk_exports *exports, unsigned index);
 
-enum { DISK_SHARES_OPTION_BYTES = 24 };
+enum { DISK_EXPORT_OPTION_BYTES = 40 };
 
 struct disk_export_options {
-    const char *each[2]; // the last arguments for `lunfs export create`; NULL after the last one
-    char shares[DISK_SHARES_OPTION_BYTES];
+    const char *each[4]; // the last arguments for `lunfs export create`; NULL after the last one
+    char shares[DISK_EXPORT_OPTION_BYTES], iops[DISK_EXPORT_OPTION_BYTES],
+        rate[DISK_EXPORT_OPTION_BYTES];
 };
+#define DISK_EXPORT_OPTIONS(options)                                                               \
+    (options).each[0], (options).each[1], (options).each[2], (options).each[3]
 
 // For the disk with this index.
 void disk_exports_choose_options(const struct hardware *hardware, unsigned index,
                                  struct disk_export_options *options);
 // Gives the VM's present shares to all its exports. False with the first problem in `why`.
 bool disk_exports_set_shares(const struct disk_exports *exports, struct text *why);
+// The same for its limits.
+bool disk_exports_set_limits(const struct disk_exports *exports, struct text *why);

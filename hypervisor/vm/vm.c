@@ -326,7 +326,7 @@ static const struct member {
     const char *rule;
     bool is_needed;
 } members[] = {
-    {"version", read_version, "must be 1, 2 or 3", true},
+    {"version", read_version, "must be 1 to 4", true},
     {"memory_bytes", read_memory, memory_rule, true},
     {"memory_max_bytes", read_memory_max, memory_rule, false},
     {"memory_reserved_bytes", read_reserved, memory_rule, false},
@@ -578,6 +578,28 @@ bool vm_load_text(struct vm *vm, const char *directory, const struct stat *folde
         return true;
     }
     vm_unload(vm);
+    return false;
+}
+
+bool vm_derive(struct vm *derived, const struct vm *vm, struct json_object *description,
+               struct text *why)
+{
+    TEXT(problem, 300);
+    *derived = (struct vm){.inode = vm->inode,
+                           .origin = vm->origin,
+                           .lock = -1,
+                           .here = -1,
+                           .runner = vm->runner,
+                           .json = description};
+    text_copy(derived->directory, sizeof(derived->directory), vm->directory);
+    text_copy(derived->id, sizeof(derived->id), vm->id);
+    derived->name = basename(derived->directory);
+    if (take_members(derived, &problem)) {
+        pci_places_complete(&derived->machine, derived->disk_count, 0);
+        return true;
+    }
+    text_fail(why, code_or(&problem, CODE_DESCRIPTION), "%s", problem.bytes);
+    vm_unload(derived);
     return false;
 }
 

@@ -27,7 +27,7 @@ struct vm_glance;
 struct vm_runner;
 
 enum {
-    VM_VERSION = 3, // of vm.json; each is written with the lowest version that has its members
+    VM_VERSION = 4, // of vm.json; each is written with the lowest version that has its members
     VM_STRINGS_MAX = 40,
     VM_RUN_NAME_LENGTH = 40, // of the name in its folder below VM_RUN
     VM_RUN_NAME_BYTES = VM_RUN_NAME_LENGTH + 32,
@@ -115,6 +115,11 @@ int vm_open_input(const char *file, struct text *why);
 bool vm_read(struct vm *vm, int input, const char *file, const char *directory, struct text *why);
 // Loads the description `name` of the VM's directory, such as a snapshot's, in place of vm.json.
 bool vm_load_file(struct vm *vm, const char *directory, const char *name, struct text *why);
+// Loads `description`, which it takes, as another description of `vm`. The result holds no lock.
+bool vm_derive(struct vm *derived, const struct vm *vm, struct json_object *description,
+               struct text *why);
+// The version that vm.json gets.
+unsigned vm_version(const struct vm *vm);
 // What vm.json says; the caller's.
 struct json_object *vm_describe(const struct vm *vm);
 // Writes vm.json into `directory`, the machine's or one that will become it: after a crash the old

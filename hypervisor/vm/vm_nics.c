@@ -272,10 +272,24 @@ void vm_nic_add_settings(struct text *text, const struct card_options *card)
         text_add(text, ", link=down");
 }
 
+bool vm_nic_check_limit(const struct card_options *card, const struct hardware *hardware,
+                        struct text *why)
+{
+    if (hardware->limits.nic_bytes_per_s == 0 || card->tap == NULL ||
+        strcmp(card->tap, CARD_USER) != 0)
+        return true;
+    text_fail(
+        why, CODE_UNSUPPORTED,
+        "a NIC with --net user cannot have a rate limit; use a bridge, or --nic-rate-limit none");
+    return false;
+}
+
 bool vm_nic_check_level(const struct card_options *card, const struct hardware *hardware,
                         struct text *why)
 {
     TEXT(settings, 80);
+    if (!vm_nic_check_limit(card, hardware, why))
+        return false;
     if (card->model > CARD_E1000 && hardware->engine != HARDWARE_ENGINE_QEMU) {
         text_fail(
             why, CODE_UNSUPPORTED,

@@ -29,5 +29,8 @@ void vm_nic_add_settings(struct text *text, const struct card_options *card);
 // Whether a VM of that hardware can have the NIC.
 bool vm_nic_check_level(const struct card_options *card, const struct hardware *hardware,
                         struct text *why);
+// A part of that: whether the VM's limit can be applied to the NIC.
+bool vm_nic_check_limit(const struct card_options *card, const struct hardware *hardware,
+                        struct text *why);
 // `wish` is its tap device, its bridge, or what card_add_network says, with or without the VLAN.
 bool vm_nic_is_on(const struct card_options *card, const char *wish);

@@ -190,6 +190,7 @@ bool vm_set_network(struct vm *vm, unsigned index, const struct card_options *ne
     struct card_options *card = &vm->machine.cards[index];
     const struct card_options before = *card;
     if ((network->tap != NULL && !vm_check_tap_name(network->tap, why)) ||
+        !vm_nic_check_limit(network, &vm->machine.hardware, why) ||
         !vm_access_grant_bridge(vm, network, why))
         return false;
     card->tap = network->tap != NULL ? vm_keep(vm, network->tap) : NULL;

@@ -100,6 +100,21 @@ static bool is_version_1(struct json_object *json)
     return has_only(json, members);
 }
 
+static unsigned version_of(const struct vm *vm)
+{
+    const struct machine_options *machine = &vm->machine;
+    if (!memory_is_zero(&machine->hardware.limits, sizeof(machine->hardware.limits)))
+        return 4;
+    return machine->hardware.engine == HARDWARE_ENGINE_COMPACT && !pci_places_are_kept(machine) ? 2
+                                                                                                : 3;
+}
+
+unsigned vm_version(const struct vm *vm)
+{
+    CLEANUP_JSON struct json_object *json = vm_describe(vm);
+    return (unsigned)json_number(json, "version");
+}
+
 struct json_object *vm_describe(const struct vm *vm)
 {
     struct machine_options placed = vm->machine; // a new VM's devices have no slots yet
@@ -109,9 +124,7 @@ struct json_object *vm_describe(const struct vm *vm)
     pci_places_complete(&placed, vm->disk_count, 0);
     for (unsigned i = 0; i < vm->disk_count; i++)
         json_object_array_add(disks, name_of(vm, vm->disks[i]));
-    add_number(json, "version",
-               machine->hardware.engine == HARDWARE_ENGINE_COMPACT && !keeps_slots ? 2
-                                                                                   : VM_VERSION);
+    add_number(json, "version", version_of(vm));
     add_number(json, "memory_bytes", machine->memory_bytes);
     add_number(json, "memory_max_bytes", machine->memory_max_bytes);
     add_number(json, "memory_reserved_bytes", vm->memory.reserved_bytes);

@@ -5,6 +5,7 @@
 
 #include "hypervisor/vm/hardware/cpu_features.h"
 #include "hypervisor/vm/hardware/engine_settings.h"
+#include "hypervisor/vm/hardware/limit_settings.h"
 #include "hypervisor/vm/hardware/passed_names.h"
 #include "hypervisor/vm/vm_uuid.h"
 
@@ -67,6 +68,16 @@ const struct vm_setting vm_settings[] = {
 
     // Screen, keyboard and pointer
     {"display", "display", VM_SETTING_CHOICE, AT(display), CHOICES("none", "vga"), .level = 2},
+
+    // Limits
+    {"cpu_limit", "cpu-limit", VM_SETTING_TEXT, .parse = limit_parse_cpu,
+     .format = limit_format_cpu, .is_free_to_change = true},
+    {"disk_iops_limit", "disk-iops-limit", VM_SETTING_NUMBER, AT(limits.disk_iops),
+     .max = LIMIT_IOPS_MAX, .can_be_none = true, .is_free_to_change = true},
+    {"disk_rate_limit", "disk-rate-limit", VM_SETTING_TEXT, .parse = limit_parse_disk_rate,
+     .format = limit_format_disk_rate, .is_free_to_change = true},
+    {"nic_rate_limit", "nic-rate-limit", VM_SETTING_TEXT, .parse = limit_parse_nic_rate,
+     .format = limit_format_nic_rate, .is_free_to_change = true},
 
     {0},
 };

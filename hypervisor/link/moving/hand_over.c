@@ -67,7 +67,7 @@ void hand_over_init(struct hand_over *hand_over, const struct disk_exports *expo
         hand_over->disks[i] = program_ask((const char *const[]){
             "lunfs", "export", "resolve", exports->vm->disks[i], "--socket", exports->used[i],
             "--generation", generation.bytes, "--ticket", ticket_text.bytes, "--while-locked",
-            exports->folder, "--serial", serial, options.each[0], options.each[1], NULL});
+            exports->folder, "--serial", serial, DISK_EXPORT_OPTIONS(options), NULL});
     }
 }
 

@@ -61,6 +61,7 @@ static void add_unfinished(struct json_object *answer, struct text *trouble)
         {"reset", "it was reset, and boots as soon as its disks answer"},
         {"description",
          "its vm.json is out of date, and is written as soon as the volume allows it"},
+        {"limit", "its host could not apply one of its limits; see `lunvm log`"},
         {"detach", "a detach is pending until the guest releases the device"},
     };
     if (json_number(answer, "waiting_seconds") > 0)

@@ -84,10 +84,12 @@ static bool start_scope(const char *unit, struct text *why)
     add_all(&words, (const char *const[]){"busctl", "call", "org.freedesktop.systemd1",
                                           "/org/freedesktop/systemd1",
                                           "org.freedesktop.systemd1.Manager", "StartTransientUnit",
-                                          "ssa(sv)a(sa(sv))", unit, "fail", "5", NULL});
+                                          "ssa(sv)a(sa(sv))", unit, "fail", "6", NULL});
     add_all(&words, (const char *const[]){"PIDs", "au", "1", pid.bytes, NULL});
     add_all(&words, (const char *const[]){"Slice", "s", "machine.slice", NULL});
     add_all(&words, (const char *const[]){"CollectMode", "s", "inactive-or-failed", NULL});
+    // For a CPU limit, which the VM may get at any time (hypervisor/vm/limits/cpu_limit.h).
+    add_all(&words, (const char *const[]){"DelegateControllers", "as", "1", "cpu", NULL});
     add_ordering(&words);
     paths_add(&words, "0"); // no auxiliary units
     CLEANUP_FREE const char **arguments = memory_new((words.count + 1) * sizeof(*arguments));

@@ -51,6 +51,14 @@ struct cpu_features {
     uint32_t words[CPU_FEATURE_WORDS];
 };
 
+// What a VM may use of its host. 0: no limit.
+struct hardware_limits {
+    unsigned cpu_percent; // of one CPU of the host, for the whole VM
+    unsigned disk_iops;   // of each disk, as the next
+    uint64_t disk_bytes_per_s;
+    uint64_t nic_bytes_per_s; // of each NIC, in each direction
+};
+
 struct hardware {
     unsigned level;  // 0 is 1
     unsigned engine; // enum hardware_engine
@@ -87,6 +95,8 @@ struct hardware {
 
     // Screen, keyboard and pointer
     unsigned display; // enum hardware_display
+
+    struct hardware_limits limits;
 };
 
 static inline bool hardware_has_level(const struct hardware *hardware, unsigned level)

@@ -23,7 +23,9 @@ async function testStopped(operator: Client, admin: Client): Promise<void> {
         await operator.run("POST", "/vms/draft/resize", { disk: "disk1.raw", size: "+8M" });
         await operator.run("POST", "/vms/draft/cdrom", { file: `${mount}/cd.iso` });
         await operator.run("POST", "/vms/draft/link", { nic: (await show("draft")).cards[0].mac, state: "down" });
+        await operator.run("PATCH", "/vms/draft", { cpu_limit: "150%", disk_iops_limit: 300, disk_rate_limit: "50M", nic_rate_limit: "1Gbit" });
         const vm = await show(encodeURIComponent(`${mount}/vms/draft`));
+        assert.deepEqual([vm.cpu_limit, vm.disk_iops_limit, vm.disk_rate_limit, vm.nic_rate_limit], ["1.5", 300, "50 MiB/s", "1000 Mbit/s"]);
         assert.deepEqual([vm.memory_bytes, vm.vcpus, vm.hyperv, vm.clock], [128 * MIB, 2, undefined, "local"]);
         assert.deepEqual([vm.disk_capacity_bytes, vm.cdrom, vm.cards[0].link], [[16 * MIB, 16 * MIB], `${mount}/cd.iso`, "down"]);
 

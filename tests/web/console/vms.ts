@@ -163,6 +163,12 @@ await browserCase("settings, disks, NICs and the CD-ROM drive", async (user) => 
     assert.ok(await user.dialog.getByLabel("Memory").isDisabled());
     await user.submit("Save", { "At host shutdown": "save" });
     await expectVm("parts", { on_host_shutdown: "save", disks: ["disk0.raw"], status: "running" });
+    await user.click("Edit limits");
+    await user.submit("Save", { "Disk requests": "300", "Disk rate": "50m" });
+    await user.see("50 MiB/s", user.card("Limits"));
+    await user.click("Edit limits");
+    await user.submit("Save", { "Disk rate": "" });
+    await expectVm("parts", { disk_iops_limit: 300, disk_rate_limit: undefined, status: "running" });
     await lunvm("stop", "parts", "--force");
     await user.click("Remove drive");
     await expectVm("parts", { cdrom: undefined });

@@ -186,6 +186,10 @@ export interface Vm extends VmState {
     uuid?: string;
     disk_bus?: string;
     disk_shares?: string;
+    cpu_limit?: string;
+    disk_iops_limit?: number;
+    disk_rate_limit?: string;
+    nic_rate_limit?: string;
     on_disk_loss?: string;
     on_host_shutdown?: string;
 }

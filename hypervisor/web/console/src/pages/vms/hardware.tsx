@@ -11,6 +11,7 @@ import { Fresh, useRevision } from "../../ui/revision";
 import { Table } from "../../ui/table";
 import { BusDialog, NetworkDialog } from "./devices";
 import { busesOf, DISPLAYS, ENGINES, FIRMWARES, labelOf, NicFields, nicOf, QEMU_BUSES } from "./hardware_fields";
+import { Limits } from "./limits";
 import { can, nameOf, routeOf, unlessOff, unlessVm, useCurrent } from "./state";
 import { UnusedDisks } from "./unused_disks";
 
@@ -435,6 +436,7 @@ export function HardwareTab({ vm }: { vm: Vm }) {
     return (
         <Scope.Provider value={{ on: vm, unless: unlessVm(vm) }}>
             <Settings vm={vm} />
+            <Limits vm={vm} />
             <Disks vm={vm} />
             <UnusedDisks vm={vm} />
             <Nics vm={vm} />

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+// The settings that change while the VM runs, and the limits among them, which last as long as its
+// process, its exports and its tap devices:
+//
+//   set-settings ─► the host applies them ─► vm.json has them ─► the answer
+//                   after a failure it applies the former ones again
+#include <errno.h>
+
+#include "base/cli/value_shares.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/keeper/keeper_devices.h"
+#include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/vm/events/vm_event.h"
+#include "hypervisor/vm/files/vm_changes.h"
+#include "hypervisor/vm/limits/nic_limit.h"
+#include "hypervisor/vm/log/vm_log.h"
+#include "hypervisor/vm/vm_nics.h"
+
+// --- limits --------------------------------------------------------------------------------------
+
+static bool limit_cpu(struct keeper *keeper, struct text *why)
+{
+    return keeper->life.process <= 0 ||
+           cpu_limit_set(&keeper->cpu_limit, keeper->runner.group, keeper->life.process,
+                         keeper->vm->machine.hardware.limits.cpu_percent, why);
+}
+
+static bool limit_nics(const struct keeper *keeper, struct text *why)
+{
+    const struct machine_options *machine = &keeper->vm->machine;
+    bool is_done = true;
+    for (unsigned i = 0; i < machine->card_count && is_done; i++)
+        is_done = vm_nic_check_limit(&machine->cards[i], &machine->hardware, why) &&
+                  nic_limit_set(&machine->cards[i], machine->hardware.limits.nic_bytes_per_s, why);
+    return is_done;
+}
+
+// A VM without its limit is better than one that HA cannot restart.
+void keeper_limits_begin(struct keeper *keeper)
+{
+    TEXT(cpu, PATH_MAX + 100);
+    TEXT(nics, 400);
+    bool has_cpu = limit_cpu(keeper, &cpu), has_nics = limit_nics(keeper, &nics);
+    keeper->lacks_limit = !has_cpu || !has_nics;
+    if (!keeper->lacks_limit)
+        return;
+    text_add(&cpu, "%s%s", !has_cpu && !has_nics ? "; " : "", nics.bytes);
+    vm_log("%s", cpu.bytes);
+    vm_event(keeper->vm->directory, keeper->vm->id, EVENT_WARNING, "vm.limit",
+             "runs without one of its limits: %s", cpu.bytes);
+}
+
+// --- commands ------------------------------------------------------------------------------------
+
+// Makes the host follow the VM, which has had the settings of `before`.
+static bool enforce(struct keeper *keeper, const struct vm *before, struct text *why)
+{
+    const struct hardware *is = &keeper->vm->machine.hardware, *was = &before->machine.hardware;
+    bool has_new_disk_limits = is->limits.disk_iops != was->limits.disk_iops ||
+                               is->limits.disk_bytes_per_s != was->limits.disk_bytes_per_s;
+    return (is->disk_shares == was->disk_shares ||
+            disk_exports_set_shares(&keeper->exports, why)) &&
+           (!has_new_disk_limits || disk_exports_set_limits(&keeper->exports, why)) &&
+           (is->limits.cpu_percent == was->limits.cpu_percent || limit_cpu(keeper, why)) &&
+           (is->limits.nic_bytes_per_s == was->limits.nic_bytes_per_s || limit_nics(keeper, why));
+}
+
+static bool change_to(struct keeper *keeper, const struct vm *changed, struct text *why)
+{
+    static struct vm before; // owns nothing
+    struct vm *vm = keeper->vm;
+    TEXT(problem, PATH_MAX + 200);
+    before = *vm;
+    vm_changes_take_live(vm, changed);
+    if (enforce(keeper, &before, why) && vm_save(vm, vm->directory, why)) {
+        if (keeper->lacks_limit)
+            keeper_limits_begin(keeper);
+        return true;
+    }
+    vm_changes_take_live(vm, &before);
+    if (!enforce(keeper, changed, &problem))
+        vm_log_failure(&problem);
+    return false;
+}
+
+static int change(struct keeper *keeper, struct json_object *changes, const char **why)
+{
+    static struct vm changed;
+    struct text problem;
+    *why = keeper_devices_find_hindrance(keeper);
+    if (*why != NULL)
+        return -CODE_BUSY;
+    *why = keeper->why;
+    text_init(&problem, keeper->why, sizeof(keeper->why));
+    if (!vm_changes_apply(&changed, keeper->vm, changes, &problem))
+        return -CODE_REQUEST;
+    bool is_done = change_to(keeper, &changed, &problem);
+    vm_unload(&changed);
+    return is_done ? 0 : -code_or(&problem, CODE_CHANGE);
+}
+
+static bool are_live(struct json_object *changes)
+{
+    if (!json_object_is_type(changes, json_type_object))
+        return false;
+    json_object_object_foreach(changes, name, value)
+    {
+        (void)value;
+        if (!vm_change_is_live(name))
+            return false;
+    }
+    return true;
+}
+
+int keeper_settings_set(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    struct json_object *changes = json_object_object_get(arguments, "now");
+    *why = "expected the argument now: members of vm.json that can change while the VM runs";
+    return are_live(changes) ? change(keeper, changes, why) : -EINVAL;
+}
+
+int keeper_shares_set(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    const char *shares = json_text_or(arguments, "shares", NULL);
+    CLEANUP_JSON struct json_object *changes = json_object_new_object();
+    *why = "expected the argument shares: " VALUE_SHARES_CHOICES;
+    if (shares == NULL)
+        return -EINVAL;
+    json_add_text(changes, "disk_shares", shares);
+    return change(keeper, changes, why);
+}

@@ -20,7 +20,6 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_clock.h"
 #include "hypervisor/keeper/keeper_devices.h"
-#include "hypervisor/keeper/keeper_exports.h"
 #include "hypervisor/keeper/keeper_screen.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/link/moving/arrival.h"
@@ -225,6 +224,8 @@ static void take_state(struct keeper *keeper, uint8_t report)
     if (before == KEEPER_STARTS)
         keeper->is_stopped |= report == REPORT_PAUSED;
     keeper_deputy_publish(keeper);
+    if (before == KEEPER_STARTS && keeper->move.arrival == NULL)
+        keeper_pending_confirm(keeper);
     keeper_move_hear_state(keeper);
     if (keeper->move.arrival == NULL)
         keeper_outcome_begin(keeper);
@@ -356,6 +357,9 @@ static void live(struct keeper *keeper)
         keeper_take_turn(keeper);
     on_report(keeper->life.channel, EV_READ, keeper); // what it said last
     keeper->status = keeper->life.engine->status(&keeper->life, keeper->waited);
+    keeper->trial.has_failed = keeper->trial.undo != NULL && !keeper->is_cut;
+    if (keeper->trial.has_failed)
+        keeper->status = LIFE_RESET;
     keeper->is_over = !keeper_has_next_life(keeper);
     keeper_deputy_publish(keeper);
     event_free(keeper->reports);
@@ -379,6 +383,7 @@ static bool tell_end(struct keeper *keeper)
     keeper_deputy_catch_up(keeper);
     bool begins = keeper_has_next_life(keeper);
     const char *why = keeper->move.has_left      ? "host-moved"
+                      : keeper->trial.has_failed ? "host-error"
                       : begins && keeper->is_cut ? "host-qmp-system-reset"
                       : begins                   ? "guest-reset"
                       : keeper->is_cut           ? "host-qmp-quit"
@@ -424,6 +429,45 @@ static bool prepare(struct keeper *keeper, struct text *why)
     return true;
 }
 
+static void unprepare(struct keeper *keeper)
+{
+    keeper_tpm_end(keeper);
+    keeper_nvram_close(keeper);
+    keeper_nvram_release(keeper);
+    disk_exports_end(&keeper->exports);
+    keeper_cdrom_end(keeper);
+}
+
+static bool prepare_with_changes(struct keeper *keeper, struct text *why)
+{
+    TEXT(problem, PATH_MAX + 500);
+    if (keeper->move.arrival != NULL || !keeper_pending_try(keeper))
+        return prepare(keeper, why);
+    if (prepare(keeper, &problem))
+        return true;
+    unprepare(keeper);
+    keeper_pending_undo(keeper, problem.bytes);
+    return prepare(keeper, why);
+}
+
+// Between two lives. False: there is no next one.
+static bool renew(struct keeper *keeper)
+{
+    bool has_failed = keeper->trial.has_failed;
+    TEXT(why, PATH_MAX + 500);
+    if (!has_failed && !keeper_pending_is_due(keeper))
+        return true;
+    unprepare(keeper);
+    if (has_failed)
+        keeper_pending_undo(keeper, "the VM process did not start with them; see `lunvm log`");
+    if (has_failed ? prepare(keeper, &why) : prepare_with_changes(keeper, &why))
+        return keeper_has_next_life(keeper);
+    vm_log_failure(&why);
+    keeper->status = EXIT_FAILURE;
+    keeper_outcome_crash(keeper, RUN_CRASHED, "it could not boot again");
+    return false;
+}
+
 static bool is_still_wanted(const struct keeper *keeper, struct text *why)
 {
     bool has_quit = keeper->deputy.has_quit;
@@ -443,10 +487,10 @@ static void keep(struct keeper *keeper)
     keeper_deputy_meet_nodes(keeper);
     struct event *ticks = event_new(keeper->base, -1, EV_PERSIST, tick, keeper);
     CHECK(ticks != NULL && event_add(ticks, &(struct timeval){.tv_sec = 1}) == 0);
-    if (prepare(keeper, &why) && is_still_wanted(keeper, &why)) {
+    if (prepare_with_changes(keeper, &why) && is_still_wanted(keeper, &why)) {
         live(keeper);
         while (tell_end(keeper)) {
-            if (keeper_exports_await(keeper))
+            if (keeper_exports_await(keeper) && renew(keeper))
                 live(keeper);
         }
     } else {
@@ -477,11 +521,13 @@ static int open_console(struct keeper *keeper, const char *path)
     return error;
 }
 
-_Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started)
+_Noreturn void keeper_run(struct vm *vm, struct arrival *arrival, int started,
+                          const struct keeper_upcalls *upcalls)
 {
     static struct keeper keeper;
     char console[VM_RUN_PATH_BYTES], control[VM_RUN_PATH_BYTES], agent[VM_RUN_PATH_BYTES];
     keeper = (struct keeper){.vm = vm,
+                             .upcalls = upcalls,
                              .base = event_base_new(),
                              .started = started,
                              .move = {.arrival = arrival},

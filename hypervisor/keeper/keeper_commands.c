@@ -90,7 +90,7 @@ static struct json_object *describe_resources(const struct keeper *keeper)
     struct json_object *result = json_object_new_object();
     json_add_text(result, "engine", engine_of(machine)->name);
     json_add_number(result, "vcpus", machine->vcpu_count);
-    json_add_number(result, "memory_size_bytes", machine->memory_bytes);
+    json_add_number(result, "memory_size_bytes", vm_memory_bytes(keeper->vm));
     struct json_object *taps = json_add_array(result, "taps");
     for (unsigned i = 0; i < machine->card_count; i++) {
         char tap[CARD_NAME_BYTES];
@@ -198,15 +198,16 @@ static int query_balloon(struct keeper *keeper, struct json_object **result, con
 {
     static const char *const names[] = VIRTIO_BALLOON_S_NAMES;
     struct json_object *statistics = json_object_new_object();
-    uint64_t all = keeper->vm->machine.memory_bytes;
+    uint64_t all = vm_memory_bytes(keeper->vm), plugged = keeper->memory[VIRTIO_MEM_PLUGGED];
     for (unsigned i = 0; i < VIRTIO_BALLOON_S_NR; i++)
         json_add_signed(statistics, names[i], (int64_t)keeper->memory[i]);
-    uint64_t has = all - keeper->memory[VIRTIO_BALLOON_LENT] + keeper->memory[VIRTIO_MEM_PLUGGED];
+    uint64_t has = keeper->vm->machine.memory_bytes - keeper->memory[VIRTIO_BALLOON_LENT] + plugged;
     *result = json_object_new_object();
     json_add_signed(*result, "actual", (int64_t)has);
     json_object_object_add(*result, "statistics", statistics);
     uint64_t shares = keeper->vm->memory.shares != 0 ? keeper->vm->memory.shares : all >> 20;
     json_add_number(*result, "memory_bytes", all);
+    json_add_number(*result, "plugged_bytes", plugged);
     json_add_number(*result, "reserved_bytes", vm_reserved_bytes(keeper->vm));
     json_add_number(*result, "limit_bytes", vm_limit_bytes(keeper->vm));
     json_add_number(*result, "shares", shares);

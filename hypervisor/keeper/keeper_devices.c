@@ -212,6 +212,7 @@ static bool add_disk(struct keeper *keeper, enum hardware_bus bus, struct json_o
     const struct hardware before = vm->machine.hardware;
     unsigned index = vm->disk_count - 1;
     vm_set_disk_bus(&vm->machine.hardware, index, bus);
+    vm_pending_add_bus(vm, index);
     pci_places_complete(&vm->machine, vm->disk_count, keeper->pulled);
     if (!disk_exports_add(&keeper->exports, why)) {
         if (*is_new)

@@ -13,6 +13,7 @@
 // pending (rule 116): the guest is asked again and again, also after a migration.
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 // For a guest that is asked to let go. Linux does in less than one; who does not answer has no
@@ -22,6 +23,7 @@ enum { KEEPER_GUEST_PATIENCE_S = 30 };
 struct json_object;
 struct keeper;
 struct machine_slots;
+struct text;
 
 // {"driver": "virtio-blk-pci", "drive": SIZE or FILE}
 // {"driver": "virtio-net-pci" or "e1000", "tap" or "bridge": NAME, "mac": ADDRESS, ...}
@@ -33,13 +35,26 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
 int keeper_set_link(struct keeper *keeper, struct json_object *arguments, const char **why);
 // keeper_network.c. {"name": such a card, "network": "bridge=NAME[,vlan=N]"}
 int keeper_set_network(struct keeper *keeper, struct json_object *arguments, const char **why);
-// keeper_settings.c. {"now": live changes of vm_changes.h}, and {"shares": as --disk-shares}
+// keeper_settings.c. {"now": live changes, "pending": all of those, "basis": see vm_changes.h}, and
+// {"shares": as --disk-shares}
 int keeper_settings_set(struct keeper *keeper, struct json_object *arguments, const char **why);
 int keeper_shares_set(struct keeper *keeper, struct json_object *arguments, const char **why);
 void keeper_limits_begin(struct keeper *keeper); // when a life's guest is there
 // keeper_vcpus.c. {"count": N}
 int keeper_vcpus_set(struct keeper *keeper, struct json_object *arguments, const char **why);
 void keeper_vcpus_hear(struct keeper *keeper, uint64_t count); // REPORT_VCPUS
+
+// keeper_exports.c. Runs the event loop until the exports answer. False: the VM was stopped
+// meanwhile.
+bool keeper_exports_await(struct keeper *keeper);
+
+// keeper_pending.c. After a reset: whether the boot is to apply pending changes, and can.
+bool keeper_pending_is_due(struct keeper *keeper);
+// With nothing prepared for a life. The first gives the VM the description of its next boot on
+// trial, or says why not; the second takes that back.
+bool keeper_pending_try(struct keeper *keeper);
+void keeper_pending_undo(struct keeper *keeper, const char *problem);
+void keeper_pending_confirm(struct keeper *keeper); // a guest has booted
 
 // Before a life: each disk and card gets its slot.
 void keeper_devices_begin(struct keeper *keeper);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/keeper/keeper_exports.h"
-
+// After a reset. An export serves the next VM process only when the requests of the last one have
+// ended, which takes as long as the LUN stalls. An engine cannot build a drive before that.
 #include <event2/event.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
 #include "base/virtio/vhost_user.h"
+#include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
 #include "hypervisor/vm/log/vm_log.h"
 

@@ -314,3 +314,20 @@ void keeper_nvram_close(struct keeper *keeper)
             leave_on_host(nvram);
     }
 }
+
+void keeper_nvram_release(struct keeper *keeper)
+{
+    struct machine_options *machine = &keeper->vm->machine;
+    for (unsigned kind = 0; kind < NVRAM_KINDS; kind++) {
+        struct keeper_nvram *nvram = &keeper->nvram[kind];
+        if (nvram->memory == NULL)
+            continue;
+        event_free(nvram->timer);
+        nvram_unmap(nvram->memory);
+        close(machine->files[nvram_file_slot(kind)]);
+        machine->files[nvram_file_slot(kind)] = 0;
+        *nvram = (struct keeper_nvram){.memory = NULL};
+    }
+    vm_forget(keeper->vm, machine->boot.uefi_code);
+    machine->boot.uefi_code = NULL;
+}

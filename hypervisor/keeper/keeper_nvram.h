@@ -36,6 +36,8 @@ struct keeper_nvram {
 bool keeper_nvram_open(struct keeper *keeper, struct text *why);
 // After the last one, while the VM is still locked: saves what is left.
 void keeper_nvram_close(struct keeper *keeper);
+// After that, for a VM that boots with another description: keeper_nvram_open may follow.
+void keeper_nvram_release(struct keeper *keeper);
 
 // Begins to save what is unsaved: at REPORT_NVRAM, and when a VM process begins.
 void keeper_nvram_hear_change(struct keeper *keeper);

@@ -60,32 +60,58 @@ static bool enforce(struct keeper *keeper, const struct vm *before, struct text 
     const struct hardware *is = &keeper->vm->machine.hardware, *was = &before->machine.hardware;
     bool has_new_disk_limits = is->limits.disk_iops != was->limits.disk_iops ||
                                is->limits.disk_bytes_per_s != was->limits.disk_bytes_per_s;
-    return (is->disk_shares == was->disk_shares ||
+    return (vm_reserved_bytes(keeper->vm) == vm_reserved_bytes(before) ||
+            keeper->upcalls->admit(keeper->vm, why)) &&
+           (is->disk_shares == was->disk_shares ||
             disk_exports_set_shares(&keeper->exports, why)) &&
            (!has_new_disk_limits || disk_exports_set_limits(&keeper->exports, why)) &&
            (is->limits.cpu_percent == was->limits.cpu_percent || limit_cpu(keeper, why)) &&
            (is->limits.nic_bytes_per_s == was->limits.nic_bytes_per_s || limit_nics(keeper, why));
 }
 
+static void take_settings(struct vm *vm, const struct vm *from)
+{
+    vm_changes_take_live(vm, from);
+    vm_pending_replace(vm, json_object_get(from->pending));
+    text_copy(vm->pending_problem, sizeof(vm->pending_problem), from->pending_problem);
+}
+
+// Memory that the guest has got cannot be taken back, so it comes last.
 static bool change_to(struct keeper *keeper, const struct vm *changed, struct text *why)
 {
     static struct vm before; // owns nothing
     struct vm *vm = keeper->vm;
+    CLEANUP_JSON struct json_object *pending = json_object_get(vm->pending);
     TEXT(problem, PATH_MAX + 200);
     before = *vm;
-    vm_changes_take_live(vm, changed);
-    if (enforce(keeper, &before, why) && vm_save(vm, vm->directory, why)) {
-        if (keeper->lacks_limit)
-            keeper_limits_begin(keeper);
-        return true;
+    before.pending = pending;
+    take_settings(vm, changed);
+    if (!enforce(keeper, &before, why) || !vm_save(vm, vm->directory, why)) {
+        take_settings(vm, &before);
+        if (!enforce(keeper, changed, &problem))
+            vm_log_failure(&problem);
+        return false;
     }
-    vm_changes_take_live(vm, &before);
-    if (!enforce(keeper, changed, &problem))
-        vm_log_failure(&problem);
+    if (vm->memory.added_bytes != before.memory.added_bytes)
+        keeper_order(keeper, ORDER_GROW, vm->memory.added_bytes);
+    if (keeper->lacks_limit)
+        keeper_limits_begin(keeper);
+    return true;
+}
+
+static bool check_added(const struct vm *vm, const struct vm *changed, struct text *why)
+{
+    uint64_t bytes = changed->memory.added_bytes;
+    if (bytes == vm->memory.added_bytes ||
+        (bytes > vm->memory.added_bytes && bytes <= machine_spare_memory(&vm->machine)))
+        return true;
+    text_fail(why, CODE_LIMIT, "the memory of a running VM can only grow, up to --memory-max");
     return false;
 }
 
-static int change(struct keeper *keeper, struct json_object *changes, const char **why)
+// `pending` is NULL if that stays as it is.
+static int change(struct keeper *keeper, struct json_object *changes, struct json_object *pending,
+                  const char **why)
 {
     static struct vm changed;
     struct text problem;
@@ -96,7 +122,14 @@ static int change(struct keeper *keeper, struct json_object *changes, const char
     text_init(&problem, keeper->why, sizeof(keeper->why));
     if (!vm_changes_apply(&changed, keeper->vm, changes, &problem))
         return -CODE_REQUEST;
-    bool is_done = change_to(keeper, &changed, &problem);
+    if (pending != NULL && json_object_equal(pending, changed.pending) == 0) {
+        struct json_object *copy = NULL; // the request is also the deputy's
+        json_object_deep_copy(pending, &copy, NULL);
+        vm_pending_replace(&changed, copy);
+        *changed.pending_problem = '\0';
+    }
+    bool is_done =
+        check_added(keeper->vm, &changed, &problem) && change_to(keeper, &changed, &problem);
     vm_unload(&changed);
     return is_done ? 0 : -code_or(&problem, CODE_CHANGE);
 }
@@ -117,8 +150,16 @@ static bool are_live(struct json_object *changes)
 int keeper_settings_set(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     struct json_object *changes = json_object_object_get(arguments, "now");
-    *why = "expected the argument now: members of vm.json that can change while the VM runs";
-    return are_live(changes) ? change(keeper, changes, why) : -EINVAL;
+    struct json_object *pending = json_object_object_get(arguments, "pending");
+    *why = "expected the argument now, with members of vm.json that can change while the VM runs, "
+           "and optionally pending and basis";
+    if (!are_live(changes) || (pending != NULL && !json_object_is_type(pending, json_type_object)))
+        return -EINVAL;
+    *why = "another command has just changed the VM, or its vm.json is out of date; try again";
+    if (json_object_object_get(arguments, "basis") != NULL &&
+        json_number(arguments, "basis") != vm_changes_basis(keeper->vm))
+        return -CODE_BUSY;
+    return change(keeper, changes, pending, why);
 }
 
 int keeper_shares_set(struct keeper *keeper, struct json_object *arguments, const char **why)
@@ -129,5 +170,5 @@ int keeper_shares_set(struct keeper *keeper, struct json_object *arguments, cons
     if (shares == NULL)
         return -EINVAL;
     json_add_text(changes, "disk_shares", shares);
-    return change(keeper, changes, why);
+    return change(keeper, changes, NULL, why);
 }

@@ -9,6 +9,7 @@
 #include "hypervisor/engine/engine.h"
 #include "hypervisor/keeper/console_line.h"
 #include "hypervisor/keeper/control_socket.h"
+#include "hypervisor/keeper/keeper.h"
 #include "hypervisor/keeper/keeper_deputy.h"
 #include "hypervisor/keeper/keeper_description.h"
 #include "hypervisor/keeper/keeper_freeze.h"
@@ -36,8 +37,19 @@ struct keeper_change {
     struct event *patience; // with the guest, which was asked to let go; NULL: it was not
 };
 
+// Pending changes that have been applied, until a guest has booted with them.
+struct keeper_trial {
+    struct json_object *undo;  // the changes that lead back; NULL: there is no trial
+    struct json_object *tried; // what was pending, but for the actions
+    uint64_t added_bytes;      // of the former description, as the next
+    struct cpu_features cpu_features;
+    bool was_pending; // anything; otherwise only memory was added
+    bool has_failed;  // its life has ended before the guest ran
+};
+
 struct keeper {
     struct vm *vm;
+    const struct keeper_upcalls *upcalls;
     struct vm_runner runner; // us
     struct event_base *base;
     struct console_line line;
@@ -75,6 +87,7 @@ struct keeper {
     struct keeper_tpm tpm;
     struct keeper_outcome outcome;
     struct cpu_limit cpu_limit;
+    struct keeper_trial trial;
     bool is_slot_full[MACHINE_SLOTS_END]; // REPORT_FULL
     struct event *exit_limit;             // of a process that is killed; NULL: there is no life
     int guest_patience_s;

@@ -35,10 +35,16 @@ static bool check_count(const struct machine_options *machine, int64_t count, st
     return false;
 }
 
+// It replaces a number that was pending.
 static bool store_count(struct vm *vm, unsigned count, struct text *why)
 {
+    CLEANUP_JSON struct json_object *pending = json_object_get(vm->pending);
     vm->machine.vcpu_count = count;
-    return vm_save(vm, vm->directory, why);
+    vm_pending_drop(vm, "vcpus");
+    bool is_saved = vm_save(vm, vm->directory, why);
+    if (!is_saved)
+        vm_pending_replace(vm, json_object_get(pending));
+    return is_saved;
 }
 
 int keeper_vcpus_set(struct keeper *keeper, struct json_object *arguments, const char **why)

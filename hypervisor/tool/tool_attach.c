@@ -67,6 +67,8 @@ static bool attach_all(struct vm *vm, const struct tool_options *options,
         is_done = vm_add_disk(vm, options->disks[i], &is_new, why);
         if (is_done && is_new)
             made[(*made_count)++] = vm->disks[vm->disk_count - 1];
+        if (is_done && tool_is_given(options, "disk-bus"))
+            vm_pending_add_bus(vm, vm->disk_count - 1);
         if (is_done)
             tool_cloud_init_keep_last(vm);
     }

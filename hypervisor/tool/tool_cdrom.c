@@ -75,6 +75,11 @@ static bool change_running(const struct vm *vm, unsigned drive, bool is_forced, 
     return ask_for_change(vm, drive, false, why);
 }
 
+bool tool_change_medium(struct vm *vm, unsigned drive, const char *wish, struct text *why)
+{
+    return tool_insert_medium(vm, drive, wish, why) && change_running(vm, drive, false, why);
+}
+
 // --- the subcommand ------------------------------------------------------------------------------
 
 static int change(struct vm *vm, const struct tool_options *options)

@@ -22,6 +22,7 @@
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/files/label_options.h"
+#include "hypervisor/vm/files/vm_pending.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
@@ -141,6 +142,11 @@ static bool fill(void *context, const char *partial, struct text *why)
     memset(clone.machine.former_cards, 0, sizeof(clone.machine.former_cards));
     vm_uuid_renew(&clone.machine.hardware);
     clone.machine.hardware.passed_count = 0; // a device is for one VM
+    vm_pending_drop(&clone, "uuid");
+    vm_pending_drop(&clone, "passthrough");
+    vm_pending_drop(&clone, PENDING_CLOUD_INIT); // it has the original's host name and addresses
+    vm_remove_file(&clone, VM_PENDING_USER_DATA);
+    *clone.pending_problem = '\0';
     if (wish->is_linked)
         fit_for_link(&clone);
     // The copy is checked, because the original may have changed since it was loaded.

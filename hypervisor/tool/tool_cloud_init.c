@@ -2,11 +2,13 @@
 #include "hypervisor/tool/tool_cloud_init.h"
 
 #include <ctype.h>
+#include <fcntl.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/cleanup.h"
 #include "base/escape.h"
+#include "base/host/draft.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -15,6 +17,7 @@
 #include "hypervisor/storage/cloud_init/ssh_keys.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
+#include "hypervisor/vm/files/vm_pending.h"
 #include "hypervisor/vm/hardware/pci_places.h"
 #include "hypervisor/vm/vm_parts.h"
 
@@ -394,6 +397,70 @@ void tool_cloud_init_finish(const struct tool_cloud_init *wish, const struct vm 
 {
     if (wish->is_off)
         seed_remove_files(vm);
+}
+
+static struct json_object *copy_changes(struct json_object *pending)
+{
+    struct json_object *changes = json_object_object_get(pending, "changes"), *copy = NULL;
+    if (json_object_is_type(changes, json_type_object))
+        json_object_deep_copy(changes, &copy, NULL);
+    return copy != NULL ? copy : json_object_new_object();
+}
+
+static bool stage_data(const struct vm *vm, const struct user_text *data, struct text *why)
+{
+    const struct draft_content content = {
+        .bytes = data->bytes, .length = data->length, .mode = 0600};
+    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
+    int result = folder >= 0 ? draft_replace(folder, VM_PENDING_USER_DATA, &content) : folder;
+    if (result != 0)
+        text_fail(why, code_of_errno(result), "%s/" VM_PENDING_USER_DATA ": %s", vm->directory,
+                  strerror(-result));
+    return result == 0;
+}
+
+bool tool_cloud_init_postpone(const struct tool_cloud_init *wish, struct vm *vm, struct text *why)
+{
+    CLEANUP_STORED struct stored stored = {.settings = NULL};
+    CLEANUP_JSON struct json_object *pending = json_object_new_object();
+    struct json_object *former = json_object_object_get(vm->pending, PENDING_CLOUD_INIT);
+    if (wish->changes == NULL)
+        return true;
+    if (wish->is_off) {
+        json_add_flag(pending, "off", true);
+        vm_pending_set(vm, PENDING_CLOUD_INIT, json_object_get(pending));
+        return true;
+    }
+    struct json_object *changes = copy_changes(former);
+    json_object_object_add(pending, "changes", changes);
+    if (has(wish->changes, "ip") && json_object_object_get(wish->changes, "ip") == NULL)
+        json_object_object_del(changes, "gateway");
+    json_object_object_foreach(wish->changes, name, value)
+    {
+        json_object_object_add(changes, name, json_object_get(value));
+    }
+    if (wish->changes_data || has(former, "user_data"))
+        json_add_flag(pending, "user_data",
+                      wish->changes_data ? wish->data.bytes != NULL
+                                         : json_flag(former, "user_data"));
+    if (!load(&stored, vm, why) ||
+        !complete(stored.settings, &(struct tool_cloud_init){.changes = changes}, vm, vm->directory,
+                  why) ||
+        (wish->data.bytes != NULL && !stage_data(vm, &wish->data, why)))
+        return false;
+    vm_pending_set(vm, PENDING_CLOUD_INIT, json_object_get(pending));
+    return true;
+}
+
+bool tool_cloud_init_recall(struct tool_cloud_init *wish, const struct vm *vm, struct text *why)
+{
+    struct json_object *pending = json_object_object_get(vm->pending, PENDING_CLOUD_INIT);
+    char path[VM_PATH_BYTES];
+    *wish = (struct tool_cloud_init){.changes = pending != NULL ? copy_changes(pending) : NULL,
+                                     .changes_data = has(pending, "user_data"),
+                                     .is_off = json_flag(pending, "off")};
+    vm_path(vm, VM_PENDING_USER_DATA, path);
+    return !json_flag(pending, "user_data") || user_text_read(&wish->data, path, why);
 }
 
 void tool_cloud_init_keep_last(struct vm *vm)

@@ -31,6 +31,13 @@ bool tool_cloud_init_clone(const struct tool_cloud_init *wish, struct vm *clone,
 bool tool_cloud_init_change(const struct tool_cloud_init *wish, struct vm *vm, struct text *why);
 void tool_cloud_init_finish(const struct tool_cloud_init *wish, const struct vm *vm);
 
+// For a VM that keeps its seed until its next boot: checks the wish, and adds it to what is pending
+// (hypervisor/vm/files/vm_pending.h), as {"changes": {...}, "user_data": whether there is any} or
+// {"off": true}.
+bool tool_cloud_init_postpone(const struct tool_cloud_init *wish, struct vm *vm, struct text *why);
+// The wish that is pending; to be released also after a failure.
+bool tool_cloud_init_recall(struct tool_cloud_init *wish, const struct vm *vm, struct text *why);
+
 // After a disk was added to a stopped VM: moves it in front of the seed if that was the last disk.
 void tool_cloud_init_keep_last(struct vm *vm);
 // The lines of `lunvm show`.

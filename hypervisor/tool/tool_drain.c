@@ -49,7 +49,7 @@ static bool look_at(struct drain *drain, struct vm *vm, const char *directory)
         tool_fail_why(CODE_MOVE, &why);
         return false;
     }
-    drain->memory_bytes[node] += vm->machine.memory_bytes;
+    drain->memory_bytes[node] += vm_memory_bytes(vm);
     if (node != drain->node)
         vm_unload(vm);
     return node == drain->node;
@@ -96,7 +96,7 @@ static bool send_off(struct drain *drain, const struct vm *vm)
         is_tried[best] = true;
         if (tool_protected_migrate(vm, drain->nodes.each[best].name, &drain->options,
                                    &drain->stop) == TOOL_EXIT_OK) {
-            drain->memory_bytes[best] += vm->machine.memory_bytes;
+            drain->memory_bytes[best] += vm_memory_bytes(vm);
             return true;
         }
     }

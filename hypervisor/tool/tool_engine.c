@@ -146,7 +146,7 @@ bool tool_engine_change(struct vm *vm, const struct cli_call *call, const struct
     return false;
 }
 
-void tool_engine_say_change(const struct vm *vm, const struct hardware *before)
+void tool_engine_say_change(const struct vm *vm, const struct hardware *before, bool is_pending)
 {
     const struct machine_options *machine = &vm->machine;
     TEXT(obstacle, WHY_BYTES);
@@ -154,10 +154,10 @@ void tool_engine_say_change(const struct vm *vm, const struct hardware *before)
         return;
     if (machine->hardware.engine != before->engine)
         tool_say_warning(
-            "%s now has the engine %s. The guest gets a new board: its NICs may get other "
+            "%s %s the engine %s. The guest gets a new board: its NICs may get other "
             "names, Windows may ask to be activated, and keys sealed in a TPM need their "
             "recovery key.",
-            vm->name, engine_of(machine)->name);
+            vm->name, is_pending ? "will boot with" : "now has", engine_of(machine)->name);
     if (machine->hardware.engine == HARDWARE_ENGINE_QEMU &&
         !engine_of(machine)->check_host(machine, &obstacle))
         tool_warn("warning: %s cannot start on this host: %s", vm->name, obstacle.bytes);

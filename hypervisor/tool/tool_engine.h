@@ -17,7 +17,7 @@ bool tool_engine_choose(struct tool_options *options, bool is_windows, struct te
 bool tool_engine_change(struct vm *vm, const struct cli_call *call, const struct hardware *before,
                         struct text *why);
 // When that change has been saved.
-void tool_engine_say_change(const struct vm *vm, const struct hardware *before);
+void tool_engine_say_change(const struct vm *vm, const struct hardware *before, bool is_pending);
 
 // Whether the engine has all that the description asks for.
 bool tool_engine_check(const struct machine_options *machine, struct text *why);

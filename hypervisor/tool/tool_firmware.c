@@ -61,16 +61,30 @@ void tool_firmware_warn_of_certificates(const struct hardware *hardware)
             why.bytes);
 }
 
-bool tool_firmware_change(const struct vm *vm, const struct tool_options *options, struct text *why)
+struct tool_firmware_wish tool_firmware_wish_of(const struct tool_options *options)
+{
+    return (struct tool_firmware_wish){.code = options->machine.boot.firmware,
+                                       .resets_uefi = tool_is_given(options, "reset-uefi"),
+                                       .resets_tpm = tool_is_given(options, "reset-tpm"),
+                                       .updates_certificates =
+                                           tool_is_given(options, "update-certificates")};
+}
+
+bool tool_firmware_check(const struct vm *vm, struct tool_firmware_wish wish, struct text *why)
+{
+    if (!wish.updates_certificates || vm->machine.hardware.uefi != HARDWARE_UEFI_OFF)
+        return true;
+    text_fail(why, CODE_SETTING, "%s: --update-certificates needs a VM with --uefi", vm->name);
+    return false;
+}
+
+bool tool_firmware_change(const struct vm *vm, struct tool_firmware_wish wish, struct text *why)
 {
     enum hardware_uefi uefi = vm->machine.hardware.uefi;
-    bool resets_uefi = tool_is_given(options, "reset-uefi");
-    bool resets_tpm = tool_is_given(options, "reset-tpm");
-    bool updates = tool_is_given(options, "update-certificates");
-    if (updates && uefi == HARDWARE_UEFI_OFF) {
-        text_fail(why, CODE_SETTING, "%s: --update-certificates needs a VM with --uefi", vm->name);
+    bool resets_uefi = wish.resets_uefi, resets_tpm = wish.resets_tpm;
+    bool updates = wish.updates_certificates;
+    if (!tool_firmware_check(vm, wish, why))
         return false;
-    }
     if ((resets_uefi || resets_tpm || updates) && vm_is_saved(vm)) {
         text_fail(why, CODE_VM_SAVED,
                   "%s: the VM is saved, and its guest still uses what would be %s; restore "
@@ -78,8 +92,8 @@ bool tool_firmware_change(const struct vm *vm, const struct tool_options *option
                   vm->name, updates ? "changed" : "reset");
         return false;
     }
-    return (uefi == HARDWARE_UEFI_OFF || uefi_files_provide(vm->directory, &vm->machine.hardware,
-                                                            options->machine.boot.firmware, why)) &&
+    return (uefi == HARDWARE_UEFI_OFF ||
+            uefi_files_provide(vm->directory, &vm->machine.hardware, wish.code, why)) &&
            (!resets_uefi || uefi_files_reset(vm->directory, why)) &&
            (!updates || update_certificates(vm, why)) && (!resets_tpm || reset_tpm(vm, why));
 }

@@ -6,10 +6,15 @@
 
 extern const struct cli_option tool_firmware_reset_options[];
 
+struct tool_firmware_wish {
+    const char *code; // --firmware, or NULL
+    bool resets_uefi, resets_tpm, updates_certificates;
+};
+struct tool_firmware_wish tool_firmware_wish_of(const struct tool_options *options);
+bool tool_firmware_check(const struct vm *vm, struct tool_firmware_wish wish, struct text *why);
 // For `set`, with the new settings in `vm`, which is locked: provides and resets the files.
 // With UEFI, --firmware names its code and is dealt with here.
-bool tool_firmware_change(const struct vm *vm, const struct tool_options *options,
-                          struct text *why);
+bool tool_firmware_change(const struct vm *vm, struct tool_firmware_wish wish, struct text *why);
 // After a change of the description: warns if the firmware cannot read the first disk.
 void tool_firmware_warn_of_bus(const struct vm *vm);
 // For a new VM, and before a start that will enroll the keys: warns if Secure Boot is on and this

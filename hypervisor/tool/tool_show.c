@@ -69,7 +69,8 @@ static void print_size(const char *label, uint64_t bytes)
 
 static void print_memory(const struct vm *vm)
 {
-    print_size("memory", vm->machine.memory_bytes);
+    print_size("memory", vm_memory_bytes(vm));
+    print_size("memory-added", vm->memory.added_bytes);
     print_size("memory-max", vm->machine.memory_max_bytes);
     print_size("reserve", vm->memory.reserved_bytes);
     print_size("limit", vm->memory.limit_bytes);
@@ -177,6 +178,10 @@ static int show(struct vm *vm, const struct tool_options *options)
         print(vm, &runner, state.bytes);
         print_tolerance(vm, &runner);
         vm_labels_print(&labels);
+        tool_pending_say(vm, "pending  ");
+        if (vm->pending != NULL && *vm->pending_problem != '\0')
+            escape_printf("warning  it has booted without its pending changes: %s\n",
+                          vm->pending_problem);
         if (is_emulated)
             printf("warning  its vCPUs are emulated: it was booted on a host without KVM\n");
         for (unsigned i = 0; i < vm->disk_count; i++) {
@@ -193,6 +198,7 @@ static int show(struct vm *vm, const struct tool_options *options)
         return TOOL_EXIT_OK;
     }
     struct json_object *json = vm_describe(vm);
+    json_add_number(json, "memory_bytes", vm_memory_bytes(vm));
     json_object_object_add(json, "disk_capacity_bytes", tool_disk_capacities(vm));
     json_add_text(json, "id", *vm->id != '\0' ? vm->id : NULL);
     json_add_text(json, "directory", vm->directory);

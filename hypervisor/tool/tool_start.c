@@ -59,7 +59,8 @@ _Noreturn static void keep(struct vm *vm, struct arrival *arrival, int log, int 
     local_vm_register(vm);
     if (!systemd_scope_enter(vm, &why))
         vm_log("the VM has no systemd scope, so a host shutdown may cut its power: %s", why.bytes);
-    keeper_run(vm, arrival, started);
+    static const struct keeper_upcalls upcalls = {memory_pool_admit, tool_pending_settle};
+    keeper_run(vm, arrival, started, &upcalls);
 }
 
 // The code of the first line that has one.
@@ -209,7 +210,10 @@ static int start(struct vm *vm, const struct tool_options *options)
     TEXT(why, 2 * PATH_MAX);
     if (!options->is_forced && !cli_has(options->call, "no-ha") && !vm_uses_check_start(vm, &why))
         return tool_fail(code_or(&why, CODE_START), "%s; or start it with --force", why.bytes);
-    return tool_protected_start(vm, options, take_and_start, true);
+    int status = tool_protected_start(vm, options, take_and_start, true);
+    if (status == TOOL_EXIT_OK)
+        tool_pending_warn(vm);
+    return status;
 }
 
 static int run_start(const struct cli_call *call)

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -115,6 +116,12 @@ static bool read_shares(struct vm *vm, struct json_object *value)
     return vm->memory.shares >= 1 && vm->memory.shares <= VM_SHARES_MAX;
 }
 
+static bool read_added(struct vm *vm, struct json_object *value)
+{
+    uint64_t bytes = vm->memory.added_bytes = memory_of(value);
+    return bytes > 0 && bytes <= MACHINE_MEMORY_BYTES_MAX && bytes % MACHINE_MEMORY_BYTES_STEP == 0;
+}
+
 static bool has_pinned_memory(const struct vm *vm)
 {
     return vm->machine.pages == GUEST_PAGES_HUGETLB || vm->machine.hardware.passed_count > 0;
@@ -122,13 +129,27 @@ static bool has_pinned_memory(const struct vm *vm)
 
 uint64_t vm_limit_bytes(const struct vm *vm)
 {
-    uint64_t said = vm->memory.limit_bytes, all = vm->machine.memory_bytes;
+    uint64_t said = vm->memory.limit_bytes, all = vm_memory_bytes(vm);
     return said != 0 && said < all && !has_pinned_memory(vm) ? said : all;
+}
+
+static uint64_t present_demand_bytes(const struct vm *vm)
+{
+    return vm_reserved_bytes(vm) != 0 ? vm_reserved_bytes(vm) : vm_limit_bytes(vm);
 }
 
 uint64_t vm_demand_bytes(const struct vm *vm)
 {
-    return vm_reserved_bytes(vm) != 0 ? vm_reserved_bytes(vm) : vm_limit_bytes(vm);
+    if (vm->pending == NULL)
+        return present_demand_bytes(vm);
+    struct vm next = {.machine = vm->machine, .memory = vm->memory};
+    uint64_t bytes = memory_of(json_object_object_get(vm->pending, "memory_bytes"));
+    next.machine.memory_bytes = bytes != 0 ? bytes : vm_memory_bytes(vm);
+    next.memory.added_bytes = 0;
+    if (strcmp(json_text(vm->pending, "pages"), guest_pages_names[GUEST_PAGES_HUGETLB]) == 0)
+        next.machine.pages = GUEST_PAGES_HUGETLB;
+    next.machine.hardware.passed_count += *json_text(vm->pending, "passthrough") != '\0';
+    return MAX(present_demand_bytes(vm), present_demand_bytes(&next));
 }
 
 uint64_t vm_reserved_bytes(const struct vm *vm)
@@ -317,6 +338,21 @@ static bool read_former_cards(struct vm *vm, struct json_object *value)
     return true;
 }
 
+// Its members are checked at the boot, which does without them if one is invalid.
+static bool read_pending(struct vm *vm, struct json_object *value)
+{
+    bool is_object = json_object_is_type(value, json_type_object);
+    if (is_object)
+        vm_pending_replace(vm, json_object_get(value));
+    return is_object;
+}
+
+static bool read_pending_problem(struct vm *vm, struct json_object *value)
+{
+    text_copy(vm->pending_problem, sizeof(vm->pending_problem), text_of(value) ?: "");
+    return text_of(value) != NULL;
+}
+
 static const char memory_rule[] = "must be 64 MiB to 1 TiB in steps of 2 MiB, such as \"4G\"";
 
 // `rule` follows the name in a sentence, if its value is none.
@@ -328,6 +364,7 @@ static const struct member {
 } members[] = {
     {"version", read_version, "must be 1 to 4", true},
     {"memory_bytes", read_memory, memory_rule, true},
+    {"memory_added_bytes", read_added, "must be at most 1 TiB, in steps of 2 MiB", false},
     {"memory_max_bytes", read_memory_max, memory_rule, false},
     {"memory_reserved_bytes", read_reserved, memory_rule, false},
     {"memory_limit_bytes", read_limit, memory_rule, false},
@@ -352,6 +389,8 @@ static const struct member {
      false},
     {"former_cards", read_former_cards,
      "must be an object with a number from 24 to 31 for each MAC address", false},
+    {"pending", read_pending, "must be an object", false},
+    {"pending_problem", read_pending_problem, "must be a string", false},
 };
 
 enum { MEMBERS = sizeof(members) / sizeof(members[0]) };
@@ -613,6 +652,7 @@ void vm_unload(struct vm *vm)
     for (unsigned i = 0; i < vm->string_count; i++)
         free(vm->strings[i]);
     json_object_put(vm->json);
+    json_object_put(vm->pending);
     if (vm->lock >= 0)
         close(vm->lock);
     if (vm->here >= 0)
@@ -620,6 +660,55 @@ void vm_unload(struct vm *vm)
     if (vm->is_pinned)
         close(vm->folder);
     *vm = (struct vm){.lock = -1, .here = -1};
+}
+
+void vm_adopt(struct vm *vm, struct vm *derived)
+{
+    while (vm->string_count > 0)
+        free(vm->strings[--vm->string_count]);
+    json_object_put(vm->json);
+    vm->machine = derived->machine;
+    memcpy((void *)vm->disks, (const void *)derived->disks, sizeof(vm->disks));
+    vm->disk_count = derived->disk_count;
+    vm->on_disk_loss = derived->on_disk_loss;
+    vm->on_host_shutdown = derived->on_host_shutdown;
+    vm->memory = derived->memory;
+    vm_pending_replace(vm, json_object_get(derived->pending));
+    text_copy(vm->pending_problem, sizeof(vm->pending_problem), derived->pending_problem);
+    vm->json = json_object_get(derived->json);
+    while (derived->string_count > 0)
+        vm->strings[vm->string_count++] = derived->strings[--derived->string_count];
+    vm_unload(derived);
+}
+
+// --- pending changes -----------------------------------------------------------------------------
+
+void vm_pending_replace(struct vm *vm, struct json_object *pending)
+{
+    CLEANUP_JSON struct json_object *taken = pending, *former = vm->pending;
+    vm->pending =
+        taken != NULL && json_object_object_length(taken) > 0 ? json_object_get(taken) : NULL;
+}
+
+static struct json_object *copy_pending(const struct vm *vm)
+{
+    struct json_object *copy = NULL;
+    CHECK(vm->pending == NULL || json_object_deep_copy(vm->pending, &copy, NULL) == 0);
+    return copy != NULL ? copy : json_object_new_object();
+}
+
+void vm_pending_set(struct vm *vm, const char *member, struct json_object *value)
+{
+    struct json_object *pending = copy_pending(vm);
+    json_object_object_add(pending, member, value);
+    vm_pending_replace(vm, pending);
+}
+
+void vm_pending_drop(struct vm *vm, const char *member)
+{
+    struct json_object *pending = copy_pending(vm);
+    json_object_object_del(pending, member);
+    vm_pending_replace(vm, pending);
 }
 
 // --- its files -----------------------------------------------------------------------------------

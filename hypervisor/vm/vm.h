@@ -55,6 +55,9 @@ bool vm_host_shutdown_parse(const char *text, enum vm_host_shutdown *policy);
 struct vm_memory {
     uint64_t reserved_bytes, limit_bytes;
     uint64_t shares; // else one for each MiB
+    // What the running guest has got besides machine.memory_bytes, which fixes its address map. The
+    // next boot makes it part of that.
+    uint64_t added_bytes;
 };
 enum { VM_SHARES_MAX = 1 << 20 };
 
@@ -80,7 +83,11 @@ struct vm {
     enum vm_loss on_disk_loss;
     enum vm_host_shutdown on_host_shutdown;
     struct vm_memory memory;
-    int lock;       // -1: not held
+    // What waits for the next boot (hypervisor/vm/files/vm_pending.h), or NULL. Descriptions share
+    // it, so it is replaced and never changed.
+    struct json_object *pending;
+    char pending_problem[400]; // why the last boot did without it, or ""
+    int lock;                  // -1: not held
     int here;       // a lock of this node's, which stays when the volume goes; -1: not held
     bool is_pinned; // by vm_load_briefly: `folder` is open
     int folder;
@@ -118,6 +125,13 @@ bool vm_load_file(struct vm *vm, const char *directory, const char *name, struct
 // Loads `description`, which it takes, as another description of `vm`. The result holds no lock.
 bool vm_derive(struct vm *derived, const struct vm *vm, struct json_object *description,
                struct text *why);
+// Gives `vm` the description of `derived`, which is unloaded. `vm` keeps its locks and its
+// directory.
+void vm_adopt(struct vm *vm, struct vm *derived);
+// Each takes its last argument. `pending` may be NULL or empty; a NULL `value` is the default.
+void vm_pending_replace(struct vm *vm, struct json_object *pending);
+void vm_pending_set(struct vm *vm, const char *member, struct json_object *value);
+void vm_pending_drop(struct vm *vm, const char *member);
 // The version that vm.json gets.
 unsigned vm_version(const struct vm *vm);
 // What vm.json says; the caller's.
@@ -129,11 +143,17 @@ bool vm_save(const struct vm *vm, const char *directory, struct text *why);
 // vm_save does this too. It is for a VM that an earlier release, a clone or a revert has written.
 void vm_prepare_for_full_volume(const struct vm *vm);
 
+static inline uint64_t vm_memory_bytes(const struct vm *vm)
+{
+    return vm->machine.memory_bytes + vm->memory.added_bytes;
+}
+
 // Neither is more than its memory, nor the reservation more than the limit. Huge pages are all
 // reserved, and so is the memory of a VM with pass-through.
 uint64_t vm_limit_bytes(const struct vm *vm);
 uint64_t vm_reserved_bytes(const struct vm *vm);
-// What a restart needs: the reservation, or without one its limit.
+// What a restart needs: the reservation, or without one its limit. With pending changes it is the
+// larger of the two values, because the restart may have to do without them.
 uint64_t vm_demand_bytes(const struct vm *vm);
 
 #define VM_RUN           "/run/lunvm"

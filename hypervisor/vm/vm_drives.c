@@ -16,6 +16,7 @@
 #include "base/cli/value_shares.h"
 #include "base/crc32c.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/machine_files.h"
@@ -343,6 +344,33 @@ uint64_t vm_medium_identify(const struct vm *vm, unsigned drive)
         return 0;
     const char *name = vm_inside(vm, file) != NULL ? vm_inside(vm, file) : file;
     return (uint64_t)strlen(name) << 32 | crc32c(0, name, strlen(name));
+}
+
+static void edit_pending_buses(struct vm *vm, unsigned index, bool is_added)
+{
+    struct hardware buses = {.level = 0};
+    struct json_object *value;
+    TEXT(list, 16 * HARDWARE_DISKS_MAX);
+    TEXT(ignored, 1); // the boot reports it
+    if (!json_object_object_get_ex(vm->pending, "disk_bus", &value) ||
+        (value != NULL && !vm_parse_disk_bus(&buses, json_object_get_string(value), &ignored)))
+        return;
+    if (is_added)
+        vm_set_disk_bus(&buses, index, hardware_disk_bus(&vm->machine.hardware, index));
+    else
+        vm_remove_disk_bus(&buses, index);
+    vm_format_disk_bus(&buses, &list);
+    vm_pending_set(vm, "disk_bus", list.length > 0 ? json_object_new_string(list.bytes) : NULL);
+}
+
+void vm_pending_add_bus(struct vm *vm, unsigned index)
+{
+    edit_pending_buses(vm, index, true);
+}
+
+void vm_pending_remove_bus(struct vm *vm, unsigned index)
+{
+    edit_pending_buses(vm, index, false);
 }
 
 bool vm_parse_disk_shares(struct hardware *hardware, const char *value, struct text *why)

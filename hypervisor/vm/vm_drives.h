@@ -30,6 +30,11 @@ void vm_set_disk_bus(struct hardware *hardware, unsigned index, enum hardware_bu
 // The disks after it keep their buses.
 void vm_remove_disk_bus(struct hardware *hardware, unsigned index);
 
+// The pending buses are a list by index too. One is called when the disk `index` has been added
+// with its bus, the other when it is removed.
+void vm_pending_add_bus(struct vm *vm, unsigned index);
+void vm_pending_remove_bus(struct vm *vm, unsigned index);
+
 // Whether a drive can take this file.
 bool vm_medium_check(const char *path, struct text *why);
 // The same for the VM's own media, if it has any, with advice.

@@ -114,6 +114,7 @@ void vm_remove_disk(struct vm *vm, unsigned index)
 {
     vm_forget(vm, vm->disks[index]);
     vm_remove_disk_bus(&vm->machine.hardware, index);
+    vm_pending_remove_bus(vm, index);
     pci_places_remove_disk(&vm->machine, index);
     vm->disk_count--;
     memmove(vm->disks + index, vm->disks + index + 1,

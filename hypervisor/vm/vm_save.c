@@ -103,7 +103,8 @@ static bool is_version_1(struct json_object *json)
 static unsigned version_of(const struct vm *vm)
 {
     const struct machine_options *machine = &vm->machine;
-    if (!memory_is_zero(&machine->hardware.limits, sizeof(machine->hardware.limits)))
+    if (!memory_is_zero(&machine->hardware.limits, sizeof(machine->hardware.limits)) ||
+        vm->pending != NULL || vm->memory.added_bytes != 0)
         return 4;
     return machine->hardware.engine == HARDWARE_ENGINE_COMPACT && !pci_places_are_kept(machine) ? 2
                                                                                                 : 3;
@@ -126,6 +127,7 @@ struct json_object *vm_describe(const struct vm *vm)
         json_object_array_add(disks, name_of(vm, vm->disks[i]));
     add_number(json, "version", version_of(vm));
     add_number(json, "memory_bytes", machine->memory_bytes);
+    add_number(json, "memory_added_bytes", vm->memory.added_bytes);
     add_number(json, "memory_max_bytes", machine->memory_max_bytes);
     add_number(json, "memory_reserved_bytes", vm->memory.reserved_bytes);
     add_number(json, "memory_limit_bytes", vm->memory.limit_bytes);
@@ -157,6 +159,10 @@ struct json_object *vm_describe(const struct vm *vm)
     if (keeps_slots)
         add_former_cards(json, machine);
     vm_settings_describe(&machine->hardware, json);
+    if (vm->pending != NULL)
+        json_object_object_add(json, "pending", json_object_get(vm->pending));
+    if (vm->pending != NULL && *vm->pending_problem != '\0')
+        json_add_text(json, "pending_problem", vm->pending_problem);
     if (is_version_1(json))
         add_number(json, "version", 1);
     return json;

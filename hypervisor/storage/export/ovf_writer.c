@@ -126,8 +126,9 @@ static void put_networks(FILE *out, const struct machine_options *machine)
 
 // --- items ---------------------------------------------------------------------------------------
 
-static void put_size(FILE *out, const struct machine_options *machine)
+static void put_size(FILE *out, const struct vm *vm)
 {
+    const struct machine_options *machine = &vm->machine;
     struct topology topology = topology_of(&machine->hardware, machine->vcpu_count);
     unsigned cores = topology.cores * topology.threads;
     fprintf(out,
@@ -144,7 +145,7 @@ static void put_size(FILE *out, const struct machine_options *machine)
             "        <rasd:ResourceType>4</rasd:ResourceType>\n"
             "        <rasd:VirtualQuantity>%" PRIu64 "</rasd:VirtualQuantity>\n      </Item>\n",
             machine->vcpu_count, machine->vcpu_count % cores == 0 ? cores : machine->vcpu_count,
-            machine->memory_bytes >> 20);
+            vm_memory_bytes(vm) >> 20);
 }
 
 // Opens the Item of a drive, after that of its controller if it is the first there. Returns the
@@ -261,7 +262,7 @@ static void put_hardware(struct writer *writer)
           "        <vssd:InstanceID>0</vssd:InstanceID>\n"
           "        <vssd:VirtualSystemType>vmx-14</vssd:VirtualSystemType>\n      </System>\n",
           out);
-    put_size(out, machine);
+    put_size(out, writer->vm);
     for (unsigned i = 0; i < writer->vm->disk_count; i++)
         put_disk(writer, i);
     for (unsigned i = 0; i < MACHINE_CDROMS_MAX && machine->cdroms[i].is_present; i++)

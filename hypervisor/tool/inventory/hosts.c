@@ -41,7 +41,7 @@ static struct json_object *describe_vm(const char *directory)
     json_add_text(row, "node", runner.node);
     if (!vm_load(&vm, directory, &ignored))
         return row;
-    json_add_number(row, "memory_bytes", vm.machine.memory_bytes);
+    json_add_number(row, "memory_bytes", vm_memory_bytes(&vm));
     json_add_number(row, "vcpus", vm.machine.vcpu_count);
     vm_unload(&vm);
     return row;

@@ -200,13 +200,13 @@ static void add_size_cell(struct cli_table *table, struct json_object *row, cons
         cli_table_add(table, "-");
 }
 
-static void add_networks_cell(struct cli_table *table, struct json_object *row)
+static void add_list_cell(struct cli_table *table, struct json_object *row, const char *name)
 {
-    struct json_object *networks = json_object_object_get(row, "networks");
+    struct json_object *list = json_object_object_get(row, name);
     TEXT(all, 400);
-    for (size_t i = 0; i < json_length(networks); i++)
+    for (size_t i = 0; i < json_length(list); i++)
         text_add(&all, "%s%s", i > 0 ? " " : "",
-                 json_object_get_string(json_object_array_get_idx(networks, i)));
+                 json_object_get_string(json_object_array_get_idx(list, i)));
     cli_table_add(table, "%s", all.length > 0 ? all.bytes : "-");
 }
 
@@ -241,14 +241,25 @@ static void add_engine_cell(struct cli_table *table, struct json_object *row)
                   json_text_or(row, "engine", is_known ? engine_default()->name : "-"));
 }
 
+static bool has_pending(struct json_object *rows)
+{
+    for (size_t i = 0; i < json_length(rows); i++) {
+        if (json_count(json_at(rows, i), "pending_settings") > 0)
+            return true;
+    }
+    return false;
+}
+
 static void print_table(struct json_object *rows, bool shows_rates, bool shows_networks)
 {
     struct cli_table table;
     bool shows_problems = has_problem(rows), shows_engines = has_other_engine(rows);
-    TEXT(titles, 100);
-    text_add(&titles, "NAME\tNODE\tSTATE\t>MEMORY\t>VCPUS%s%s%s%s",
+    bool shows_pending = has_pending(rows);
+    TEXT(titles, 120);
+    text_add(&titles, "NAME\tNODE\tSTATE\t>MEMORY\t>VCPUS%s%s%s%s%s",
              shows_rates ? "\t>CPU\t>READ/s\t>WRITE/s" : "", shows_engines ? "\tENGINE" : "",
-             shows_networks ? "\tNETWORKS" : "", shows_problems ? "\tPROBLEM" : "");
+             shows_networks ? "\tNETWORKS" : "", shows_pending ? "\tPENDING" : "",
+             shows_problems ? "\tPROBLEM" : "");
     cli_table_init(&table, titles.bytes);
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
@@ -268,7 +279,9 @@ static void print_table(struct json_object *rows, bool shows_rates, bool shows_n
         if (shows_engines)
             add_engine_cell(&table, row);
         if (shows_networks)
-            add_networks_cell(&table, row);
+            add_list_cell(&table, row, "networks");
+        if (shows_pending)
+            add_list_cell(&table, row, "pending_settings");
         if (shows_problems)
             add_text_cell(&table, row, problem_member(row), "");
     }

@@ -12,6 +12,7 @@
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/files/vm_notes.h"
+#include "hypervisor/vm/files/vm_pending.h"
 #include "hypervisor/vm/vm_glance.h"
 #include "hypervisor/vm/vm_labels.h"
 
@@ -75,7 +76,9 @@ struct json_object *vm_row_describe(const char *directory, struct json_object *s
     add_id(row, &vm);
     add_state(row, &vm, survey);
     standby_status_summarize(&vm, row);
-    json_add_number(row, "memory_bytes", vm.machine.memory_bytes);
+    json_add_number(row, "memory_bytes", vm_memory_bytes(&vm));
+    if (vm.pending != NULL)
+        json_object_object_add(row, "pending_settings", vm_pending_list(&vm));
     json_add_number(row, "vcpus", vm.machine.vcpu_count);
     if (engine_of(&vm.machine) != engine_default())
         json_add_text(row, "engine", engine_of(&vm.machine)->name);

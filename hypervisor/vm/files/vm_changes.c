@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/crc32c.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
@@ -17,24 +18,18 @@ static bool is_among(const char *name, const char *const *names)
 // The others have commands of their own, or follow from the settings.
 static bool is_setting(const char *member)
 {
-    static const char *const others[] = {"version",      "disks",        "disk_slots", "cards",
-                                         "former_cards", "cpu_features", NULL};
+    static const char *const others[] = {"version", "disks",           "disk_slots",
+                                         "cards",   "former_cards",    "cpu_features",
+                                         "pending", "pending_problem", NULL};
     return !is_among(member, others);
 }
 
 bool vm_change_is_live(const char *member)
 {
-    static const char *const live[] = {"memory_reserved_bytes",
-                                       "memory_limit_bytes",
-                                       "memory_shares",
-                                       "on_disk_loss",
-                                       "on_host_shutdown",
-                                       "disk_shares",
-                                       "cpu_limit",
-                                       "disk_iops_limit",
-                                       "disk_rate_limit",
-                                       "nic_rate_limit",
-                                       NULL};
+    static const char *const live[] = {
+        "memory_added_bytes", "memory_reserved_bytes", "memory_limit_bytes", "memory_shares",
+        "on_disk_loss",       "on_host_shutdown",      "disk_shares",        "cpu_limit",
+        "disk_iops_limit",    "disk_rate_limit",       "nic_rate_limit",     NULL};
     return is_among(member, live);
 }
 
@@ -87,10 +82,34 @@ static bool merge(struct json_object *description, struct json_object *changes, 
     return true;
 }
 
+// What was derived from the former settings, as `lunvm set` drops it.
+static void drop_derived(struct json_object *description, struct json_object *changes)
+{
+    uint64_t level = json_number(description, "hardware");
+    if (level < 2 || json_object_object_get_ex(changes, "cpu", NULL))
+        json_object_object_del(description, "cpu_features");
+    if (level >= 3)
+        return;
+    json_object_object_del(description, "disk_slots");
+    json_object_object_del(description, "former_cards");
+    for (unsigned i = 0; i < json_count(description, "cards"); i++)
+        json_object_object_del(json_element(description, "cards", i), "slot");
+}
+
 bool vm_changes_apply(struct vm *changed, const struct vm *vm, struct json_object *changes,
                       struct text *why)
 {
     CLEANUP_JSON struct json_object *description = vm_describe(vm);
-    return merge(description, changes, why) &&
-           vm_derive(changed, vm, json_object_get(description), why);
+    if (!merge(description, changes, why))
+        return false;
+    drop_derived(description, changes);
+    return vm_derive(changed, vm, json_object_get(description), why);
+}
+
+uint32_t vm_changes_basis(const struct vm *vm)
+{
+    CLEANUP_JSON struct json_object *description = vm_describe(vm);
+    json_object_object_del(description, "cpu_features"); // a full volume may lack the latest
+    const char *text = json_object_to_json_string_ext(description, JSON_C_TO_STRING_PLAIN);
+    return crc32c(0, text, strlen(text));
 }

@@ -15,3 +15,5 @@ bool vm_changes_apply(struct vm *changed, const struct vm *vm, struct json_objec
                       struct text *why);
 // Gives `vm` the values that `from` has for the live members.
 void vm_changes_take_live(struct vm *vm, const struct vm *from);
+// Tells whether changes were worked out for the description that the VM still has.
+uint32_t vm_changes_basis(const struct vm *vm);

@@ -79,6 +79,20 @@ async function testStopped(operator: Client, admin: Client): Promise<void> {
 async function testRunning(operator: Client, admin: Client): Promise<void> {
     const where = (name: string) => operator.get(`/vms/${name}`).then((vm) => `${vm.status} ${vm.node}`);
 
+    await testCase("a running VM takes any setting with allow_pending, and only then", async () => {
+        await operator.createVm("busy");
+        await operator.run("POST", "/vms/busy/start", {});
+        await operator.fails(/is running/, "PATCH", "/vms/busy", { memory: "128M" });
+        await operator.run("PATCH", "/vms/busy", { memory: "128M", clock: "local", on_disk_loss: "run", allow_pending: true });
+        await operator.run("PATCH", "/vms/busy", { cancel_pending: ["clock"], disk_iops_limit: 300 });
+        const vm = await operator.get("/vms/busy");
+        assert.deepEqual([vm.pending, vm.on_disk_loss, vm.disk_iops_limit], [{ memory_bytes: 128 * MIB }, "run", 300]);
+        const rows: Json[] = await operator.get("/vms");
+        assert.deepEqual(rows.find(({ name }) => name === "busy").pending_settings, ["memory"]);
+        await operator.run("POST", "/vms/busy/stop", { force: true });
+        await admin.run("DELETE", "/vms/busy");
+    });
+
     await testCase("a VM starts on another host, pauses, is saved and restored, and resets", async () => {
         await operator.createVm("small");
         const steps: [string, Json, string][] = [

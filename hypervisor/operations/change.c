@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/operations/change.h"
+
+#include <poll.h>
+#include <string.h>
+
+#include "base/host/clock.h"
+#include "base/json.h"
+#include "base/plural.h"
+#include "base/text.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/link/control_call.h"
+#include "hypervisor/link/qmp.h"
+#include "hypervisor/manage/cluster/host_abilities.h"
+#include "hypervisor/manage/ha/protection.h"
+#include "hypervisor/manage/placement/admission.h"
+#include "hypervisor/store/locks.h"
+#include "hypervisor/vm/files/vm_changes.h"
+
+enum { PENDING_BYTES_MAX = QMP_REQUEST_BYTES_MAX - 1024 };
+enum { WHY_BYTES = 2 * PATH_MAX, MEMORY_PATIENCE_MS = 5000, MEMORY_LOOK_MS = 100 };
+
+// --- the supervisor ------------------------------------------------------------------------------
+
+static bool call(const struct vm *vm, const char *command, struct json_object *arguments,
+                 struct json_object **result, struct text *why)
+{
+    int socket = vm_connect(vm, "control", why);
+    return socket >= 0 && control_call(socket, command, arguments, result, why);
+}
+
+static bool has_earlier_supervisor(const struct vm *vm)
+{
+    CLEANUP_JSON struct json_object *commands = NULL;
+    TEXT(ignored, 1); // the caller has a failure to report
+    bool has_answered = call(vm, "query-commands", NULL, &commands, &ignored);
+    for (size_t i = 0; i < json_length(commands); i++) {
+        if (strcmp(json_text(json_at(commands, i), "name"), "set-settings") == 0)
+            return false;
+    }
+    return has_answered;
+}
+
+static bool tell_supervisor(const struct vm *vm, const struct vm *changed, struct text *why)
+{
+    CLEANUP_JSON struct json_object *arguments = json_object_new_object();
+    TEXT(problem, WHY_BYTES);
+    json_object_object_add(arguments, "now", vm_changes_between(vm, changed, true));
+    json_object_object_add(arguments, "pending",
+                           json_object_get(changed->pending) ?: json_object_new_object());
+    json_add_number(arguments, "basis", vm_changes_basis(vm));
+    if (strlen(json_object_to_json_string(arguments)) > PENDING_BYTES_MAX) {
+        text_fail(why, CODE_LIMIT,
+                  "%s: the pending changes would take more than %d bytes; stop the VM to make them",
+                  vm->name, PENDING_BYTES_MAX);
+        return false;
+    }
+    if (call(vm, "set-settings", arguments, NULL, &problem))
+        return true;
+    if (has_earlier_supervisor(vm))
+        text_fail(why, CODE_OTHER_RELEASE,
+                  "%s: an earlier release has started the VM, and cannot change this while it "
+                  "runs; migrate it to an upgraded host, or stop it",
+                  vm->name);
+    else
+        text_fail(why, code_or(&problem, CODE_CHANGE), "%s: %s", vm->name, problem.bytes);
+    return false;
+}
+
+uint64_t change_await_memory(const struct vm *vm)
+{
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + MEMORY_PATIENCE_MS;
+    for (;; poll(NULL, 0, MEMORY_LOOK_MS)) {
+        CLEANUP_JSON struct json_object *answer = NULL;
+        TEXT(ignored, 1); // the memory counts as not taken
+        call(vm, "query-balloon", NULL, &answer, &ignored);
+        uint64_t plugged = json_number(answer, "plugged_bytes");
+        if (plugged >= vm->memory.added_bytes)
+            return 0;
+        if (clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms)
+            return vm->memory.added_bytes - plugged;
+    }
+}
+
+// --- high availability ---------------------------------------------------------------------------
+
+static bool admit(struct inventory *inventory, const struct cib *cib, const struct vm *changed,
+                  struct text *why)
+{
+    struct model_vm *entry =
+        &inventory->model.vms[inventory_find_vm(inventory, changed->directory)];
+    bool grows = vm_demand_bytes(changed) > entry->demand_bytes ||
+                 vm_reserved_bytes(changed) > entry->reserved_bytes;
+    int tolerance = resources_get_tolerance(cib);
+    TEXT(problem, WHY_BYTES);
+    entry->demand_bytes = vm_demand_bytes(changed);
+    entry->reserved_bytes = vm_reserved_bytes(changed);
+    if (!grows || admission_check(&inventory->model, tolerance, &problem))
+        return true;
+    text_fail(why, CODE_ADMISSION,
+              "%s: the cluster would no longer tolerate %d failed host%s: %s. Stop another VM, or "
+              "lower `lunvm ha enable --tolerate`",
+              changed->name, tolerance, plural_s((uint64_t)tolerance), problem.bytes);
+    return false;
+}
+
+static bool change_with_plan(struct protection *protection, const struct vm *vm,
+                             const struct vm *changed, struct text *warning, struct text *why)
+{
+    if (!protection_reopen(protection, vm, why))
+        return false;
+    CLEANUP_INVENTORY struct inventory *inventory =
+        inventory_read(&protection->cib, &(struct inventory_wish){.directory = vm->directory}, why);
+    if (inventory == NULL || !admit(inventory, &protection->cib, changed, why) ||
+        !tell_supervisor(vm, changed, why))
+        return false;
+    inventory_publish(inventory, &protection->cib);
+    protection_commit(&protection->cib, warning);
+    return true;
+}
+
+// The lock makes this count the starts and changes of other VMs, as they count this one.
+bool change_running(const struct vm *vm, const struct vm *changed, struct text *warning,
+                    struct text *why)
+{
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
+    struct store_lock lock = {0};
+    TEXT(ignored, 1); // a full or absent volume has no lock
+    if (vm_demand_bytes(changed) == vm_demand_bytes(vm) &&
+        vm_reserved_bytes(changed) == vm_reserved_bytes(vm))
+        return tell_supervisor(vm, changed, why);
+    if (!protection_open(&protection, vm, why))
+        return false;
+    if (protection.resource == NULL && !resources_are_enabled(&protection.cib))
+        return tell_supervisor(vm, changed, why);
+    store_lock_take(&lock, STORE_LOCK_PLACEMENT, &ignored);
+    bool is_done = change_with_plan(&protection, vm, changed, warning, why);
+    store_lock_release(&lock);
+    return is_done;
+}
+
+bool change_excludes_hosts(unsigned former_version, const struct vm *vm, struct text *hosts)
+{
+    return former_version < 4 && vm_version(vm) >= 4 &&
+           !host_abilities_all_have(ABILITY_VM_VERSION_4, hosts);
+}

@@ -128,8 +128,8 @@ await browserCase("settings, disks, NICs and the CD-ROM drive", async (user) => 
     await user.click("Remove", user.row("disk1.raw"));
     await user.submit("Remove");
     await expectVm("parts", { disks: ["disk0.raw"] });
-    await user.click("Delete", user.card("Unused disks"));
-    await user.submit("Delete");
+    await user.expectDisabled(user.card("Unused disks").getByRole("button", { name: "Delete" }), "Needs the administrator role");
+    await lunvm("disk", "delete", "parts", "disk1.raw");
     assert.equal((await lunvm("disk", "list", "parts")).length, 1);
 
     const nics = async () => (await lunvm("show", "parts")).cards;
@@ -160,9 +160,21 @@ await browserCase("settings, disks, NICs and the CD-ROM drive", async (user) => 
     await user.click("Remove", user.row(`${MOUNT}/media/data.raw`));
     await user.submit("Remove");
     await user.click("Edit settings");
-    assert.ok(await user.dialog.getByLabel("Memory").isDisabled());
-    await user.submit("Save", { "At host shutdown": "save" });
-    await expectVm("parts", { on_host_shutdown: "save", disks: ["disk0.raw"], status: "running" });
+    await user.submit("Save", { "At host shutdown": "save", Memory: "256M", Clock: "utc" });
+    await expectVm("parts", { on_host_shutdown: "save", disks: ["disk0.raw"], status: "running", memory_bytes: 192 << 20 });
+    await user.see("waiting for the next boot");
+    await user.see("256 MiB", user.card("Pending changes"));
+    await user.click("Edit settings");
+    assert.equal(await user.dialog.getByLabel("Clock").inputValue(), "utc");
+    await user.submit("Save", { "Growth limit": "1G" });
+    await user.click("Withdraw", user.row("Clock"));
+    await expectVm("parts", { pending: { memory_bytes: 256 << 20, memory_max_bytes: GIB } });
+    await lunvm("reset", "parts");
+    await expectVm("parts", { pending: undefined, memory_bytes: 256 << 20, status: "running" });
+    await user.see("256 MiB, can grow to", user.card("Settings"));
+    await user.click("Edit settings");
+    await user.submit("Save", { Memory: "384M" });
+    await expectVm("parts", { pending: undefined, memory_added_bytes: 128 << 20 });
     await user.click("Edit limits");
     await user.submit("Save", { "Disk requests": "300", "Disk rate": "50m" });
     await user.see("50 MiB/s", user.card("Limits"));

@@ -143,6 +143,7 @@ export interface VmRow extends VmState {
     name: string;
     problem?: string;
     summary?: string | null;
+    pending_settings?: string[];
     cpu_percent?: number;
 }
 
@@ -192,6 +193,10 @@ export interface Vm extends VmState {
     nic_rate_limit?: string;
     on_disk_loss?: string;
     on_host_shutdown?: string;
+    memory_max_bytes?: number;
+    /** What waits for the next boot: members of this, with null for the default, and actions. */
+    pending?: Record<string, unknown>;
+    pending_problem?: string;
 }
 
 export interface Disk {

@@ -38,17 +38,27 @@ export function NetworkDialog({ vm, nic }: { vm: Vm; nic: Nic }) {
     );
 }
 
-/** `buses` has one for each disk. */
-export function BusDialog({ vm, buses, file }: { vm: Vm; buses: string[]; file: string }) {
+/** One for each disk. */
+export function busesInUse(vm: Vm): string[] {
+    const buses = (vm.disk_bus ?? "virtio").split(",");
+    return vm.disks.map((_, index) => buses[index] ?? buses.at(-1) ?? "virtio");
+}
+
+export function BusDialog({ vm, file }: { vm: Vm; file: string }) {
+    const buses = busesInUse(vm);
     const index = vm.disks.indexOf(file);
     const submit = ({ values, task }: Submission) =>
         task("PATCH", routeOf(vm), {
             disk_bus: buses.map((bus, at) => (at === index ? values.bus : bus)).join(","),
+            allow_pending: true,
             if_revision: vm.revision,
         });
     return (
         <FormDialog title={`Change the bus of ${baseName(file)}`} verb="Change" submit={submit}>
-            <p>The guest needs a driver for the new bus. Without one it cannot boot from this disk.</p>
+            <p>
+                The guest needs a driver for the new bus. Without one it cannot boot from this disk.
+                {vm.node && " The change waits for its next boot."}
+            </p>
             <SelectField name="bus" label="Bus" value={buses[index]} options={busesOf(vm.engine)} />
         </FormDialog>
     );

@@ -9,9 +9,10 @@ import { size, sizeInput } from "../../ui/format";
 import { Alert, Badge, Card, Empty, Facts } from "../../ui/layout";
 import { Fresh, useRevision } from "../../ui/revision";
 import { Table } from "../../ui/table";
-import { BusDialog, NetworkDialog } from "./devices";
+import { BusDialog, busesInUse, NetworkDialog } from "./devices";
 import { busesOf, DISPLAYS, ENGINES, FIRMWARES, labelOf, NicFields, nicOf, QEMU_BUSES } from "./hardware_fields";
 import { Limits } from "./limits";
+import { PendingChanges, withPending } from "./pending";
 import { can, nameOf, routeOf, unlessOff, unlessVm, useCurrent } from "./state";
 import { UnusedDisks } from "./unused_disks";
 
@@ -55,33 +56,30 @@ function withDefaults(vm: Vm) {
 }
 
 function SettingsDialog({ vm: given }: { vm: Vm }) {
-    const vm = withDefaults(given);
-    const isDisabled = !!vm.node;
+    const vm = withDefaults(withPending(given));
     const { if_revision, conflict } = useRevision(vm.revision, useCurrent(vm)?.revision);
     async function submit({ changes, task }: Submission) {
         const options = Object.entries(changes).map(([name, value]) => {
             if (typeof value === "boolean") return [name, value ? "on" : "off"] as const;
+            if (name === "memory_max" && value === "") return [name, "none"] as const;
             return [name, name.startsWith("vcpus") ? Number(value) : value] as const;
         });
-        if (options.length > 0) await task("PATCH", routeOf(vm), { ...Object.fromEntries(options), if_revision });
+        if (options.length > 0)
+            await task("PATCH", routeOf(vm), { ...Object.fromEntries(options), allow_pending: true, if_revision });
     }
     return (
         <FormDialog title={`Settings of ${nameOf(vm)}`} verb="Save" isWide submit={submit} note={conflict}>
-            {isDisabled && <Alert tone="note">Stop the VM to change its other settings.</Alert>}
+            {(!!vm.node || vm.status === "saved") && (
+                <Alert tone="note">What cannot change while the guest runs waits for its next boot.</Alert>
+            )}
+            <TextField name="vcpus" label="vCPUs" value={String(vm.vcpus)} isNumber isRequired />
+            <TextField name="memory" label="Memory" value={sizeInput(vm.memory_bytes ?? 0)} isRequired />
             <TextField
-                name="vcpus"
-                label="vCPUs"
-                value={String(vm.vcpus)}
-                isNumber
-                isRequired
-                isDisabled={isDisabled && !vm.vcpus_max}
-            />
-            <TextField
-                name="memory"
-                label="Memory"
-                value={sizeInput(vm.memory_bytes ?? 0)}
-                isRequired
-                isDisabled={isDisabled}
+                name="memory_max"
+                label="Growth limit"
+                value={vm.memory_max_bytes ? sizeInput(vm.memory_max_bytes) : undefined}
+                placeholder="None"
+                hint="Memory up to this size is added while the guest runs."
             />
             <SelectField
                 name="engine"
@@ -89,7 +87,7 @@ function SettingsDialog({ vm: given }: { vm: Vm }) {
                 value={vm.engine}
                 options={ENGINES}
                 hint="Another engine is a new board for the guest."
-                isDisabled={isDisabled || vm.status === "saved"}
+                isDisabled={vm.status === "saved"}
             />
             {vm.engine === "qemu" && (
                 <>
@@ -99,7 +97,7 @@ function SettingsDialog({ vm: given }: { vm: Vm }) {
                         value={vm.machine_type}
                         hint="Every host's QEMU must have it."
                         isRequired
-                        isDisabled={isDisabled || vm.status === "saved"}
+                        isDisabled={vm.status === "saved"}
                     />
                     <TextField
                         name="vcpus_max"
@@ -108,21 +106,19 @@ function SettingsDialog({ vm: given }: { vm: Vm }) {
                         placeholder="None"
                         hint="The most vCPUs that it can get while it runs."
                         isNumber
-                        isDisabled={isDisabled}
                     />
                 </>
             )}
-            <SelectField name="cpu" label="CPU baseline" value={vm.cpu} options={CPUS} isDisabled={isDisabled} />
-            <SelectField name="uefi" label="Firmware" value={vm.uefi} options={FIRMWARES} isDisabled={isDisabled} />
-            <SelectField name="boot" label="Boot order" value={vm.boot} options={BOOT_ORDERS} isDisabled={isDisabled} />
-            <SelectField name="display" label="Display" value={vm.display} options={DISPLAYS} isDisabled={isDisabled} />
-            <SelectField name="clock" label="Clock" value={vm.clock} options={CLOCKS} isDisabled={isDisabled} />
+            <SelectField name="cpu" label="CPU baseline" value={vm.cpu} options={CPUS} />
+            <SelectField name="uefi" label="Firmware" value={vm.uefi} options={FIRMWARES} />
+            <SelectField name="boot" label="Boot order" value={vm.boot} options={BOOT_ORDERS} />
+            <SelectField name="display" label="Display" value={vm.display} options={DISPLAYS} />
+            <SelectField name="clock" label="Clock" value={vm.clock} options={CLOCKS} />
             <SelectField
                 name="on_disk_loss"
                 label="If a disk is unavailable"
                 value={vm.on_disk_loss}
                 options={DISK_LOSSES}
-                isDisabled={isDisabled}
             />
             <SelectField
                 name="on_host_shutdown"
@@ -131,14 +127,9 @@ function SettingsDialog({ vm: given }: { vm: Vm }) {
                 options={HOST_SHUTDOWNS}
             />
             <SelectField name="disk_shares" label="Disk shares" value={vm.disk_shares} options={SHARES} />
-            <CheckField name="tpm" label="TPM 2.0" isChecked={vm.tpm} isDisabled={isDisabled} />
-            <CheckField
-                name="hyperv"
-                label="Hyper-V interface, for Windows"
-                isChecked={vm.hyperv}
-                isDisabled={isDisabled}
-            />
-            <CheckField name="nested" label="Nested virtualization" isChecked={vm.nested} isDisabled={isDisabled} />
+            <CheckField name="tpm" label="TPM 2.0" isChecked={vm.tpm} />
+            <CheckField name="hyperv" label="Hyper-V interface, for Windows" isChecked={vm.hyperv} />
+            <CheckField name="nested" label="Nested virtualization" isChecked={vm.nested} />
         </FormDialog>
     );
 }
@@ -176,7 +167,12 @@ function Settings({ vm: given }: { vm: Vm }) {
                     rows={[
                         ["Engine", [labelOf(ENGINES, vm.engine), vm.machine_type].filter(Boolean).join(", ")],
                         ["vCPUs", vm.vcpus_max ? `${vm.vcpus} of at most ${vm.vcpus_max}` : vm.vcpus],
-                        ["Memory", size(vm.memory_bytes)],
+                        [
+                            "Memory",
+                            vm.memory_max_bytes
+                                ? `${size(vm.memory_bytes)}, can grow to ${size(vm.memory_max_bytes)}`
+                                : size(vm.memory_bytes),
+                        ],
                         ["CPU baseline", labelOf([CPUS[0]], vm.cpu)],
                         ["Firmware", vm.kernel ? "Direct kernel boot" : labelOf(FIRMWARES, vm.uefi)],
                         ["Boot order", labelOf(BOOT_ORDERS, vm.boot)],
@@ -211,11 +207,11 @@ function DetachDialog({ vm, title, text, device }: { vm: Vm; title: string; text
 
 function Disks({ vm }: { vm: Vm }) {
     const store = useStore();
-    const buses = (vm.disk_bus ?? "virtio").split(",");
+    const buses = busesInUse(vm);
     const rows = vm.disks.map((file, index) => ({
         file,
         bytes: vm.disk_capacity_bytes?.[index],
-        bus: buses[index] ?? buses.at(-1) ?? "virtio",
+        bus: buses[index] ?? "virtio",
     }));
     const isHotPluggable = (bus: string) => bus !== "ahci";
     const attach = ({ values: { file, bytes, disk_bus }, task }: Submission) =>
@@ -280,10 +276,7 @@ function Disks({ vm }: { vm: Vm }) {
                                 <Button
                                     label="Change bus"
                                     role="operator"
-                                    unless={unlessOff(vm)}
-                                    run={() =>
-                                        store.show(<BusDialog vm={vm} buses={rows.map(({ bus }) => bus)} file={file} />)
-                                    }
+                                    run={() => store.show(<BusDialog vm={withPending(vm)} file={file} />)}
                                 />
                                 <Button label="Grow" role="operator" run={() => store.show(growing(file))} />
                                 <Button label="Remove" role="operator" run={() => store.show(removing(file))} />
@@ -384,20 +377,13 @@ function Cdrom({ vm, second }: { vm: Vm; second?: true }) {
         ? (["second_cdrom", "Second drive for CDs"] as const)
         : (["cdrom", "CD-ROM drive"] as const);
     const medium = vm[member];
-    const setDrive = (value: string) => () => store.perform("PATCH", routeOf(vm), { [member]: value });
+    const setDrive = (value: string) => () =>
+        store.perform("PATCH", routeOf(vm), { [member]: value, allow_pending: true });
     if (medium === undefined) {
         return (
             <Card
                 title={title}
-                actions={
-                    <Button
-                        label="Add drive"
-                        icon="plus"
-                        role="operator"
-                        unless={unlessOff(vm)}
-                        run={setDrive("empty")}
-                    />
-                }
+                actions={<Button label="Add drive" icon="plus" role="operator" run={setDrive("empty")} />}
             >
                 <Empty>No drive.</Empty>
             </Card>
@@ -422,7 +408,7 @@ function Cdrom({ vm, second }: { vm: Vm; second?: true }) {
                 unless={!medium && "The drive is empty"}
                 run={() => store.perform("POST", route, { eject: true, second })}
             />
-            <Button label="Remove drive" role="operator" unless={unlessOff(vm)} run={setDrive("none")} />
+            <Button label="Remove drive" role="operator" run={setDrive("none")} />
         </>
     );
     return (
@@ -435,6 +421,7 @@ function Cdrom({ vm, second }: { vm: Vm; second?: true }) {
 export function HardwareTab({ vm }: { vm: Vm }) {
     return (
         <Scope.Provider value={{ on: vm, unless: unlessVm(vm) }}>
+            <PendingChanges vm={vm} />
             <Settings vm={vm} />
             <Limits vm={vm} />
             <Disks vm={vm} />

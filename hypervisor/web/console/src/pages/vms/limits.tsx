@@ -51,7 +51,9 @@ export function Limits({ vm }: { vm: Vm }) {
             }
         >
             <div class="two-facts">
-                <Facts rows={LIMITS.map(([name, label, , unit]) => [label, vm[name] ? `${vm[name]}${unit}` : "None"])} />
+                <Facts
+                    rows={LIMITS.map(([name, label, , unit]) => [label, vm[name] ? `${vm[name]}${unit}` : "None"])}
+                />
             </div>
         </Card>
     );

@@ -51,7 +51,13 @@ function columnsOf(store: Store, onTag: (tag: string) => void): Column<VmRow>[] 
                     <span class="wide">
                         <Tags tags={vm.tags} onPick={onTag} />
                     </span>
-                    <small class="aside wide">{vm.problem ?? vm.reason ?? vm.summary}</small>
+                    <small class="aside wide">
+                        {vm.problem ??
+                            vm.reason ??
+                            (vm.pending_settings
+                                ? `Pending until the next boot: ${vm.pending_settings.join(", ")}`
+                                : vm.summary)}
+                    </small>
                 </>
             ),
         },

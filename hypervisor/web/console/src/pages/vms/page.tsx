@@ -25,6 +25,7 @@ import { HaTab } from "./ha";
 import { HardwareTab, networkOf } from "./hardware";
 import { ENGINES, labelOf } from "./hardware_fields";
 import { LabelDialog, Tags } from "./labels";
+import { PendingAlert } from "./pending";
 import { SnapshotsTab } from "./snapshots";
 import { diskBytesOf, nameOf, routeOf, StatusBadge, useCurrent } from "./state";
 import { ToleranceMark } from "./tolerance";
@@ -174,6 +175,7 @@ export function VmPage({ id, tab }: { id: string; tab?: string }) {
                 {actions && <Menu label="More" actions={actions.more} />}
             </PageHead>
             {vm?.reason && <Alert tone="warning">{vm.reason}</Alert>}
+            {vm && <PendingAlert vm={vm} />}
             {vm?.emulated && (
                 <Alert tone="warning">
                     This VM was booted on a host without KVM. Its vCPUs are emulated, so it is slow.

@@ -11,11 +11,13 @@
 #include "hypervisor/operations/jobs.h"
 #include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/storage/mirror.h"
+#include "hypervisor/vm/catalog/delete_protection.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_transfer.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/vm_labels.h"
 
 static bool check_not_written(const struct vm *vm, struct text *why)
 {
@@ -36,21 +38,30 @@ static void discard_storage_moves(const struct vm *vm)
         mirror_discard(disks.each[i].path, NULL);
 }
 
+// The labels' lock keeps `lunvm protect` from succeeding for a VM that goes all the same.
+static bool remove_directory(const struct vm *vm, struct text *why)
+{
+    if (vm->lock < 0)
+        return machine_directory_remove_unlocked(vm->directory, why);
+    CLEANUP_CLOSE int lock = vm_labels_lock(vm, why);
+    return lock >= 0 && delete_protection_check_vm(vm, why) &&
+           machine_directory_remove(vm->directory, why);
+}
+
 bool delete_run(struct vm *vm, bool skips_ha, struct text *why)
 {
     struct persistent_id id = {.text = ""};
     TEXT(ignored, 1); // jobs_drop goes by the path then
-    if (!vm_take_to_delete(vm, why) || !vm_uses_check_unshared(vm, why) ||
-        !disk_exports_prove_idle(vm, why) || !check_not_written(vm, why) ||
-        !vm_disks_return_all(vm, why))
+    if (!delete_protection_check_vm(vm, why) || !vm_take_to_delete(vm, why) ||
+        !vm_uses_check_unshared(vm, why) || !disk_exports_prove_idle(vm, why) ||
+        !check_not_written(vm, why) || !vm_disks_return_all(vm, why))
         return false;
     discard_storage_moves(vm);
     (void)persistent_id_read_path(vm->directory, &id); // an older daemon may not tell it
     jobs_prepare(vm, &ignored);
     // If the command is killed once the directory is gone, its repeat no longer knows the VM.
     jobs_drop(vm, id.text, &ignored);
-    if (!(vm->lock >= 0 ? machine_directory_remove
-                        : machine_directory_remove_unlocked)(vm->directory, why))
+    if (!remove_directory(vm, why))
         return false;
     dependents_drop(vm, &id, skips_ha, why);
     vm_transfers_abandon(id.text);
@@ -76,6 +87,8 @@ bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *
     VM_DISKS(disks);
     TEXT(ignored, 1); // a file that is gone leaves the list by itself
     struct vm_runner runner;
+    if (!delete_protection_check_vm(vm, why))
+        return false;
     vm_find_runner(vm, &runner);
     // Otherwise an attach or a revert could give it to the guest between the check and the unlink.
     if (!runner.is_running && !vm_take_to_delete(vm, why))

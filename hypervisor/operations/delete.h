@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Deletes a VM that is off, or one of its unused disks. Both work on a full volume. False with one
-// sentence in `why`.
+// Deletes a VM that is off, or one of its unused disks. Both work on a full volume, and refuse a VM
+// that is protected from deletion. False with one sentence in `why`.
 #pragma once
 
 #include <stdbool.h>

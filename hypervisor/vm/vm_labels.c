@@ -11,13 +11,14 @@
 #include "base/host/draft.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
+#include "base/space/full_volume.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/vm_glance.h"
 
 #define SPACES " \t\r\n"
 
-enum { VERSION = 1, FILE_BYTES = 8192, JSON_DEPTH = 8 };
+enum { VERSION = 2, FILE_BYTES = 8192, JSON_DEPTH = 8 };
 
 // --- names ---------------------------------------------------------------------------------------
 
@@ -112,6 +113,8 @@ void vm_labels_describe(const struct vm_labels *labels, struct json_object *obje
     for (unsigned i = 0; i < labels->tag_count; i++)
         json_append_text(tags, labels->tags[i]);
     json_add_flag(object, "template", labels->is_template);
+    if (labels->has_delete_protection)
+        json_add_flag(object, "delete_protection", true);
 }
 
 // --- the file ------------------------------------------------------------------------------------
@@ -132,6 +135,7 @@ static void decode(const char *bytes, size_t length, struct vm_labels *labels)
             vm_labels_add_tag(labels, tag, &ignored);
     }
     labels->is_template = json_flag(record, "template");
+    labels->has_delete_protection = json_flag(record, "delete_protection");
     labels->renamed_ms = json_signed(record, "renamed_ms");
     labels->is_newer = json_number(record, "version") > VERSION;
 }
@@ -162,23 +166,29 @@ bool vm_labels_read(const struct vm *vm, struct vm_labels *labels, struct text *
     return true;
 }
 
-bool vm_write_record(const struct vm *vm, const char *name, struct json_object *record,
-                     struct text *why)
+// 0 or -errno.
+static int replace_record(const struct vm *vm, int folder, const char *name,
+                          struct json_object *record)
 {
     struct draft draft = {.has_name = false};
     TEXT(temporary, NAME_MAX + 1);
     text_add(&temporary, ".%s", name);
     const char *text = json_object_to_json_string_ext(record, JSON_C_TO_STRING_NOSLASHESCAPE);
-    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
-    CLEANUP_CLOSE int file =
-        folder >= 0 ? draft_open_named(&draft, folder, temporary.bytes, 0600) : -1;
+    CLEANUP_CLOSE int file = draft_open_named(&draft, folder, temporary.bytes, 0600);
     bool is_stored = file >= 0 && draft_write(file, text, strlen(text)) == 0 &&
                      draft_write(file, "\n", 1) == 0 &&
                      (fchown(file, vm->origin.owner, vm->origin.group) == 0 || errno == EPERM) &&
                      fchmod(file, vm->origin.mode) == 0 &&
                      draft_publish(&draft, file, name, true) == 0;
     draft_discard(&draft);
-    return is_stored || fail(vm, name, why);
+    return is_stored ? 0 : -errno;
+}
+
+bool vm_write_record(const struct vm *vm, const char *name, struct json_object *record,
+                     struct text *why)
+{
+    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
+    return (folder >= 0 && replace_record(vm, folder, name, record) == 0) || fail(vm, name, why);
 }
 
 bool vm_labels_write(const struct vm *vm, const struct vm_labels *labels, struct text *why)
@@ -190,11 +200,16 @@ bool vm_labels_write(const struct vm *vm, const struct vm_labels *labels, struct
         return false;
     }
     CLEANUP_JSON struct json_object *record = json_object_new_object();
-    json_add_number(record, "version", VERSION);
+    json_add_number(record, "version", labels->has_delete_protection ? VERSION : 1);
     vm_labels_describe(labels, record);
     if (labels->renamed_ms != 0)
         json_add_signed(record, "renamed_ms", labels->renamed_ms);
-    return vm_write_record(vm, VM_LABELS, record, why);
+    // On a full volume, lifting a protection may be the way to free space.
+    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
+    int result = folder >= 0 ? replace_record(vm, folder, VM_LABELS, record) : folder;
+    errno = -result;
+    return (folder >= 0 && full_volume_settle(folder, VM_LABELS, record, result) == 0) ||
+           fail(vm, VM_LABELS, why);
 }
 
 // Locks of flock(2) are apart from those by which a VM is run or changed (vm_lock.c).

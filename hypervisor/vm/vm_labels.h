@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// How a VM is filed: its folder, its tags, and whether it is a template.
+// How a VM is filed: its folder, its tags, whether it is a template, and what else a revert must
+// leave alone.
 //
 //   DIRECTORY/labels.json   {"version": 1, "folder": "prod/web", "tags": ["shop"], "template":
 //   false}
+//
+// Version 2 adds "delete_protection". A file without that is written as version 1, and release
+// 0.3.0 refuses to rewrite any other.
 //
 // Permissions of the web service go by folder and tag, so a revert to a snapshot keeps the file.
 // Names are stored in lower case, and compared byte by byte. What returns false has put one
@@ -18,6 +22,7 @@ struct vm_labels {
     char tags[VM_TAGS_MAX][VM_TAG_BYTES]; // sorted
     unsigned tag_count;
     bool is_template;
+    bool has_delete_protection;
     int64_t renamed_ms; // since 1970, or 0. Earlier events with its name are of another VM.
     bool is_newer;      // a later release has written the file
 };
@@ -29,7 +34,7 @@ bool vm_labels_parse_tag(const char *input, char tag[VM_TAG_BYTES], struct text 
 // `tag` has been parsed. One that it has already, or does not have, is no error.
 bool vm_labels_add_tag(struct vm_labels *labels, const char *tag, struct text *why);
 void vm_labels_remove_tag(struct vm_labels *labels, const char *tag);
-// Sets the members "folder", "tags" and "template".
+// Sets the members "folder", "tags" and "template", and the others that the VM has.
 void vm_labels_describe(const struct vm_labels *labels, struct json_object *object);
 
 // A VM without the file has no labels, and what is invalid in it is left out. After a failure they

@@ -91,6 +91,7 @@ struct json_object *record_abilities(void)
     struct json_object *abilities = abilities_list();
     json_append_text(abilities, ABILITY_VM_IDS);
     json_append_text(abilities, ABILITY_VM_VERSION_4);
+    json_append_text(abilities, ABILITY_LABELS_2);
     return abilities;
 }
 

@@ -13,6 +13,7 @@
 #include "hypervisor/operations/delete.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool_protected.h"
+#include "hypervisor/vm/catalog/delete_protection.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_remains.h"
@@ -89,7 +90,7 @@ static int delete_vm(struct vm *vm, const struct tool_options *options)
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     TEXT(why, WHY_BYTES);
     bool asks = should_ask(vm, options);
-    if ((asks && !vm_uses_check_unshared(vm, &why)) ||
+    if ((asks && (!delete_protection_check_vm(vm, &why) || !vm_uses_check_unshared(vm, &why))) ||
         (!tool_is_given(options, "no-ha") && !protection_open(&protection, vm, &why)))
         return tool_fail_why(CODE_CHANGE, &why);
     if (asks && !is_confirmed(vm))

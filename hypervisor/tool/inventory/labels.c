@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// lunvm label and lunvm template.
+// lunvm label, lunvm template and lunvm protect.
 #include <strings.h>
+#include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/cli/json.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/vm_presence.h"
+#include "hypervisor/manage/cluster/host_abilities.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/files/label_options.h"
@@ -86,6 +88,33 @@ static int set_template(struct vm *vm, const struct tool_options *options)
     return vm_labels_write(vm, &labels, &why) ? TOOL_EXIT_OK : tool_fail_why(CODE_CHANGE, &why);
 }
 
+// --- protect -------------------------------------------------------------------------------------
+
+static bool store_protection(const struct vm *vm, bool is_on, struct text *why)
+{
+    struct vm_labels labels;
+    CLEANUP_CLOSE int lock = vm_labels_lock(vm, why);
+    if (lock < 0 || !vm_labels_read(vm, &labels, why))
+        return false;
+    bool changes = labels.has_delete_protection != is_on;
+    labels.has_delete_protection = is_on;
+    return !changes || vm_labels_write(vm, &labels, why);
+}
+
+static int protect(struct vm *vm, const struct tool_options *options)
+{
+    TEXT(why, WHY_BYTES);
+    TEXT(lacking, PATH_MAX);
+    bool is_on = !tool_is_given(options, "off");
+    if (!store_protection(vm, is_on, &why))
+        return tool_fail_why(CODE_CHANGE, &why);
+    if (is_on && geteuid() == 0 && !host_abilities_all_have(ABILITY_LABELS_2, &lacking))
+        tool_warn("warning: %s may still be deleted on %s, which runs an earlier release or whose "
+                  "service does not answer",
+                  vm->name, lacking.bytes);
+    return TOOL_EXIT_OK;
+}
+
 // --- command line --------------------------------------------------------------------------------
 
 static int run_label(const struct cli_call *call)
@@ -96,6 +125,11 @@ static int run_label(const struct cli_call *call)
 static int run_template(const struct cli_call *call)
 {
     return tool_on_vm(call, set_template);
+}
+
+static int run_protect(const struct cli_call *call)
+{
+    return tool_on_vm(call, protect);
 }
 
 const struct cli_command tool_label_command = {
@@ -117,4 +151,17 @@ const struct cli_command tool_template_command = {
     .options = {CLI_OPTIONS({.name = "off", .help = "Make the template a VM again"}),
                 tool_no_ha_options, tool_outcome_options},
     .run = run_template,
+};
+
+const struct cli_command tool_protect_command = {
+    .name = "protect",
+    .operands = "NAME",
+    .summary = "Protect a VM and its disks from deletion",
+    .notes =
+        "The VM may be running. It can still be changed, and reverted to a snapshot. Its clones "
+        "are not protected.",
+    .examples = "lunvm protect db\n"
+                "lunvm protect db --off && lunvm delete db\n",
+    .options = {CLI_OPTIONS({.name = "off", .help = "Lift the protection"}), tool_outcome_options},
+    .run = run_protect,
 };

@@ -18,6 +18,7 @@
 #include "hypervisor/link/viewing/screen_link.h"
 #include "hypervisor/storage/cloud_init/user_text.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/catalog/delete_protection.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 
 enum { FILE_CHARACTERS_MAX = 16384, WHY_BYTES = PATH_MAX + 500, DELAY_MS = 30 };
@@ -102,7 +103,8 @@ static int take_screenshot(struct vm *vm, const struct tool_options *options)
         return tool_refuse("standard output is a terminal; redirect it, or name a file");
     CLEANUP_FREE char *replaced = prints ? NULL : realpath(path, NULL);
     if (replaced != NULL && !mount_type_is_foreign(replaced) &&
-        !vm_uses_check_none(&(struct vm_uses_query){.path = replaced}, &why))
+        (!vm_uses_check_none(&(struct vm_uses_query){.path = replaced}, &why) ||
+         !delete_protection_check_file(replaced, &why)))
         return tool_fail_why(CODE_SCREEN, &why);
     CLEANUP_CLOSE int image = memfd_create("screenshot", MFD_CLOEXEC);
     if (image < 0)

@@ -57,7 +57,7 @@ bool label_options_begin(const struct cli_call *call, const char *partial, struc
         return false;
     bool is_done = vm_labels_read(&vm, &labels, why);
     struct vm_labels before = labels;
-    labels.is_template = false;
+    labels.is_template = labels.has_delete_protection = false;
     is_done = is_done && label_options_apply(call, &labels, why) &&
               (memcmp(&before, &labels, sizeof(labels)) == 0 || vm_labels_write(&vm, &labels, why));
     vm_unload(&vm);
@@ -80,6 +80,8 @@ void vm_labels_print(const struct vm_labels *labels)
 {
     if (labels->is_template)
         printf("template yes\n");
+    if (labels->has_delete_protection)
+        printf("protect  from deletion\n");
     if (labels->folder[0] != '\0')
         escape_printf("folder   %s\n", labels->folder);
     for (unsigned i = 0; i < labels->tag_count; i++)

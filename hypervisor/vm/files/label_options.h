@@ -13,7 +13,7 @@ bool label_options_apply(const struct cli_call *call, struct vm_labels *labels, 
 // Whether its values are valid, before anything is made.
 bool label_options_check(const struct cli_call *call, struct text *why);
 // For a VM that is being made in `partial`, and has its description: keeps the folder and tags that
-// it has from an original, applies the call's, and makes it no template.
+// it has from an original, applies the call's, and drops the other labels.
 bool label_options_begin(const struct cli_call *call, const char *partial, struct text *why);
 // Before a rename: notes the time. On a full volume, only a VM without labels can be renamed.
 bool vm_labels_note_rename(const struct vm *vm, struct text *why);

@@ -21,6 +21,12 @@ const struct route routes_filing[] = {
     {ROUTE("DELETE", "/vms/{vm}/template", "revertTemplate", ADMINISTRATOR, TASK),
      .summary = "Make a template a VM again", .command = "lunvm template --json --off {vm}",
      .title = "Make {vm} a VM again", .is_filtered = true},
+    {ROUTE("PUT", "/vms/{vm}/delete-protection", "protectVm", OPERATOR, TASK),
+     .summary = "Protect a VM and its disks from deletion", .command = "lunvm protect --json {vm}",
+     .title = "Protect {vm} from deletion"},
+    {ROUTE("DELETE", "/vms/{vm}/delete-protection", "unprotectVm", ADMINISTRATOR, TASK),
+     .summary = "Lift that protection", .command = "lunvm protect --json --off {vm}",
+     .title = "Allow {vm} to be deleted", .is_filtered = true},
 
     {ROUTE("PATCH", "/vms/{vm}/snapshots/{snapshot}", "describeSnapshot", OPERATOR, TASK),
      .summary = "Replace a snapshot's description",

@@ -9,6 +9,7 @@
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/vm/catalog/delete_protection.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/web/api/fields.h"
@@ -129,7 +130,8 @@ static bool check_unused(struct request *request, const char *path)
     if (!places_usable_volumes(&volumes, &why))
         return request_refuse(request, 503, "cannot tell whether a VM uses %s: %s", path,
                               why.bytes);
-    return vm_uses_check_none(&(struct vm_uses_query){.path = path, .volumes = &volumes}, &why) ||
+    return (vm_uses_check_none(&(struct vm_uses_query){.path = path, .volumes = &volumes}, &why) &&
+            delete_protection_check_file(path, &why)) ||
            request_refuse_why(request, 409, &why);
 }
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { testCase, waitFor } from "../lib/tap.ts";
 import type { Client } from "./lib/client.ts";
-import { on, runDir } from "./lib/cluster.ts";
+import { mount, on, runDir } from "./lib/cluster.ts";
 import type { Json } from "./lib/document.ts";
 
 export async function testFiling(admin: Client): Promise<void> {
@@ -20,6 +20,20 @@ export async function testFiling(admin: Client): Promise<void> {
         assert.deepEqual((await admin.get("/hosts")).map((host: Json) => host.bridges), [[{ name: "br0", vlans: false }], []]);
         await admin.run("POST", "/vms/filed/nic", { nic: mac, network: "bridge=br0" });
         assert.deepEqual((await admin.get("/vms/filed")).cards.map((nic: Json) => [nic.mac, nic.bridge]), [[mac, "br0"]]);
+    });
+
+    await testCase("no route deletes a protected VM or its unused disk", async () => {
+        const disk = `/files?path=${encodeURIComponent(`${mount}/vms/dear/disk0.raw`)}`;
+        await admin.createVm("dear");
+        await admin.run("PUT", "/vms/dear/delete-protection");
+        await admin.run("POST", "/vms/dear/detach", { disk: ["disk0.raw"] });
+        assert.equal((await admin.get("/vms/dear")).delete_protection, true);
+        await admin.fails(/protected from deletion/, "DELETE", "/vms/dear");
+        await admin.fails(/protected from deletion/, "DELETE", "/vms/dear/disks/disk0.raw");
+        await admin.refuses(409, /protected from deletion/, "DELETE", disk);
+        await admin.run("DELETE", "/vms/dear/delete-protection");
+        await admin.expect(204, "DELETE", disk);
+        await admin.run("DELETE", "/vms/dear");
     });
 
     await testCase("a pasted text is in no task, event, log or argument vector, and can be cancelled", async () => {

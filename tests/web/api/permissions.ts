@@ -14,7 +14,7 @@ const [VMS, LIBRARY] = [`${mount}/vms`, `${mount}/library`];
 
 // Stated a second time, so that a slip in a route's table fails: what a folder's administrator may do beyond an
 // operator, and the changes that need no VM.
-const ADMINISTRATORS_OF_VM = ["deleteVm", "deleteDisk", "revertTemplate"];
+const ADMINISTRATORS_OF_VM = ["deleteVm", "deleteDisk", "revertTemplate", "unprotectVm"];
 const CHANGES_WITHOUT_VM = ["logout", "createToken", "revokeToken", "cancelTask", "createVm", "changePassword", "beginTotp", "confirmTotp", "removeTotp"];
 
 function intendedScope({ id, method, path, role, spec }: Operation): string {

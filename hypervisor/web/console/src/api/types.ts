@@ -123,6 +123,7 @@ export interface VmState extends Labels {
     /** For life. Null until an upgrade is complete. */
     id?: string | null;
     template?: boolean;
+    delete_protection?: boolean;
     directory: string;
     status: string;
     node?: string | null;

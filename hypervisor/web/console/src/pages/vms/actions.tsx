@@ -15,7 +15,17 @@ import { canTake, useHosts } from "../hosts";
 import { ExportDialog } from "./export";
 import { labelChanges, LabelDialog, NewLabelFields } from "./labels";
 import { MoveStorageDialog, RelocateDialog } from "./moving";
-import { can, nameOf, routeOf, unlessAlone, unlessMovable, unlessOff, unlessRunning, unlessVm } from "./state";
+import {
+    can,
+    nameOf,
+    routeOf,
+    unlessAlone,
+    unlessDeletable,
+    unlessMovable,
+    unlessOff,
+    unlessRunning,
+    unlessVm,
+} from "./state";
 
 interface Props {
     vm: VmState;
@@ -216,6 +226,20 @@ export function actionsOf(store: Store, vm: VmState): { main: Action[]; more: Ac
               role: store.may("operator") ? "operator" : "administrator",
               unless: unlessOff(vm),
           };
+    const protectionRoute = routeOf(vm, "/delete-protection");
+    const protection: Action = vm.delete_protection
+        ? {
+              label: "Allow deletion",
+              role: "administrator",
+              on: vm,
+              run: () => store.perform("DELETE", protectionRoute),
+          }
+        : {
+              label: "Protect from deletion",
+              role: "operator",
+              on: vm,
+              run: () => store.perform("PUT", protectionRoute),
+          };
     const always: Action[] = [
         clone,
         asking("Folder and tags", <LabelDialog vm={vm} />),
@@ -225,7 +249,13 @@ export function actionsOf(store: Store, vm: VmState): { main: Action[]; more: Ac
         { ...asking("Move disks", <MoveStorageDialog vm={vm} />), on: "cluster", unless: unlessVm(vm) },
         template,
         asking("Rename", <RenameDialog vm={vm} />),
-        { ...asking("Delete", <DeleteDialog vm={vm} />), role: "administrator", kind: "danger", unless: unlessOff(vm) },
+        protection,
+        {
+            ...asking("Delete", <DeleteDialog vm={vm} />),
+            role: "administrator",
+            kind: "danger",
+            unless: unlessDeletable(vm) || unlessOff(vm),
+        },
     ];
     if (vm.template) return { main: [{ ...clone, icon: "plus", kind: "primary" }], more: always.slice(1) };
     if (vm.status === "saved") {

@@ -16,7 +16,7 @@ import type { Column } from "../../ui/table";
 import { HostField } from "./actions";
 import { FolderField, splitTags } from "./labels";
 import { snapshotName } from "./snapshots";
-import { routeOf, unlessMovable, unlessOff, unlessRunning } from "./state";
+import { routeOf, unlessDeletable, unlessMovable, unlessOff, unlessRunning } from "./state";
 
 const PAGE_ROWS = 1000;
 const ROWS_SHOWN = 200;
@@ -245,7 +245,7 @@ const MORE: BulkAction[] = [
         verb: "Delete",
         role: "administrator",
         warning: "The VMs are deleted with their disks and snapshots. This cannot be undone.",
-        unless: unlessOff,
+        unless: (vm) => unlessDeletable(vm) || unlessOff(vm),
         request: (vm) => ["DELETE", routeOf(vm)],
     },
 ];

@@ -79,6 +79,7 @@ function SummaryTab({ vm }: { vm: Vm }) {
                             ["Standby", vm.standby],
                             ["Folder", vm.folder],
                             ["Tags", !!vm.tags?.length && <Tags tags={vm.tags} />],
+                            ["Deletion", vm.delete_protection && "Protected"],
                             ["Engine", labelOf(ENGINES, vm.engine ?? "compact")],
                             ["vCPUs", vm.vcpus],
                             ["Memory", size(vm.memory_bytes)],

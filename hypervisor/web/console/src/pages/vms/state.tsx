@@ -64,3 +64,7 @@ export function unlessVm(vm: VmState): string | false {
 export function unlessOff(vm: VmState): string | false {
     return !!vm.node && "Stop the VM first";
 }
+
+export function unlessDeletable(vm: VmState): string | false {
+    return !!vm.delete_protection && "The VM is protected from deletion";
+}

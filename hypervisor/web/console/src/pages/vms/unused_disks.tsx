@@ -9,7 +9,7 @@ import { FormDialog } from "../../ui/dialog";
 import { baseName, size } from "../../ui/format";
 import { Card } from "../../ui/layout";
 import { Table } from "../../ui/table";
-import { routeOf } from "./state";
+import { routeOf, unlessDeletable } from "./state";
 
 function DiskButtons({ vm, disk: { id, file, outside } }: { vm: Vm; disk: Disk }) {
     const store = useStore();
@@ -35,8 +35,15 @@ function DiskButtons({ vm, disk: { id, file, outside } }: { vm: Vm; disk: Disk }
     );
     return (
         <div class="buttons">
-            {outside && <Button label="Release" role="operator" run={() => store.show(releasing)} />}
-            <Button label="Delete" role="administrator" run={() => store.show(deleting)} />
+            {outside && (
+                <Button
+                    label="Release"
+                    role="operator"
+                    unless={unlessDeletable(vm)}
+                    run={() => store.show(releasing)}
+                />
+            )}
+            <Button label="Delete" role="administrator" unless={unlessDeletable(vm)} run={() => store.show(deleting)} />
         </div>
     );
 }

@@ -273,6 +273,32 @@ int tool_protected_start(struct vm *vm, const struct tool_options *options, tool
     return status;
 }
 
+int tool_protected_check_restart(const struct vm *vm, const struct vm *then)
+{
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
+    TEXT(why, WHY_BYTES);
+    if (!protection_open(&protection, vm, &why))
+        return tool_fail_why(CODE_HA, &why);
+    if (protection.resource == NULL && !resources_are_enabled(&protection.cib))
+        return TOOL_EXIT_OK;
+    CLEANUP_INVENTORY struct inventory *inventory =
+        inventory_read(&protection.cib, &(struct inventory_wish){.directory = vm->directory}, &why);
+    if (inventory == NULL)
+        return tool_fail_why(CODE_HA, &why);
+    struct start start = {.protection = protection,
+                          .inventory = inventory,
+                          .index = inventory_find_vm(inventory, vm->directory),
+                          .host_name = inventory->nodes.each[inventory->nodes.own].name};
+    struct model_vm *entry = &inventory->model.vms[start.index];
+    entry->host = MODEL_NOWHERE;
+    entry->reserved_bytes = vm_reserved_bytes(then);
+    entry->load[MODEL_MEMORY] = entry->demand_bytes = vm_demand_bytes(then);
+    return check_named_host(&start, &why) != MODEL_NOWHERE
+               ? TOOL_EXIT_OK
+               : tool_fail(code_or(&why, CODE_HA), "%s could not be started again: %s", vm->name,
+                           why.bytes);
+}
+
 // --- stop ----------------------------------------------------------------------------------------
 
 // As when its host has failed before it could obey. HA is about to restart it then.

@@ -16,6 +16,11 @@ extern const struct cli_option tool_no_ha_options[];
 // done on the host of --on if that is given.
 int tool_protected_start(struct vm *vm, const struct tool_options *options, tool_work *launch,
                          bool may_choose);
+// Whether the rules and admission control would let the VM, which runs here, start here again with
+// the description `then`.
+int tool_protected_check_restart(const struct vm *vm, const struct vm *then);
+// tool_start.c: boots a VM that has been taken. tool_stop.c: powers one off, and waits for the end.
+tool_work tool_boot, tool_power_off;
 // `stop` stops or saves it.
 int tool_protected_stop(struct vm *vm, const struct tool_options *options, tool_work *stop);
 int tool_protected_migrate(const struct vm *vm, const char *host,

@@ -9,13 +9,17 @@
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/escape.h"
+#include "base/host/node_name.h"
 #include "base/host/stop_request.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/saved_state.h"
+#include "hypervisor/link/vm_presence.h"
+#include "hypervisor/manage/cluster/host_request.h"
 #include "hypervisor/operations/freeze.h"
 #include "hypervisor/operations/hold.h"
+#include "hypervisor/operations/revert.h"
 #include "hypervisor/storage/moving/outside_disks.h"
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_firmware.h"
@@ -241,7 +245,7 @@ static int check_bandwidth(const struct vm *vm, const char *name)
     return status;
 }
 
-static int revert(struct vm *vm, const struct tool_options *options)
+static int revert_stopped(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, WHY_BYTES);
     if (!vm_take(vm, &why) || !snapshot_check_revert(vm, options->second, &why))
@@ -257,14 +261,71 @@ static int revert(struct vm *vm, const struct tool_options *options)
     note(vm, &(struct snapshot_note){.name = options->second, .is_current = true});
     if (!eject_missing_medium(vm, 0, &why) || !eject_missing_medium(vm, 1, &why))
         return tool_fail_why(CODE_SNAPSHOT, &why);
-    if (!snapshot_has(vm, options->second, SNAPSHOT_STATE) ||
-        tool_protected_start(vm, options, continue_snapshot, false) == TOOL_EXIT_OK)
+    return TOOL_EXIT_OK;
+}
+
+static int start_reverted(struct vm *vm, const struct tool_options *options, bool has_run)
+{
+    if (!snapshot_has(vm, options->second, SNAPSHOT_STATE))
+        return !has_run || tool_protected_start(vm, options, tool_boot, false) == TOOL_EXIT_OK
+                   ? TOOL_EXIT_OK
+                   : tool_fail(CODE_START, "%s was reverted, but has not started again", vm->name);
+    if (tool_protected_start(vm, options, continue_snapshot, false) == TOOL_EXIT_OK)
         return TOOL_EXIT_OK;
     return tool_fail(
         CODE_SNAPSHOT,
         "%s: the disks were reverted, but the guest did not continue; remove the cause "
         "and revert again, or boot it with `lunvm start`",
         vm->name);
+}
+
+static int revert_running_here(struct vm *vm, const struct tool_options *options)
+{
+    static struct vm then;
+    TEXT(why, 2 * WHY_BYTES);
+    if (!revert_check_running(vm, options->second, &then, &why))
+        return tool_fail_why(CODE_SNAPSHOT, &why);
+    int status = tool_protected_check_restart(vm, &then);
+    vm_unload(&then);
+    if (status == TOOL_EXIT_OK && options->bytes_per_s != 0)
+        status = check_bandwidth(vm, options->second);
+    if (status == TOOL_EXIT_OK)
+        status = tool_protected_stop(vm, options, tool_power_off);
+    if (status != TOOL_EXIT_OK)
+        return status;
+    if (revert_stopped(vm, options) != TOOL_EXIT_OK)
+        return tool_fail(CODE_SNAPSHOT, "%s was powered off, and stays off", vm->name);
+    return start_reverted(vm, options, true);
+}
+
+// Only the VM's host can tell whether it could run the snapshot, so that one does all the work.
+static int revert_running_on(const char *host, const struct vm *vm,
+                             const struct tool_options *options)
+{
+    const struct host_start request = {.directory = vm->directory,
+                                       .snapshot = options->second,
+                                       .is_eager = tool_is_given(options, "eager"),
+                                       .bandwidth = cli_value(options->call, "bandwidth"),
+                                       .is_forced = true,
+                                       .warn = tool_warn};
+    TEXT(why, 2 * WHY_BYTES);
+    return snapshot_find(vm, options->second, &why) && host_request_start(host, &request, &why)
+               ? TOOL_EXIT_OK
+               : tool_fail_why(CODE_SNAPSHOT, &why);
+}
+
+static int revert(struct vm *vm, const struct tool_options *options)
+{
+    struct vm_runner runner = {.is_running = false};
+    if (tool_is_given(options, "force"))
+        vm_presence_find(vm, &runner);
+    bool runs = runner.is_running && runner.error == 0;
+    if (runs && node_name_is_own(runner.node))
+        return revert_running_here(vm, options);
+    if (runs && !tool_is_given(options, "here"))
+        return revert_running_on(runner.node, vm, options);
+    int status = revert_stopped(vm, options);
+    return status == TOOL_EXIT_OK ? start_reverted(vm, options, false) : status;
 }
 
 static int remove_one(struct vm *vm, const struct tool_options *options)
@@ -344,11 +405,18 @@ static const struct cli_command describe_command = {
 static const struct cli_command revert_command = {
     .name = "revert",
     .operands = "NAME SNAPSHOT",
-    .summary = "Revert a stopped VM to a snapshot",
-    .notes = "Everything written since the snapshot is lost. If the snapshot includes memory, the "
-             "VM continues on this node.",
-    .examples = "lunvm stop web --force && lunvm snapshot revert web before-update\n",
-    .options = {tool_restore_options, tool_outcome_options},
+    .summary = "Revert a VM to a snapshot",
+    .notes = "Everything written since the snapshot is lost. If the snapshot includes memory, a "
+             "stopped VM continues on this node.",
+    .examples = "lunvm snapshot revert web before-update --force\n",
+    .options = {CLI_OPTIONS(
+                    {.name = "force",
+                     .help =
+                         "If the VM is running, power it off first, and run it again on its host"},
+                    {.name = "here",
+                     .help = "Do not pass the command to another host",
+                     .is_hidden = true}),
+                tool_restore_options, tool_outcome_options},
     .run = run_snapshot_revert,
 };
 

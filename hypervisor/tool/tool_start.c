@@ -149,11 +149,9 @@ static void warn_of_bridges(const struct machine_options *machine)
         tool_warn("warning: %s", warnings.each[i]);
 }
 
-static int take_and_start(struct vm *vm, const struct tool_options *options)
+int tool_boot(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, PATH_MAX + 200);
-    if (!vm_take(vm, &why))
-        return tool_fail_why(CODE_START, &why);
     if (options->is_forced)
         saved_state_release_detached(vm);
     if (!settle(vm, &why))
@@ -172,6 +170,12 @@ static int take_and_start(struct vm *vm, const struct tool_options *options)
     stale_claims_ask_last_host(vm);
     vm_prepare_for_full_volume(vm);
     return vm_mark_running(vm, &why) ? tool_launch(vm, NULL) : tool_fail_why(CODE_START, &why);
+}
+
+static int take_and_start(struct vm *vm, const struct tool_options *options)
+{
+    TEXT(why, PATH_MAX + 200);
+    return vm_take(vm, &why) ? tool_boot(vm, options) : tool_fail_why(CODE_START, &why);
 }
 
 int tool_go_on(struct vm *vm, const char *snapshot, const struct tool_options *options)

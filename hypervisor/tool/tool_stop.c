@@ -130,8 +130,9 @@ static bool shut_down(const struct vm *vm, uint64_t timeout_ms, struct text *why
 // --- the subcommand ------------------------------------------------------------------------------
 
 // The reply of a supervisor on another node can be lost when it exits while corosync is busy.
-static int power_off(const struct vm *vm)
+int tool_power_off(struct vm *vm, const struct tool_options *options)
 {
+    (void)options;
     struct waiting waiting = {.vm = vm, .timeout_ms = QUIET_MS};
     struct vm_runner runner;
     TEXT(why, WHY_BYTES);
@@ -167,12 +168,12 @@ static int stop(struct vm *vm, const struct tool_options *options)
     if (!parse_timeout(timeout, &timeout_ms, &why))
         return tool_refuse("%s", why.bytes);
     if (options->is_forced && timeout == NULL)
-        return power_off(vm);
+        return tool_power_off(vm, options);
     if (shut_down(vm, timeout_ms, &why))
         return TOOL_EXIT_OK;
     if (!options->is_forced)
         return tool_fail_why(CODE_FAILED, &why);
-    int status = power_off(vm);
+    int status = tool_power_off(vm, options);
     if (status == TOOL_EXIT_OK)
         tool_say_warning("%s did not shut down and was powered off.", vm->name);
     return status;

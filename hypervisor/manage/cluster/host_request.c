@@ -93,7 +93,11 @@ bool host_request_start(const char *host, const struct host_start *wish, struct 
 {
     struct json_object *request = json_object_new_object(), *error = NULL;
     bool is_reached;
-    json_add_text(request, "what", wish->restores ? "restore" : "start");
+    json_add_text(request, "what",
+                  wish->snapshot != NULL ? "revert"
+                  : wish->restores       ? "restore"
+                                         : "start");
+    json_add_text(request, "snapshot", wish->snapshot);
     json_add_text(request, "directory", wish->directory);
     json_add_flag(request, "force", wish->is_forced);
     json_add_flag(request, "eager", wish->is_eager);
@@ -101,6 +105,8 @@ bool host_request_start(const char *host, const struct host_start *wish, struct 
     struct json_object *result = ask(host, request, &is_reached, why);
     if (json_object_object_get_ex(result, "error", &error))
         text_fail(why, host_request_code_of(result), "%s: %s", host, json_object_get_string(error));
+    else if (result == NULL && is_reached && wish->snapshot != NULL)
+        text_fail(why, CODE_OTHER_RELEASE, "; its `lunvm listen` may be of an earlier release");
     bool has_started = result != NULL && error == NULL;
     if (has_started)
         command_event_note_host(host);
@@ -141,14 +147,19 @@ void host_request_release(const char *host, const char *directory)
 
 // --- serving -------------------------------------------------------------------------------------
 
-// `subcommand` is "start" or "restore".
+// `subcommand` is "start", "restore" or "revert".
 static struct json_object *start(struct json_object *request, const char *subcommand)
 {
-    enum { FIXED = 5, ARGUMENTS_MAX = 10 };
+    enum { FIXED = 5, ARGUMENTS_MAX = 13 };
     const char *directory = json_text_or(request, "directory", NULL);
     const char *bandwidth = json_text_or(request, "bandwidth", NULL);
     const char *arguments[ARGUMENTS_MAX] = {CHILD_SELF, subcommand, "--no-ha", "--json", directory};
     size_t count = FIXED;
+    bool reverts = strcmp(subcommand, "revert") == 0;
+    if (reverts) {
+        arguments[1] = "snapshot";
+        arguments[2] = subcommand;
+    }
     if (json_flag(request, "force"))
         arguments[count++] = "--force";
     if (json_flag(request, "eager"))
@@ -156,6 +167,11 @@ static struct json_object *start(struct json_object *request, const char *subcom
     if (bandwidth != NULL) {
         arguments[count++] = "--bandwidth";
         arguments[count++] = bandwidth;
+    }
+    if (reverts) {
+        arguments[count++] = "--here";
+        arguments[count++] = "--";
+        arguments[count++] = json_text(request, "snapshot");
     }
     struct json_object *result = json_object_new_object();
     CLEANUP_FREE char *output = NULL;
@@ -203,7 +219,8 @@ static struct json_object *work(const void *context)
         return record_answer(request);
     if (what != NULL && host_step_exists(what))
         return take_step(request, what);
-    bool starts = what != NULL && (strcmp(what, "start") == 0 || strcmp(what, "restore") == 0);
+    bool starts = what != NULL && (strcmp(what, "start") == 0 || strcmp(what, "restore") == 0 ||
+                                   strcmp(what, "revert") == 0);
     return starts ? start(request, what) : order->answer_other(request);
 }
 

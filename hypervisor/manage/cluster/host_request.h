@@ -4,6 +4,7 @@
 //   "request"  {"what": "report", "measure_ms": N, "directory": D or null}  ─►
 //              {"what": "start", "directory": D, "force": B}
 //              {"what": "restore", "directory": D, "eager": B, "bandwidth": RATE or null}
+//              {"what": "revert", "directory": D, "snapshot": S, "force": true, and as for restore}
 //              {"what": "release", "directory": D}
 //              {"what": "survey", "command": C}
 //              {"what": a step of host_steps.h, "argument": A}
@@ -35,7 +36,8 @@ struct json_object *host_request_record(const char *host, struct json_object *re
 
 struct host_start {
     const char *directory;
-    bool restores; // `lunvm restore`, with the next two; else `lunvm start`
+    const char *snapshot; // not NULL: `lunvm snapshot revert`, with the options of a restore
+    bool restores;        // `lunvm restore`, with the next two; else `lunvm start`
     bool is_eager;
     const char *bandwidth; // as the user has typed it, or NULL
     bool is_forced;
@@ -43,7 +45,7 @@ struct host_start {
     void (*warn)(const char *format, ...) __attribute__((format(printf, 1, 2)));
 };
 
-// Runs that command with --no-ha on the host. False with a sentence in `why`.
+// Runs that command on the host, and all but a revert with --no-ha. False with a sentence in `why`.
 bool host_request_start(const char *host, const struct host_start *wish, struct text *why);
 // host_step_run on that host. False with a sentence in `why`.
 bool host_request_step(const char *host, const char *step, const char *argument, struct text *why);

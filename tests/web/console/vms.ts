@@ -210,7 +210,10 @@ await browserCase("snapshots, backups, clone, rename and moving disks", async (u
     await user.click("Take snapshot");
     await user.submit("Take snapshot", { Name: "live", "Include the memory": true });
     assert.deepEqual(await snapshots(), ["live true", "mon false"]);
-    await user.expectDisabled(user.button("Revert", user.row("live")), "Stop the VM first");
+    await user.click("Revert", user.row("live"));
+    await user.see(/powered off, and then continues from the snapshot/, user.dialog);
+    await user.submit("Revert");
+    await user.seeState("Running");
 
     await user.choose("Clone");
     await user.submit("Clone");

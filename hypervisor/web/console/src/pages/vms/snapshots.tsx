@@ -11,7 +11,7 @@ import { time } from "../../ui/format";
 import { Icon } from "../../ui/icon";
 import { Badge, Card, Loaded } from "../../ui/layout";
 import { Table } from "../../ui/table";
-import { can, nameOf, routeOf, unlessOff, unlessVm } from "./state";
+import { can, nameOf, routeOf, unlessVm } from "./state";
 
 const INDENTS_MAX = 6;
 
@@ -45,7 +45,7 @@ function SnapshotName({ name, description, parent, current, depth }: Branch) {
 
 function SnapshotButtons({
     vm,
-    snapshot: { name, description },
+    snapshot: { name, description, memory },
     earlier,
 }: {
     vm: Vm;
@@ -90,9 +90,15 @@ function SnapshotButtons({
             title={`Revert to ${name}`}
             verb="Revert"
             isDangerous
-            submit={({ task }) => task("POST", `${route}/revert`)}
+            submit={({ task }) => task("POST", `${route}/revert`, vm.node ? { force: true } : undefined)}
         >
             <p>Everything that {nameOf(vm)} has written since this snapshot is lost.</p>
+            {vm.node && (
+                <p>
+                    The VM is powered off, and then {memory ? "continues from the snapshot" : "boots again"} on{" "}
+                    {vm.node}.
+                </p>
+            )}
         </FormDialog>
     );
     const deleting = (
@@ -109,12 +115,7 @@ function SnapshotButtons({
         <div class="buttons">
             <Button label="Describe" role="operator" run={() => store.show(describing)} />
             <Button label="Back up" role="operator" on="cluster" run={() => store.show(backingUp)} />
-            <Button
-                label="Revert"
-                role="operator"
-                unless={unlessVm(vm) || unlessOff(vm)}
-                run={() => store.show(reverting)}
-            />
+            <Button label="Revert" role="operator" unless={unlessVm(vm)} run={() => store.show(reverting)} />
             <Button label="Delete" role="operator" run={() => store.show(deleting)} />
         </div>
     );

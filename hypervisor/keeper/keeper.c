@@ -356,7 +356,8 @@ static void live(struct keeper *keeper)
     while (keeper->life.process > 0 || keeper_move_is_receiving(&keeper->move))
         keeper_take_turn(keeper);
     on_report(keeper->life.channel, EV_READ, keeper); // what it said last
-    keeper->status = keeper->life.engine->status(&keeper->life, keeper->waited);
+    keeper->status =
+        keeper_outcome_judge(keeper, keeper->life.engine->status(&keeper->life, keeper->waited));
     keeper->trial.has_failed = keeper->trial.undo != NULL && !keeper->is_cut;
     if (keeper->trial.has_failed)
         keeper->status = LIFE_RESET;

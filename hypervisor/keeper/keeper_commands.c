@@ -175,20 +175,38 @@ static int reset(struct keeper *keeper, struct json_object **result, const char 
     return keeper_reset(keeper) ? 0 : -CODE_VM_OFF;
 }
 
-static int press_button(struct keeper *keeper, struct json_object **result, const char **why)
+static int give_button(struct keeper *keeper, const char **why)
 {
-    (void)result;
     if (keeper->state == KEEPER_PAUSED) {
         *why = "the VM is paused and cannot shut down; run `lunvm resume` first, or power it off "
                "with `lunvm stop --force`";
         return -CODE_VM_PAUSED;
     }
     int error = give(keeper, ORDER_BUTTON, why);
-    if (error != 0)
-        return error;
-    keeper_outcome_request_stop(keeper);
-    control_socket_announce(keeper->control, "POWERDOWN", NULL);
-    return 0;
+    if (error == 0)
+        control_socket_announce(keeper->control, "POWERDOWN", NULL);
+    return error;
+}
+
+static int press_button(struct keeper *keeper, struct json_object **result, const char **why)
+{
+    (void)result;
+    int error = give_button(keeper, why);
+    if (error == 0)
+        keeper_outcome_request_stop(keeper);
+    return error;
+}
+
+// The VM keeps its supervisor, so HA sees no stop, and the reboot outlives the command.
+static int reboot_by_button(struct keeper *keeper, struct json_object *arguments, const char **why)
+{
+    struct json_object *given = json_object_object_get(arguments, "timeout_ms");
+    int64_t ms = json_object_is_type(given, json_type_int) ? json_object_get_int64(given) : 0;
+    *why = "expected the argument timeout_ms, a positive number";
+    int error = ms > 0 ? give_button(keeper, why) : -EINVAL;
+    if (error == 0)
+        keeper->outcome.reboots_until_ms = clock_now_ms(CLOCK_MONOTONIC) + (uint64_t)ms;
+    return error;
 }
 
 // --- memory --------------------------------------------------------------------------------------
@@ -341,6 +359,7 @@ static const struct {
     {"cont", go_on, NULL},
     {"system_reset", reset, NULL},
     {"system_powerdown", press_button, NULL},
+    {"reboot", NULL, reboot_by_button},
     {"quit", quit, NULL},
     {"set-host-shutdown", NULL, set_host_shutdown},
     {"set-disk-shares", NULL, keeper_shares_set},
@@ -411,9 +430,9 @@ static int find_refusal(const struct keeper *keeper, const char *command, const 
     static const char *const in_move[] = {"migrate_cancel", "ft-stop", "fs-thaw", NULL};
     static const char *const copies[] = {"migrate", "save", "snapshot-save", NULL};
     static const char *const with_standby[] = {
-        "stop",    "cont",       "system_reset", "system_powerdown", "send-key",       "balloon",
-        "ft-stop", "set-action", "nvram-flush",  "ft-failover",      "migrate_cancel", "fs-freeze",
-        "fs-thaw", NULL};
+        "stop",           "cont",      "system_reset", "system_powerdown", "send-key",
+        "balloon",        "ft-stop",   "set-action",   "nvram-flush",      "ft-failover",
+        "migrate_cancel", "fs-freeze", "fs-thaw",      "reboot",           NULL};
     static const char *const while_loading[] = {"query-status", "query-commands", "query-resources",
                                                 "query-ft",     "migrate_cancel", NULL};
     bool is_loading = keeper_move_is_receiving(&keeper->move) || keeper->life.engine == NULL;

@@ -49,6 +49,16 @@ void keeper_outcome_request_stop(struct keeper *keeper)
         outcome->requested = outcome->announced;
     outcome->requested.at_ns = clock_now_ns(CLOCK_MONOTONIC);
     outcome->announced.by = RUN_BY_UNKNOWN;
+    outcome->reboots_until_ms = 0;
+}
+
+int keeper_outcome_judge(struct keeper *keeper, int status)
+{
+    if (keeper->outcome.reboots_until_ms != 0)
+        keeper_deputy_catch_up(keeper); // it may have taken a later request to stop
+    bool reboots = clock_now_ms(CLOCK_MONOTONIC) < keeper->outcome.reboots_until_ms;
+    keeper->outcome.reboots_until_ms = 0;
+    return status == 0 && reboots ? LIFE_RESET : status;
 }
 
 void keeper_outcome_begin(struct keeper *keeper)

@@ -21,6 +21,8 @@ struct keeper_outcome {
     enum run_end end;               // of a run that the supervisor has cut short, with `reason`
     const char *reason;             // NULL: it has not
     struct keeper_stop announced, requested;
+    uint64_t
+        reboots_until_ms; // by CLOCK_MONOTONIC: a guest that powers off before this boots again
 };
 
 // The guest runs under this supervisor, which holds the lock.
@@ -38,5 +40,7 @@ int keeper_set_action(struct keeper *keeper, struct json_object *arguments, cons
 // saves the VM. Otherwise that is a user's.
 int keeper_set_stop_cause(struct keeper *keeper, struct json_object *arguments, const char **why);
 bool keeper_is_stop_cause(struct json_object *arguments); // they are valid
-// Such a command has come.
+// Such a command has come. It overrides a reboot.
 void keeper_outcome_request_stop(struct keeper *keeper);
+// How a VM process has ended (struct engine): a power-off for a reboot counts as a reset.
+int keeper_outcome_judge(struct keeper *keeper, int status);

@@ -143,7 +143,7 @@ bool control_session_call(const struct control_session *session, const char *com
                           struct json_object *arguments, struct json_object **result,
                           struct text *why)
 {
-    const struct talk talk = {fileno(session->answers), session->answers, NULL, false};
+    const struct talk talk = {fileno(session->answers), session->answers, session->listener, false};
     return explain_silence(execute(&talk, command, arguments, result, why), why);
 }
 

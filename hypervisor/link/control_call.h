@@ -33,6 +33,7 @@ bool control_follow(int socket, const char *command, struct json_object *argumen
 // Several commands over one connection. Zeroed: it is closed.
 struct control_session {
     FILE *answers;
+    const struct control_listener *listener; // NULL, or it gets the events before each answer
 };
 
 // Takes `socket`, also if it fails.

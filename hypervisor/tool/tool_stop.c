@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm stop: presses a VM's power button, asks its guest agent and waits, or powers the VM off.
+// lunvm reboot waits in the same way.
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,6 +19,7 @@
 #include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/tolerance/standby.h"
+#include "hypervisor/operations/reboot.h"
 #include "hypervisor/tool/tool_protected.h"
 
 enum {
@@ -210,13 +212,31 @@ static int run_stop(const struct cli_call *call)
     return cli_has(call, "here") ? power_off_here(call) : tool_on_vm(call, stop_protected);
 }
 
+static int reboot_guest(struct vm *vm, const struct tool_options *options)
+{
+    uint64_t timeout_ms;
+    TEXT(why, WHY_BYTES);
+    if (!parse_timeout(cli_value(options->call, "timeout"), &timeout_ms, &why))
+        return tool_refuse("%s", why.bytes);
+    return reboot_run(vm, timeout_ms, &why) ? TOOL_EXIT_OK : tool_fail_why(CODE_FAILED, &why);
+}
+
+static int run_reboot(const struct cli_call *call)
+{
+    return tool_on_vm(call, reboot_guest);
+}
+
 // --- command line --------------------------------------------------------------------------------
 
-static const struct cli_option stop_options[] = {
+static const struct cli_option timeout_options[] = {
     {.name = "timeout",
      .value = "TIME",
      .help = "How long to wait for the guest; a plain number is seconds, and none waits for ever "
              "(default: 5min)"},
+    {0},
+};
+
+static const struct cli_option stop_options[] = {
     {.name = "force",
      .help = "Power the VM off instead of pressing its power button; with --timeout, only if the "
              "guest has not shut down by then"},
@@ -234,6 +254,17 @@ const struct cli_command tool_stop_command = {
              "in time, the command fails and the VM keeps running.",
     .examples = "lunvm stop web\n"
                 "lunvm stop web --timeout 1min --force\n",
-    .options = {stop_options, tool_no_ha_options, tool_outcome_options},
+    .options = {timeout_options, stop_options, tool_no_ha_options, tool_outcome_options},
     .run = run_stop,
+};
+
+const struct cli_command tool_reboot_command = {
+    .name = "reboot",
+    .operands = "NAME",
+    .summary = "Restart the guest's system in an orderly way",
+    .notes = "It asks the guest agent. Without one it presses the power button, and the VM boots "
+             "again when the guest has shut down. The command ends when the boot begins.",
+    .examples = "lunvm reboot web\n",
+    .options = {timeout_options, tool_outcome_options},
+    .run = run_reboot,
 };

@@ -17,6 +17,7 @@ const struct command_event_row lunvm_command_rows[] = {
     {"delete", "vm.delete", "delete", "deleted", "%1", VM, NULL},
     {"start", "vm.start", "start", "started", "%1", VM, NULL},
     {"stop", "vm.stop", "stop", "stopped", "%1", VM, NULL},
+    {"reboot", "vm.reboot", "reboot", "rebooted", "%1", VM, NULL},
     {"pause", "vm.pause", "pause", "paused", "%1", VM, NULL},
     {"resume", "vm.resume", "resume", "resumed", "%1", VM, NULL},
     {"reset", "vm.reset", "reset", "reset", "%1", VM, NULL},

@@ -36,8 +36,15 @@ export async function testFiling(admin: Client): Promise<void> {
         await admin.run("DELETE", "/vms/dear");
     });
 
-    await testCase("a pasted text is in no task, event, log or argument vector, and can be cancelled", async () => {
+    await testCase("a running VM is reverted and rebooted", async () => {
+        await admin.run("POST", "/vms/filed/snapshots", { name: "bridged" });
         await admin.run("POST", "/vms/filed/start");
+        await admin.run("POST", "/vms/filed/snapshots/bridged/revert", { force: true });
+        await admin.run("POST", "/vms/filed/reboot", { timeout: "2 min" });
+        assert.match(await on("n1", "lunvm", "log", "filed"), /was reset: guest-reset/);
+    });
+
+    await testCase("a pasted text is in no task, event, log or argument vector, and can be cancelled", async () => {
         await admin.run("POST", "/vms/filed/paste", { text: "hunter2\r\n" });
         await admin.fails(/character 8 of the text/, "POST", "/vms/filed/paste", { text: "hunter2ß" });
         await admin.fails(/16384 characters/, "POST", "/vms/filed/paste", { text: "hunter2".repeat(3000) });

@@ -283,7 +283,12 @@ export function actionsOf(store: Store, vm: VmState): { main: Action[]; more: Ac
             { ...asking("Migrate", <MigrateDialog vm={vm} />), icon: "migrate", unless: unlessMovable(vm) },
         ],
         more: [
-            ...(isPaused ? [] : [direct("Pause", "/pause")]),
+            ...(isPaused
+                ? []
+                : [
+                      confirmed("Reboot", "The guest is asked to restart its system.", "/reboot"),
+                      direct("Pause", "/pause"),
+                  ]),
             { ...direct("Save and stop", "/save"), unless: unlessMovable(vm) || unlessAlone(vm) },
             confirmed("Reset", `The VM restarts at once. ${loss}`, "/reset"),
             confirmed("Power off", `The VM stops at once. ${loss}`, "/stop", { force: true }),

@@ -9,8 +9,8 @@
 
 extern const struct cli_command tool_engines_command, tool_export_command, tool_ft_command,
     tool_metrics_command, tool_plan_command, tool_settings_command;
-extern const struct cli_command tool_disk_command, tool_protect_command, tool_reboot_command,
-    tool_relocate_command;
+extern const struct cli_command tool_autostart_command, tool_disk_command, tool_protect_command,
+    tool_reboot_command, tool_relocate_command;
 extern const struct cli_command tool_alert_command, tool_history_command, tool_log_command,
     tool_monitor_command, tool_status_command, tool_tasks_command;
 extern const struct cli_command tool_backup_job_command, tool_catalog_command, tool_place_command,
@@ -71,6 +71,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_notes_command,
     &tool_label_command,
     &tool_template_command,
+    &tool_autostart_command,
 
     CLI_HEADING("Migrate VMs"),
     &tool_migrate_command,

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "fs/protocol/startup.h"
 #include "hypervisor/link/members.h"
+#include "hypervisor/manage/cluster/autostart.h"
 #include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/manage/host/host_shutdown.h"
@@ -199,21 +200,31 @@ static int run_host_start(const struct cli_call *call)
     int status = parse(call, &options, &timeout_ms);
     if (status != CLI_CONTINUE)
         return status;
+    if (cli_has(call, "all-hosts") && cli_has(call, "on-boot"))
+        return tool_refuse("give either --all-hosts or --on-boot, not both");
     if (cli_has(call, "all-hosts"))
         return run_everywhere(call, (const char *[]){"ready", "resume", NULL}, timeout_ms,
                               "All hosts take VMs again. HA restores the protected ones.");
     vm_log_begin();
     host_shutdown_forget();
     CLEANUP_PATHS struct paths failed = {.count = 0};
-    unsigned waiting;
+    struct autostart *autostart = cli_has(call, "on-boot") ? autostart_begin(timeout_ms) : NULL;
+    bool restores = true, starts = autostart != NULL;
+    unsigned waiting = 0;
     for (uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + timeout_ms;; sleep(1)) {
-        bool is_last = clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms;
-        waiting = restore_due(&options, is_last, &failed);
-        if (waiting == 0 || is_last)
+        if (restores) {
+            bool is_last = clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms;
+            waiting = restore_due(&options, is_last, &failed);
+            restores = waiting > 0 && !is_last;
+            if (!restores)
+                record_again(&failed);
+        }
+        starts = starts && autostart_step(autostart);
+        if (!restores && !starts)
             break;
     }
-    record_again(&failed);
-    return waiting == 0 && failed.count == 0 ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+    bool have_started = autostart != NULL ? autostart_end(autostart) : !cli_has(call, "on-boot");
+    return waiting == 0 && failed.count == 0 && have_started ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 
 // --- command line --------------------------------------------------------------------------------
@@ -244,13 +255,16 @@ const struct cli_command tool_host_start_command = {
     .summary = "Restore the VMs that host-shutdown saved on this node",
     .notes = "lunvm-guests.service runs this when the host boots.",
     .examples = "lunvm host-start\n",
-    .options = {CLI_OPTIONS(
-                    {.name = "timeout",
-                     .value = "TIME",
-                     .help =
-                         "How long to wait for their volumes and for Pacemaker (default: 10min)"},
-                    {.name = "all-hosts",
-                     .help = "On all hosts, to undo 'lunvm host-shutdown --all-hosts'"}),
-                tool_restore_options},
+    .options =
+        {CLI_OPTIONS(
+             {.name = "timeout",
+              .value = "TIME",
+              .help = "How long to wait for their volumes and for Pacemaker (default: 10min)"},
+             {.name = "all-hosts",
+              .help = "On all hosts, to undo 'lunvm host-shutdown --all-hosts'"},
+             {.name = "on-boot",
+              .help = "Also start the VMs of 'lunvm autostart', once for each boot of this host",
+              .details = "The command then watches for further volumes until the timeout."}),
+         tool_restore_options},
     .run = run_host_start,
 };

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/param.h>
 
 #include "base/cleanup.h"
 #include "base/escape.h"
@@ -106,6 +107,15 @@ void vm_labels_remove_tag(struct vm_labels *labels, const char *tag)
                 (size_t)(--labels->tag_count - place) * VM_TAG_BYTES);
 }
 
+static struct json_object *describe_autostart(const struct vm_autostart *autostart,
+                                              struct json_object *object)
+{
+    struct json_object *described = json_add_object(object, "autostart");
+    json_add_number(described, "order", autostart->order);
+    json_add_number(described, "delay_ms", autostart->delay_ms);
+    return described;
+}
+
 void vm_labels_describe(const struct vm_labels *labels, struct json_object *object)
 {
     json_add_text(object, "folder", labels->folder[0] != '\0' ? labels->folder : NULL);
@@ -115,11 +125,26 @@ void vm_labels_describe(const struct vm_labels *labels, struct json_object *obje
     json_add_flag(object, "template", labels->is_template);
     if (labels->has_delete_protection)
         json_add_flag(object, "delete_protection", true);
+    if (labels->autostart.is_on)
+        describe_autostart(&labels->autostart, object);
 }
 
 // --- the file ------------------------------------------------------------------------------------
 
-static void decode(const char *bytes, size_t length, struct vm_labels *labels)
+static void decode_autostart(const struct vm *vm, struct json_object *record,
+                             struct vm_autostart *autostart)
+{
+    struct persistent_id id;
+    if (!persistent_id_parse(json_text(record, "vm"), autostart->vm))
+        return;
+    autostart->is_on =
+        persistent_id_read_path(vm->directory, &id) == 0 && strcmp(id.text, autostart->vm) == 0;
+    autostart->order = (unsigned)MIN(json_number(record, "order"), VM_AUTOSTART_ORDER_MAX);
+    autostart->delay_ms = MIN(json_number(record, "delay_ms"), VM_AUTOSTART_DELAY_MS_MAX);
+    text_copy(autostart->host, sizeof(autostart->host), json_text(record, "host"));
+}
+
+static void decode(const struct vm *vm, const char *bytes, size_t length, struct vm_labels *labels)
 {
     TEXT(ignored, 1);
     CLEANUP_JSON struct json_object *record =
@@ -136,6 +161,7 @@ static void decode(const char *bytes, size_t length, struct vm_labels *labels)
     }
     labels->is_template = json_flag(record, "template");
     labels->has_delete_protection = json_flag(record, "delete_protection");
+    decode_autostart(vm, json_object_object_get(record, "autostart"), &labels->autostart);
     labels->renamed_ms = json_signed(record, "renamed_ms");
     labels->is_newer = json_number(record, "version") > VERSION;
 }
@@ -153,7 +179,7 @@ bool vm_labels_read(const struct vm *vm, struct vm_labels *labels, struct text *
     const struct peek_answer *seen = vm_glance_find(vm, PEEK_CONTENT, VM_LABELS, "");
     *labels = (struct vm_labels){.tag_count = 0};
     if (seen != NULL) {
-        decode(seen->bytes, seen->length, labels);
+        decode(vm, seen->bytes, seen->length, labels);
         return true;
     }
     CLEANUP_CLOSE int file = vm_open(vm, VM_LABELS, O_RDONLY, 0);
@@ -162,7 +188,7 @@ bool vm_labels_read(const struct vm *vm, struct vm_labels *labels, struct text *
     ssize_t count = file >= 0 ? read(file, bytes, sizeof(bytes)) : -1;
     if (count < 0)
         return fail(vm, VM_LABELS, why);
-    decode(bytes, (size_t)count, labels);
+    decode(vm, bytes, (size_t)count, labels);
     return true;
 }
 
@@ -200,8 +226,15 @@ bool vm_labels_write(const struct vm *vm, const struct vm_labels *labels, struct
         return false;
     }
     CLEANUP_JSON struct json_object *record = json_object_new_object();
-    json_add_number(record, "version", labels->has_delete_protection ? VERSION : 1);
+    bool has_autostart = labels->autostart.vm[0] != '\0';
+    json_add_number(record, "version",
+                    labels->has_delete_protection || has_autostart ? VERSION : 1);
     vm_labels_describe(labels, record);
+    if (has_autostart) {
+        struct json_object *autostart = describe_autostart(&labels->autostart, record);
+        json_add_text(autostart, "vm", labels->autostart.vm);
+        json_add_text(autostart, "host", labels->autostart.host);
+    }
     if (labels->renamed_ms != 0)
         json_add_signed(record, "renamed_ms", labels->renamed_ms);
     // On a full volume, lifting a protection may be the way to free space.

@@ -5,8 +5,8 @@
 //   DIRECTORY/labels.json   {"version": 1, "folder": "prod/web", "tags": ["shop"], "template":
 //   false}
 //
-// Version 2 adds "delete_protection". A file without that is written as version 1, and release
-// 0.3.0 refuses to rewrite any other.
+// Version 2 adds "delete_protection" and "autostart". A file without these is written as version 1,
+// and release 0.3.0 refuses to rewrite any other.
 //
 // Permissions of the web service go by folder and tag, so a revert to a snapshot keeps the file.
 // Names are stored in lower case, and compared byte by byte. What returns false has put one
@@ -17,12 +17,24 @@
 
 enum { VM_TAGS_MAX = 32, VM_TAG_BYTES = 65, VM_FOLDER_BYTES = 256, VM_FOLDER_DEPTH = 8 };
 
+enum { VM_AUTOSTART_ORDER_MAX = 9999, VM_AUTOSTART_DELAY_MS_MAX = 3600000 };
+
+// hypervisor/manage/cluster/autostart.h
+struct vm_autostart {
+    char vm[PERSISTENT_ID_BYTES]; // for which it was set, or "". A copy has another ID.
+    bool is_on;                   // that is this VM
+    unsigned order;
+    uint64_t delay_ms;
+    char host[HOST_NAME_MAX + 1]; // where it was set
+};
+
 struct vm_labels {
     char folder[VM_FOLDER_BYTES];         // "": none
     char tags[VM_TAGS_MAX][VM_TAG_BYTES]; // sorted
     unsigned tag_count;
     bool is_template;
     bool has_delete_protection;
+    struct vm_autostart autostart;
     int64_t renamed_ms; // since 1970, or 0. Earlier events with its name are of another VM.
     bool is_newer;      // a later release has written the file
 };

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "fs/protocol/promises/abilities.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/host/autostart_progress.h"
 #include "hypervisor/manage/records/host_log.h"
 #include "hypervisor/manage/records/local_tasks.h"
 #include "hypervisor/manage/records/record_folder.h"
@@ -117,6 +118,13 @@ static struct json_object *tell_users(struct json_object *request, struct text *
     return answer;
 }
 
+static struct json_object *tell_autostart(struct json_object *request, struct text *why)
+{
+    (void)request;
+    (void)why;
+    return autostart_progress_tell();
+}
+
 static answerer *find(const char *what)
 {
     static const struct {
@@ -127,7 +135,7 @@ static answerer *find(const char *what)
         {"vm-log", tell_vm_log},         {"tasks", tell_tasks},
         {"conditions", tell_conditions}, {"volumes", tell_volumes},
         {"bridge", tell_bridge},         {"abilities", tell_abilities},
-        {"users", tell_users},
+        {"users", tell_users},           {"autostart", tell_autostart},
     };
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
         if (strcmp(table[i].what, what) == 0)

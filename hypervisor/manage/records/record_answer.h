@@ -11,6 +11,7 @@
 //   {"what": "bridge", "name": B, "vlan": N}                       {"warnings": bridge.h}
 //   {"what": "abilities"}                                          {"abilities": record_abilities}
 //   {"what": "users", "id": I, "revision": N}                      {"copy": host_copy.h}, if later
+//   {"what": "autostart"}                                          autostart_progress_tell
 #pragma once
 
 #include <stdbool.h>

@@ -30,6 +30,7 @@ const struct command_event_row lunvm_command_rows[] = {
     {"label", "vm.label", "label", "labelled", "%1", VM, "folder tag untag"},
     {"template", "vm.template", "change", "changed", "the template mode of %1", VM, NULL},
     {"protect", "vm.protect", "change", "changed", "the deletion protection of %1", VM, NULL},
+    {"autostart", "vm.autostart", "change", "changed", "the start at boot of %1", VM, "1"},
     {"attach", "vm.attach", "attach", "attached", "a device to %1", VM, NULL},
     {"detach", "vm.detach", "detach", "detached", "a device from %1", VM, NULL},
     {"link", "vm.link", "set", "set", "the link of NIC %2 of %1 %3", VM, NULL},

@@ -58,6 +58,7 @@ bool label_options_begin(const struct cli_call *call, const char *partial, struc
     bool is_done = vm_labels_read(&vm, &labels, why);
     struct vm_labels before = labels;
     labels.is_template = labels.has_delete_protection = false;
+    memset(&labels.autostart, 0, sizeof(labels.autostart));
     is_done = is_done && label_options_apply(call, &labels, why) &&
               (memcmp(&before, &labels, sizeof(labels)) == 0 || vm_labels_write(&vm, &labels, why));
     vm_unload(&vm);
@@ -82,6 +83,9 @@ void vm_labels_print(const struct vm_labels *labels)
         printf("template yes\n");
     if (labels->has_delete_protection)
         printf("protect  from deletion\n");
+    if (labels->autostart.is_on)
+        printf("at boot  starts with order %u, then a delay of %g s\n", labels->autostart.order,
+               (double)labels->autostart.delay_ms / 1000);
     if (labels->folder[0] != '\0')
         escape_printf("folder   %s\n", labels->folder);
     for (unsigned i = 0; i < labels->tag_count; i++)

@@ -27,6 +27,17 @@ const struct route routes_filing[] = {
     {ROUTE("DELETE", "/vms/{vm}/delete-protection", "unprotectVm", ADMINISTRATOR, TASK),
      .summary = "Lift that protection", .command = "lunvm protect --json --off {vm}",
      .title = "Allow {vm} to be deleted", .is_filtered = true},
+    {ROUTE("PUT", "/vms/{vm}/autostart", "setAutostart", OPERATOR, TASK),
+     .summary = "Start a VM when its host boots", .command = "lunvm autostart --json {vm}",
+     .title = "Start {vm} at boot",
+     .fields = {ROUTE_FIELDS(
+         {FIELD("order", NUMBER, "Lower numbers start first, 1 to 9999 (default: 100)"),
+          .concerns_other_vms = true},
+         {FIELD("delay", TEXT, "How long VMs with a higher number wait after its start"),
+          .concerns_other_vms = true})}},
+    {ROUTE("DELETE", "/vms/{vm}/autostart", "removeAutostart", OPERATOR, TASK),
+     .summary = "Do not start a VM when its host boots",
+     .command = "lunvm autostart --json --off {vm}", .title = "Do not start {vm} at boot"},
 
     {ROUTE("PATCH", "/vms/{vm}/snapshots/{snapshot}", "describeSnapshot", OPERATOR, TASK),
      .summary = "Replace a snapshot's description",

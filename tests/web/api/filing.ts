@@ -36,6 +36,13 @@ export async function testFiling(admin: Client): Promise<void> {
         await admin.run("DELETE", "/vms/dear");
     });
 
+    await testCase("a VM is set to start at boot", async () => {
+        await admin.run("PUT", "/vms/filed/autostart", { order: 7, delay: "1.5 s" });
+        assert.deepEqual((await admin.get("/vms/filed")).autostart, { order: 7, delay_ms: 1500 });
+        await admin.run("DELETE", "/vms/filed/autostart");
+        assert.equal((await admin.get("/vms/filed")).autostart, undefined);
+    });
+
     await testCase("a running VM is reverted and rebooted", async () => {
         await admin.run("POST", "/vms/filed/snapshots", { name: "bridged" });
         await admin.run("POST", "/vms/filed/start");

@@ -124,6 +124,7 @@ export interface VmState extends Labels {
     id?: string | null;
     template?: boolean;
     delete_protection?: boolean;
+    autostart?: { order: number; delay_ms: number };
     directory: string;
     status: string;
     node?: string | null;

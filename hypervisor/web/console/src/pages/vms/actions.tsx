@@ -12,6 +12,7 @@ import { count, directoryName, size } from "../../ui/format";
 import { Loaded } from "../../ui/layout";
 import { go, link } from "../../ui/route";
 import { canTake, useHosts } from "../hosts";
+import { AutostartDialog } from "./autostart";
 import { ExportDialog } from "./export";
 import { labelChanges, LabelDialog, NewLabelFields } from "./labels";
 import { MoveStorageDialog, RelocateDialog } from "./moving";
@@ -243,6 +244,7 @@ export function actionsOf(store: Store, vm: VmState): { main: Action[]; more: Ac
     const always: Action[] = [
         clone,
         asking("Folder and tags", <LabelDialog vm={vm} />),
+        { ...asking("Start at boot", <AutostartDialog vm={vm} />), unless: unlessVm(vm) },
         { label: "Snapshots and backups", run: () => go("vms", keyOf(vm), "snapshots") },
         { ...asking("Export as OVA", <ExportDialog vm={vm} />), on: "cluster" },
         { ...asking("Move to another volume", <RelocateDialog vm={vm} />), on: "cluster" },

@@ -20,6 +20,7 @@ import { GraphsTab } from "../monitor/graphs";
 import { VmLogTab } from "../monitor/log";
 import { VmProtectionTab } from "../protection/page";
 import { actionsOf } from "./actions";
+import { describeAutostart } from "./autostart";
 import { ScreenTab, SerialTab } from "./consoles";
 import { HaTab } from "./ha";
 import { HardwareTab, networkOf } from "./hardware";
@@ -79,6 +80,7 @@ function SummaryTab({ vm }: { vm: Vm }) {
                             ["Standby", vm.standby],
                             ["Folder", vm.folder],
                             ["Tags", !!vm.tags?.length && <Tags tags={vm.tags} />],
+                            ["Start at boot", describeAutostart(vm)],
                             ["Deletion", vm.delete_protection && "Protected"],
                             ["Engine", labelOf(ENGINES, vm.engine ?? "compact")],
                             ["vCPUs", vm.vcpus],

@@ -116,6 +116,28 @@ await browserCase("a disk changes its bus, and a running NIC moves to a bridge f
     assert.match(await shell("on", "n1", "ip", "link", "show", "master", "dmz"), new RegExp(before.mac.replaceAll(":", "")));
 });
 
+await browserCase("a clone gets cloud-init settings, starts at boot, and is protected from deletion", async (user) => {
+    await makeVm("base", undefined, "--net", "user", "--user", "admin");
+    await user.open("vms", "base");
+    await user.choose("Clone");
+    await user.dialog.getByText("cloud-init", { exact: true }).click();
+    await user.submit("Clone", { "Name of the clone": "own", "Host name": "shop", "IP address and prefix": " 192.0.2.7/24", "User data": "#cloud-config\nlocale: C" });
+    const { hostname, user: login, ip } = JSON.parse(await script('cat "$0/vms/own/cloud-init.json"'));
+    assert.deepEqual([hostname, login, ip], ["shop", "admin", ["192.0.2.7/24"]]);
+    assert.match(await script('cat "$0/vms/own/cloud-init.user-data"'), /^locale: C$/m);
+
+    await user.open("vms", "own");
+    await user.choose("Start at boot");
+    await user.submit("Save", { "Start it when its host boots": true, Order: "7", Delay: "1min" });
+    await user.see("Order 7, then wait 60 s");
+    await user.choose("Protect from deletion");
+    await user.see(/^Protected$/, user.card("Details"));
+    await expectVm("own", { delete_protection: true, autostart: { order: 7, delay_ms: 60000 } });
+    await user.choose("Allow deletion");
+    await expectVm("own", { delete_protection: undefined });
+    await script("lunvm delete own; lunvm delete base");
+});
+
 await browserCase("a pasted text reaches the guest's screen", async (user) => {
     await expectSerial("linux", "login:");
     await user.open("vms", "linux", "screen");

@@ -13,6 +13,7 @@ import { Loaded } from "../../ui/layout";
 import { go, link } from "../../ui/route";
 import { canTake, useHosts } from "../hosts";
 import { AutostartDialog } from "./autostart";
+import { CloudInitFields, cloudInitOf } from "./cloud_init";
 import { ExportDialog } from "./export";
 import { labelChanges, LabelDialog, NewLabelFields } from "./labels";
 import { MoveStorageDialog, RelocateDialog } from "./moving";
@@ -125,7 +126,11 @@ function CloneDialog({ vm }: Props) {
             title={`Clone ${nameOf(vm)}`}
             verb="Clone"
             submit={({ values, task }) =>
-                task("POST", routeOf(vm, "/clone"), { name: directoryOf(values.name), ...labelChanges(values, vm) })
+                task("POST", routeOf(vm, "/clone"), {
+                    name: directoryOf(values.name),
+                    ...labelChanges(values, vm),
+                    ...cloudInitOf(values),
+                })
             }
             onDone={({ name }) => go("vms", directoryOf(name))}
         >
@@ -135,6 +140,9 @@ function CloneDialog({ vm }: Props) {
             </p>
             <TextField name="name" label="Name of the clone" value={`${nameOf(vm)}-clone`} isRequired />
             <NewLabelFields from={vm} />
+            <Group title="cloud-init">
+                <CloudInitFields isClone />
+            </Group>
         </FormDialog>
     );
 }

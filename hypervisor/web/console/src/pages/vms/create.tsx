@@ -8,6 +8,7 @@ import { filled, FormDialog, type Submission, type Values } from "../../ui/dialo
 import { CheckField, FileField, Group, SelectField, TextField } from "../../ui/fields";
 import { sizeInput } from "../../ui/format";
 import { go } from "../../ui/route";
+import { CloudInitFields, cloudInitOf } from "./cloud_init";
 import { type Defaults, useDefaults } from "./defaults";
 import { busesOf, DISPLAYS, ENGINES, FIRMWARES, NicFields, nicOf, withDefault } from "./hardware_fields";
 import { labelChanges, NewLabelFields, ownFolder } from "./labels";
@@ -91,13 +92,12 @@ export function CreateDialog() {
         ...{ disk: "1G", net: "user", folder: ownFolder(store) },
     });
     function submit({ values, task }: Submission) {
-        const { disk, image, cdrom, second_cdrom, user, ssh_key, ip, gateway } = values;
-        const lists = Object.entries(filled({ ssh_key, ip, gateway })).map(([name, value]) => [name, [value]] as const);
+        const { disk, image, cdrom, second_cdrom } = values;
         return task("POST", "/vms", {
             ...commonOptions(values),
             ...labelChanges(values),
-            ...filled({ cdrom, second_cdrom, user }),
-            ...Object.fromEntries(lists),
+            ...filled({ cdrom, second_cdrom }),
+            ...cloudInitOf(values),
             ...(image ? filled({ image, image_size: disk }) : disk && { disk: [disk] }),
         });
     }
@@ -116,10 +116,7 @@ export function CreateDialog() {
                     label="Image"
                     hint="A copy of it becomes the first disk, grown to the disk size."
                 />
-                <TextField name="user" label="User" />
-                <TextField name="ssh_key" label="Public SSH key" placeholder="ssh-ed25519 …" />
-                <TextField name="ip" label="IP address and prefix" placeholder="DHCP" />
-                <TextField name="gateway" label="Gateway" />
+                <CloudInitFields />
             </Group>
         </FormDialog>
     );

@@ -18,6 +18,7 @@
 #include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
+#include "hypervisor/tool/tool_defaults.h"
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
@@ -270,17 +271,23 @@ static bool attach_locked(struct vm *vm, const struct tool_options *options, str
     return is_done;
 }
 
-static int attach(struct vm *vm, const struct tool_options *options)
+static int attach(struct vm *vm, const struct tool_options *given)
 {
+    struct tool_options suited = *given;
+    const struct tool_options *options = &suited;
+    for (unsigned i = 0; i < suited.machine.card_count; i++)
+        tool_defaults_suit_nic(&vm->machine, &suited.machine.cards[i]);
     TEXT(why, 2 * PATH_MAX + 300);
     if (tool_is_given(options, "disk-bus") &&
         (options->disk_count == 0 || strchr(cli_value(options->call, "disk-bus"), ',') != NULL))
         return tool_refuse("--disk-bus is one bus here, and applies to the disks of --disk");
     if (options->disk_count > 0 && wanted_bus(vm, options) == HARDWARE_BUS_AHCI && is_running(vm))
-        return tool_fail(CODE_VM_RUNNING,
-                         "%s: an AHCI disk cannot be attached while the VM runs; stop the VM, or "
-                         "add --disk-bus virtio",
-                         vm->name);
+        return tool_fail(
+            CODE_VM_RUNNING,
+            "%s: an AHCI disk cannot be attached while the VM runs; stop the VM, or "
+            "add --disk-bus virtio%s",
+            vm->name,
+            vm->machine.hardware.has_hyperv ? " if Windows has the drivers of virtio-win" : "");
     // The supervisor would refuse too, but only after the list of disks has been written.
     if ((options->disk_count > 0 && !standby_check_none(vm, "attach a disk", &why)) ||
         !take_unless_running(vm, &why))

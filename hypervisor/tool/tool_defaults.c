@@ -36,6 +36,24 @@ static void choose_size(struct tool_options *options)
         options->machine.memory_bytes = UINT64_C(4) << 30;
 }
 
+// Only virtio has several queues and tells its MTU.
+static bool is_model_open(const struct card_options *card)
+{
+    return !card->is_model_given && card->queues <= 1 && card->mtu == 0;
+}
+
+static enum card_model model_for_windows(const struct hardware *hardware)
+{
+    return hardware->engine == HARDWARE_ENGINE_QEMU ? CARD_E1000E : CARD_E1000;
+}
+
+void tool_defaults_suit_nic(const struct machine_options *machine, struct card_options *card)
+{
+    if (machine->hardware.has_hyperv && is_model_open(card))
+        card->model = machine->card_count > 0 ? machine->cards[0].model
+                                              : model_for_windows(&machine->hardware);
+}
+
 void tool_defaults_suit_windows(struct tool_options *options)
 {
     struct machine_options *machine = &options->machine;
@@ -44,8 +62,8 @@ void tool_defaults_suit_windows(struct tool_options *options)
         vm_set_disk_bus(hardware, 0, HARDWARE_BUS_AHCI);
     for (unsigned i = 0; i < machine->card_count; i++) {
         struct card_options *card = &machine->cards[i];
-        if (!card->is_model_given && card->queues <= 1 && card->mtu == 0)
-            card->model = hardware->engine == HARDWARE_ENGINE_QEMU ? CARD_E1000E : CARD_E1000;
+        if (is_model_open(card))
+            card->model = model_for_windows(hardware);
     }
     // An unattended installation that worked with an earlier release may expect a BIOS.
     if (!tool_is_given(options, "os"))

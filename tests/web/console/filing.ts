@@ -138,6 +138,18 @@ await browserCase("a clone gets cloud-init settings, starts at boot, and is prot
     await script("lunvm delete own; lunvm delete base");
 });
 
+await browserCase("a Windows VM gets a disk and a NIC that need no drivers", async (user) => {
+    await makeVm("win", undefined, "--os", "windows", "--engine", "qemu");
+    await user.open("vms", "win", "hardware");
+    await user.click("Add disk");
+    await user.submit("Add");
+    await user.click("Add NIC");
+    await user.submit("Add", { Network: "user" });
+    const { disks, disk_bus, cards } = await lunvm("show", "win");
+    assert.deepEqual([disks.length, disk_bus, cards[0].model], [2, "ahci", "e1000e"]);
+    await script("lunvm delete win");
+});
+
 await browserCase("a pasted text reaches the guest's screen", async (user) => {
     await expectSerial("linux", "login:");
     await user.open("vms", "linux", "screen");

@@ -213,7 +213,10 @@ function Disks({ vm }: { vm: Vm }) {
         bytes: vm.disk_capacity_bytes?.[index],
         bus: buses[index] ?? "virtio",
     }));
-    const isHotPluggable = (bus: string) => bus !== "ahci";
+    // The guest has a driver for the bus that it uses. Windows may have none for another.
+    const usual = buses[rows.length] ?? buses.at(-1);
+    const needsStop = (bus?: string) => !!vm.node && bus === "ahci";
+    const choices = busesOf(vm.engine).filter(([bus]) => !needsStop(bus) || (vm.hyperv && bus === usual));
     const attach = ({ values: { file, bytes, disk_bus }, task }: Submission) =>
         task("POST", routeOf(vm, "/attach"), { disk: [file === "" ? bytes : file], disk_bus });
     const adding = (
@@ -222,7 +225,13 @@ function Disks({ vm }: { vm: Vm }) {
             <SelectField
                 name="disk_bus"
                 label="Bus"
-                options={busesOf(vm.engine).filter(([bus]) => !vm.node || isHotPluggable(bus))}
+                options={choices}
+                value={choices.find(([bus]) => bus === usual)?.[0]}
+                hint={
+                    vm.hyperv && needsStop(usual)
+                        ? "SATA needs a stopped VM. For VirtIO, Windows needs the drivers of virtio-win."
+                        : undefined
+                }
             />
             <FileField name="file" label="Existing image" placeholder="None: create a new thin disk" />
         </FormDialog>

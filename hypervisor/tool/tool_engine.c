@@ -13,6 +13,7 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/manage/cluster/host_kvm.h"
 #include "hypervisor/manage/cluster/vm_state.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/manage/host/default_engine.h"
@@ -51,7 +52,8 @@ static bool find_system(const struct tool_options *options, bool *is_windows, st
     return false;
 }
 
-static bool read_default(const char *target, enum hardware_engine *engine, struct text *why)
+static bool read_default(const char *target, enum hardware_engine *engine, bool *is_set,
+                         struct text *why)
 {
     CLEANUP_PATHS struct paths volume = {.count = 0};
     char copy[PATH_MAX];
@@ -61,14 +63,13 @@ static bool read_default(const char *target, enum hardware_engine *engine, struc
     mount_type_find_volume(parent.bytes, &volume);
     if (volume.count == 0 && cpu_volume_of(target, copy)) // a dry run has not made the parent
         paths_add(&volume, copy);
-    *engine = HARDWARE_ENGINE_COMPACT;
-    return volume.count == 0 || default_engine_read(volume.each[0], engine, why);
+    return volume.count == 0 || default_engine_read(volume.each[0], engine, is_set, why);
 }
 
 // A default never makes a command fail that works on the compact engine.
-static void prefer_qemu(struct machine_options *machine, bool is_windows, struct text *notes)
+static void prefer_qemu(struct machine_options *machine, bool is_windows, const char *cause,
+                        struct text *notes)
 {
-    const char *cause = is_windows ? "its guest is Windows" : "qemu is the volume's default";
     bool may_need_smm = is_windows || machine->hardware.uefi == HARDWARE_UEFI_SECURE;
     struct machine_options trial = *machine;
     TEXT(obstacle, WHY_BYTES);
@@ -107,12 +108,17 @@ bool tool_engine_choose(struct tool_options *options, bool is_windows, struct te
 {
     struct machine_options *machine = &options->machine;
     enum hardware_engine standard = HARDWARE_ENGINE_COMPACT;
-    bool is_open = !tool_is_given(options, "engine");
+    bool is_open = !tool_is_given(options, "engine"), is_set = false;
     if (!find_system(options, &is_windows, why) ||
-        (is_open && !read_default(options->target, &standard, why)))
+        (is_open && !read_default(options->target, &standard, &is_set, why)))
         return false;
-    if (is_open && (is_windows || standard == HARDWARE_ENGINE_QEMU))
-        prefer_qemu(machine, is_windows, notes);
+    const char *cause = !is_open                             ? NULL
+                        : is_windows                         ? "its guest is Windows"
+                        : standard == HARDWARE_ENGINE_QEMU   ? "qemu is the volume's default"
+                        : !is_set && !host_kvm_is_anywhere() ? "no host is known to have KVM"
+                                                             : NULL;
+    if (cause != NULL)
+        prefer_qemu(machine, is_windows, cause, notes);
     // A guess leaves a compact VM as earlier releases made it.
     if (is_windows && hardware_has_level(&machine->hardware, 2) &&
         (tool_is_given(options, "os") || machine->hardware.engine == HARDWARE_ENGINE_QEMU))

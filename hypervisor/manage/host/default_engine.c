@@ -9,7 +9,9 @@
 #include "base/host/draft.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
+#include "hypervisor/engine/engine.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/vm/hardware/cpu_features.h"
 #include "hypervisor/vm/hardware/engine_settings.h"
 #include "hypervisor/vm/vm_settings.h"
 
@@ -25,14 +27,15 @@ static bool fail(const char *volume, struct text *why)
     return false;
 }
 
-bool default_engine_read(const char *volume, enum hardware_engine *engine, struct text *why)
+bool default_engine_read(const char *volume, enum hardware_engine *engine, bool *is_set,
+                         struct text *why)
 {
     char line[LINE_BYTES] = "";
     struct hardware hardware = {0};
     TEXT(expected, LINE_BYTES);
     CLEANUP_CLOSE int folder = path_named_open_folder(volume, FOLDER, false);
     CLEANUP_CLOSE int file = folder >= 0 ? path_beneath_open(folder, NAME, O_RDONLY, 0) : -1;
-    *engine = HARDWARE_ENGINE_COMPACT;
+    *is_set = file >= 0;
     // The folder may be closed to a user who can create VMs in a directory of their own.
     if (file < 0 && (errno == ENOENT || errno == EACCES))
         return true;
@@ -55,4 +58,12 @@ bool default_engine_write(const char *volume, enum hardware_engine engine, struc
     const struct draft_content content = {line.bytes, line.length, .mode = 0644};
     CLEANUP_CLOSE int folder = path_named_open_folder(volume, FOLDER, true);
     return (folder >= 0 && draft_replace(folder, NAME, &content) == 0) || fail(volume, why);
+}
+
+bool default_engine_host_has_kvm(void)
+{
+    struct cpu_features features;
+    TEXT(ignored, 1);
+    return (access("/dev/kvm", R_OK | W_OK) != 0 && errno == EACCES) ||
+           engine_find_cpu(&features, &ignored);
 }

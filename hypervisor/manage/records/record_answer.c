@@ -11,6 +11,7 @@
 #include "fs/protocol/promises/abilities.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/host/autostart_progress.h"
+#include "hypervisor/manage/host/default_engine.h"
 #include "hypervisor/manage/records/host_log.h"
 #include "hypervisor/manage/records/local_tasks.h"
 #include "hypervisor/manage/records/record_folder.h"
@@ -125,17 +126,32 @@ static struct json_object *tell_autostart(struct json_object *request, struct te
     return autostart_progress_tell();
 }
 
+static struct json_object *tell_kvm(struct json_object *request, struct text *why)
+{
+    struct json_object *answer = json_object_new_object();
+    (void)request;
+    (void)why;
+    json_add_flag(answer, "kvm", default_engine_host_has_kvm());
+    return answer;
+}
+
 static answerer *find(const char *what)
 {
     static const struct {
         const char *what;
         answerer *tell;
     } table[] = {
-        {"samples", tell_samples},       {"log", tell_log},
-        {"vm-log", tell_vm_log},         {"tasks", tell_tasks},
-        {"conditions", tell_conditions}, {"volumes", tell_volumes},
-        {"bridge", tell_bridge},         {"abilities", tell_abilities},
-        {"users", tell_users},           {"autostart", tell_autostart},
+        {"samples", tell_samples},
+        {"log", tell_log},
+        {"vm-log", tell_vm_log},
+        {"tasks", tell_tasks},
+        {"conditions", tell_conditions},
+        {"volumes", tell_volumes},
+        {"bridge", tell_bridge},
+        {"abilities", tell_abilities},
+        {"users", tell_users},
+        {"autostart", tell_autostart},
+        {"kvm", tell_kvm},
     };
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
         if (strcmp(table[i].what, what) == 0)

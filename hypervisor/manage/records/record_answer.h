@@ -12,6 +12,7 @@
 //   {"what": "abilities"}                                          {"abilities": record_abilities}
 //   {"what": "users", "id": I, "revision": N}                      {"copy": host_copy.h}, if later
 //   {"what": "autostart"}                                          autostart_progress_tell
+//   {"what": "kvm"}                                                {"kvm": whether it has that}
 #pragma once
 
 #include <stdbool.h>

@@ -13,6 +13,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/engine/engine.h"
+#include "hypervisor/manage/cluster/host_kvm.h"
 #include "hypervisor/manage/host/default_engine.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/hardware/engine_settings.h"
@@ -156,9 +157,12 @@ static void add_engines(struct json_object *rows)
 static bool add_volumes(struct json_object *rows, const struct paths *volumes, struct text *why)
 {
     for (size_t i = 0; i < volumes->count; i++) {
-        enum hardware_engine engine;
-        if (!default_engine_read(volumes->each[i], &engine, why))
+        enum hardware_engine engine = HARDWARE_ENGINE_COMPACT;
+        bool is_set;
+        if (!default_engine_read(volumes->each[i], &engine, &is_set, why))
             return false;
+        if (!is_set && !host_kvm_is_anywhere())
+            engine = HARDWARE_ENGINE_QEMU;
         struct json_object *row = json_append_object(rows);
         json_add_text(row, "mount", volumes->each[i]);
         json_add_text(row, "default", vm_engine_names[engine]);

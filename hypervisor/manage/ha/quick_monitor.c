@@ -15,7 +15,7 @@
 #include "base/text.h"
 #include "hypervisor/manage/ha/agent_private.h"
 
-enum { VOLUMES_MS = 1000, PASS_MS = 300000, MS_PER_TICK = 10, LINE_BYTES = 2 * PATH_MAX };
+enum { VOLUMES_MS = 3000, PASS_MS = 300000, MS_PER_TICK = 10, LINE_BYTES = 2 * PATH_MAX };
 
 struct quick_volumes quick_monitor_begin(const struct paths *volumes)
 {

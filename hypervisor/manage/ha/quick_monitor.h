@@ -5,7 +5,7 @@
 //
 //   the VM's pass       lunvm's last action was a monitor that found nothing to do, in the last
 //                       five minutes, with the same parameters and volumes
-//   the host's record   any VM's monitor has found all volumes running, in the last second
+//   the host's record   any VM's monitor has found all volumes running, in the last 3 s
 //   the supervisor      still exists, and its status says that the guest runs (run_status.h)
 //
 // Both files have one line, with times in the hundredths of a second of /proc/uptime:

@@ -2,17 +2,19 @@
 // What lunvm-guests.service runs when the host shuts down, and when it is back.
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/cli/value.h"
 #include "base/host/child.h"
 #include "base/host/clock.h"
 #include "base/host/paths.h"
 #include "base/text.h"
-#include "fs/protocol/startup.h"
 #include "hypervisor/link/members.h"
 #include "hypervisor/manage/cluster/autostart.h"
+#include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/manage/host/host_shutdown.h"
@@ -23,6 +25,7 @@
 #include "hypervisor/vm/log/vm_log.h"
 
 enum { TIMEOUT_MS = 600000, TIMEOUT_MS_MIN = 1000, TIMEOUT_MS_MAX = 86400000 };
+enum { AT_MOST_MS = 1500000 }; // systemd forces the power off after 30 minutes
 
 // Returns CLI_CONTINUE, or the exit status after it has reported the error.
 static int parse(const struct cli_call *call, struct tool_options *options, uint64_t *timeout_ms)
@@ -73,29 +76,39 @@ static int run_everywhere(const struct cli_call *call, const char *const *steps,
     return TOOL_EXIT_OK;
 }
 
+// Pacemaker stops before this command runs, and may take long. multi-user.target is the first unit
+// to stop. 0 if the host is not shutting down, or has no systemd.
+static uint64_t shutdown_age_ms(void)
+{
+    enum { DECIMAL = 10, US_PER_MS = 1000 };
+    static const char left[] = "ActiveExitTimestampMonotonic=";
+    const char *const show[] = {"systemctl", "show",
+                                "--property=ActiveState,ActiveExitTimestampMonotonic",
+                                "multi-user.target", NULL};
+    CLEANUP_FREE char *said = NULL;
+    TEXT(ignored, 1);
+    if (access("/run/systemd/system", F_OK) != 0 || !command_run(show, NULL, &said, &ignored) ||
+        strstr(said, "ActiveState=inactive") == NULL || strstr(said, left) == NULL)
+        return 0;
+    uint64_t left_ms = strtoull(strstr(said, left) + strlen(left), NULL, DECIMAL) / US_PER_MS;
+    return left_ms != 0 ? clock_now_ms(CLOCK_MONOTONIC) - left_ms : 0;
+}
+
 // A --timeout alone has always been the limit for everything.
 static int parse_extension(const struct cli_call *call, uint64_t timeout_ms, uint64_t *extension_ms)
 {
     static const struct value_rule rule = {
-        .name = "--at-most", .example = "28min", .min = TIMEOUT_MS_MIN, .max = TIMEOUT_MS_MAX};
+        .name = "--at-most", .example = "25min", .min = TIMEOUT_MS_MIN, .max = TIMEOUT_MS_MAX};
     const char *given = cli_value(call, "at-most");
-    uint64_t most_ms = cli_has(call, "timeout") ? timeout_ms : TIMEOUT_MS_MAX;
+    uint64_t most_ms = cli_has(call, "timeout") ? timeout_ms : AT_MOST_MS;
     TEXT(why, VALUE_WHY_BYTES);
     if (given != NULL && cli_has(call, "all-hosts"))
         return tool_refuse("--at-most cannot be used with --all-hosts");
     if (given != NULL && !value_parse_duration(given, &rule, &most_ms, &why))
         return tool_refuse("%s", why.bytes);
+    most_ms -= MIN(shutdown_age_ms(), most_ms);
     *extension_ms = most_ms > timeout_ms ? most_ms - timeout_ms : 0;
     return CLI_CONTINUE;
-}
-
-// An administrator's TimeoutStopSec may be meant for --timeout alone.
-static void ask_systemd_for_time(uint64_t ms)
-{
-    enum { SPARE_MS = 120000 };
-    TEXT(state, NAME_MAX);
-    text_add(&state, "EXTEND_TIMEOUT_USEC=%llu000", (unsigned long long)ms + SPARE_MS);
-    startup_notify_systemd(state.bytes);
 }
 
 static int run_host_shutdown(const struct cli_call *call)
@@ -114,7 +127,6 @@ static int run_host_shutdown(const struct cli_call *call)
     vm_log_begin();
     if (!host_shutdown_begin())
         return TOOL_EXIT_FAILURE;
-    ask_systemd_for_time(timeout_ms + extension_ms);
     uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
     standby_end_all_here(timeout_ms / 2);
     timeout_ms -= MIN(clock_now_ms(CLOCK_MONOTONIC) - begun_ms, timeout_ms / 2);
@@ -244,8 +256,8 @@ const struct cli_command tool_host_shutdown_command = {
                  "10min, in which the copying of their memory does not count)"},
         {.name = "at-most",
          .value = "TIME",
-         .help = "Let that copying extend --timeout up to this time (default: not at all if "
-                 "--timeout is given, else without a limit)"},
+         .help = "Let that copying extend --timeout up to this time after the host's shutdown has "
+                 "begun (default: 25min, or not at all if --timeout is given)"},
         {.name = "all-hosts", .help = "On all hosts, before the whole cluster is powered off"})},
     .run = run_host_shutdown,
 };

@@ -27,6 +27,7 @@
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/host/resume_list.h"
+#include "hypervisor/manage/host/shutdown_turns.h"
 #include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/vm.h"
 
@@ -40,7 +41,7 @@ enum {
     ALONE_TRIES = 3,
     MS_PER_S = 1000,
     US_PER_MS = 1000,
-    MIGRATIONS_MAX = 4, // at once; more would share the link until no busy guest converges
+    SILENT_MS = 30000,  // for which a host is not tried again that has made a VM wait in vain
     PROGRESS_MS = 2000, // a copy that has stood for longer does not stop the clock
     GRACE_S = 15,       // after the time limit, for a process that hangs on the volume
     WHY_BYTES = PATH_MAX + 500,
@@ -48,8 +49,8 @@ enum {
 
 // Shared by the processes of all VMs.
 struct common {
-    _Atomic uint64_t migrated_ms;  // when a migration has last made progress
-    _Atomic uint64_t silent_nodes; // a bit for each that has not answered
+    _Atomic uint64_t migrated_ms; // when a migration has last made progress
+    _Atomic uint64_t silent_until_ms[NODES_MAX];
 };
 
 struct leaver {
@@ -57,8 +58,9 @@ struct leaver {
     const char *name;   // for the log
     unsigned index;     // among the host's VMs
     uint64_t begun_ms, limit_ms;
-    uint64_t extension_ms; // that is left
+    uint64_t extension_ms, kept_ms; // that is left; and of that, what only a save may use
     struct common *common;
+    struct shutdown_turns *turns;
     host_shutdown_filter *may_migrate;
     struct vm vm;
 };
@@ -70,7 +72,7 @@ static uint64_t deadline_of(const struct leaver *leaver, unsigned percent)
 
 static void stop_clock(struct leaver *leaver, uint64_t ms)
 {
-    ms = MIN(ms, leaver->extension_ms);
+    ms = MIN(ms, leaver->extension_ms - leaver->kept_ms);
     leaver->extension_ms -= ms;
     leaver->begun_ms += ms;
 }
@@ -186,15 +188,12 @@ static bool may_still_migrate(const struct leaver *leaver)
     return clock_now_ms(CLOCK_MONOTONIC) < deadline_of(leaver, MIGRATE_PERCENT) && !is_gone(leaver);
 }
 
-// A turn is a lock on one of the marker's first bytes, which ends when `marker` is closed.
-static void await_turn(struct leaver *leaver, int marker)
+static void await_turn(struct leaver *leaver)
 {
     for (; may_still_migrate(leaver); usleep(LOOK_EVERY_MS * US_PER_MS)) {
-        for (off_t turn = 0; turn < MIGRATIONS_MAX; turn++) {
-            struct flock lock = {.l_type = F_WRLCK, .l_start = turn, .l_len = 1};
-            if (fcntl(marker, F_OFD_SETLK, &lock) == 0 || errno != EAGAIN)
-                return;
-        }
+        if (shutdown_turns_ask(leaver->turns, leaver->index, leaver->vm.machine.memory_bytes,
+                               clock_now_ms(CLOCK_MONOTONIC)))
+            return;
         if (leaver->common->migrated_ms + PROGRESS_MS > clock_now_ms(CLOCK_MONOTONIC))
             stop_clock(leaver, LOOK_EVERY_MS);
     }
@@ -207,7 +206,8 @@ static bool migrate_to(struct leaver *leaver, const struct nodes *nodes, unsigne
 {
     const char *node = nodes->each[index].name;
     TEXT(why, WHY_BYTES);
-    if ((leaver->common->silent_nodes >> index & 1) != 0) {
+    uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
+    if (begun_ms < leaver->common->silent_until_ms[index]) {
         vm_log("%s: cannot migrate to %s: it does not answer", leaver->name, node);
         return false;
     }
@@ -216,8 +216,9 @@ static bool migrate_to(struct leaver *leaver, const struct nodes *nodes, unsigne
     bool has_left = depart(leaver, node, &why);
     if (has_left)
         vm_log("%s: migrated to %s", leaver->name, node);
-    if (why.code == CODE_HOST_SILENT)
-        leaver->common->silent_nodes |= UINT64_C(1) << index;
+    uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
+    if (why.code == CODE_HOST_SILENT && now_ms > begun_ms + PROGRESS_MS)
+        leaver->common->silent_until_ms[index] = now_ms + SILENT_MS;
     return has_left;
 }
 
@@ -230,8 +231,7 @@ static bool migrate(struct leaver *leaver)
         vm_log("%s: cannot migrate: %s", leaver->name, why.bytes);
         return false;
     }
-    CLEANUP_CLOSE int marker = open(MARKER, O_WRONLY | O_CLOEXEC);
-    await_turn(leaver, marker);
+    await_turn(leaver);
     for (unsigned i = 0; i + 1 < nodes.count && may_still_migrate(leaver); i++) {
         unsigned distance = 1 + (leaver->index + i) % (nodes.count - 1);
         if (migrate_to(leaver, &nodes, (nodes.own + distance) % nodes.count))
@@ -243,6 +243,7 @@ static bool migrate(struct leaver *leaver)
 static bool save(struct leaver *leaver)
 {
     TEXT(why, WHY_BYTES);
+    leaver->kept_ms = 0;
     if (!resume_list_add(&leaver->vm, &why))
         vm_log("%s: will need `lunvm restore`: %s", leaver->name, why.bytes);
     text_init(&why, why.bytes, why.capacity);
@@ -330,7 +331,7 @@ static enum vm_host_shutdown choose_policy(struct leaver *leaver)
     return VM_HOST_SHUTDOWN_SHUTDOWN;
 }
 
-static bool leave(struct leaver *leaver)
+static bool take_steps(struct leaver *leaver)
 {
     static bool (*const steps[])(struct leaver *) = {
         [VM_HOST_SHUTDOWN_MIGRATE] = migrate,
@@ -342,6 +343,8 @@ static bool leave(struct leaver *leaver)
         return true;
     enum vm_host_shutdown policy = choose_policy(leaver);
     for (unsigned step = policy; step < VM_HOST_SHUTDOWN_POWER_OFF; step++) {
+        if (step != VM_HOST_SHUTDOWN_MIGRATE)
+            shutdown_turns_leave(leaver->turns, leaver->index);
         if (steps[step](leaver))
             return true;
         if (is_gone(leaver)) { // the step was cancelled too late, or the guest has powered off
@@ -350,6 +353,13 @@ static bool leave(struct leaver *leaver)
         }
     }
     return power_off(leaver->folder, leaver->name) && policy == VM_HOST_SHUTDOWN_POWER_OFF;
+}
+
+static bool leave(struct leaver *leaver)
+{
+    bool has_left = take_steps(leaver);
+    shutdown_turns_leave(leaver->turns, leaver->index);
+    return has_left;
 }
 
 // --- all of them ---------------------------------------------------------------------------------
@@ -372,6 +382,8 @@ static bool leave_in_parallel(const struct paths *folders, uint64_t limit_ms, ui
     leaver.begun_ms = clock_now_ms(CLOCK_MONOTONIC);
     leaver.limit_ms = limit_ms;
     leaver.extension_ms = extension_ms;
+    leaver.kept_ms = extension_ms / 3;
+    leaver.turns = shutdown_turns_new(folders->count, leaver.begun_ms);
     leaver.common = mmap(NULL, sizeof(*leaver.common), PROT_READ | PROT_WRITE,
                          MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     CHECK(leaver.common != MAP_FAILED);

@@ -5,7 +5,8 @@
 //   0 ─ migrate ─► 40% ─ save ─► 70% ─ shut the guest down ─► 100% of the time limit: power off
 //
 // A VM's clock stands still while its memory is being copied, and while it waits for its turn to
-// migrate behind VMs whose memory is, up to `extension_ms` in all.
+// migrate behind VMs whose memory is, up to `extension_ms` in all. A third of that is kept for the
+// save.
 #pragma once
 
 #include <stdbool.h>

@@ -26,7 +26,7 @@
 #include "hypervisor/vm/hardware/guest_memory.h"
 
 enum { PIECE_BYTES = GUEST_MEMORY_HUGE_BYTES, PAGE_BYTES = 4096, BLOCK_BYTES = 512 };
-enum { FOLLOW_BYTES = 256 << 20, MISSES_MAX = 1024, PIECES_AT_FIRST = 1024 };
+enum { FOLLOW_BYTES = 256 << 20, MISSES_MAX = 1024, PIECES_AT_FIRST = 1024, PASSES_MAX = 4 };
 enum { ALLOCATING_THREADS = 4, ALLOCATE_BYTES = 64 << 20, HEXADECIMAL = 16 };
 
 // Within one huge page.
@@ -45,7 +45,8 @@ static bool open_area(struct unused_area *area, pid_t qemu, char *line)
     TEXT(path, 80);
     uint64_t first = strtoull(line, &line, HEXADECIMAL),
              end = strtoull(line + 1, &line, HEXADECIMAL);
-    if (strstr(line, " rw-s 00000000 ") != line || strstr(line, GUEST_MEMORY_NAME) == NULL)
+    if (end - first > MACHINE_MEMORY_BYTES_MAX + PIECE_BYTES ||
+        strstr(line, " rw-s 00000000 ") != line || strstr(line, GUEST_MEMORY_NAME) == NULL)
         return false;
     text_add(&path, "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, (int)qemu, first, end);
     *area = (struct unused_area){.file = open(path.bytes, O_RDONLY | O_CLOEXEC),
@@ -157,11 +158,12 @@ static void release_rest(struct unused_pages *unused)
 {
     for (unsigned i = 0; i < unused->area_count; i++) {
         struct unused_area *area = &unused->areas[i];
-        uint64_t before;
-        do {
-            before = count_resident(area);
+        for (unsigned pass = 0; pass < PASSES_MAX; pass++) {
+            uint64_t before = count_resident(area);
             release_area(unused->process, area, true);
-        } while (area->resident_bytes < before);
+            if (area->resident_bytes == before)
+                break;
+        }
     }
 }
 

@@ -49,8 +49,7 @@ static void announce(const struct keeper *keeper, const char *status)
     json_add_text(data, "status", status);
     for (size_t i = 0; i < sizeof(figures) / sizeof(figures[0]); i++)
         json_add_number(data, figures[i].name, figures[i].number);
-    if (departure->has_detour)
-        json_add_text(data, "detour", departure->detour);
+    json_add_text(data, "detour", departure->has_detour ? departure->detour : NULL);
     control_socket_announce(keeper->control, "MIGRATION", data);
 }
 
@@ -374,6 +373,8 @@ int keeper_move_fork(struct keeper *keeper, const struct departure_wish *wish,
     if (shared == MAP_FAILED)
         return -CODE_HOST_RESOURCES;
     shared->wish = *wish;
+    shared->wish.memory_bytes =
+        keeper->vm->machine.memory_bytes + keeper->memory[VIRTIO_MEM_PLUGGED];
     describe(keeper, &shared->manifest);
     pid_t child = keeper->life.engine->depart(&keeper->life, shared, &keeper->exports);
     if (child < 0) {
@@ -433,8 +434,8 @@ int keeper_migrate(struct keeper *keeper, struct json_object *arguments, const c
         return -EINVAL;
     text_copy(wish.name, sizeof(wish.name), node);
     uint64_t streams = json_number(arguments, "streams");
-    wish.stream_count = streams == 0 ? choose_stream_count(&keeper->vm->machine)
-                                     : (unsigned)MIN(streams, STREAMS_MAX);
+    wish.stream_count = (unsigned)MIN(streams, STREAMS_MAX);
+    wish.network_stream_count = choose_stream_count(&keeper->vm->machine);
     wish.is_through_lun = json_flag(arguments, "through_lun");
     return depart(keeper, &wish, why);
 }

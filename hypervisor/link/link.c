@@ -280,6 +280,7 @@ bool link_connect_at(struct section_stream *stream, const char *node, const char
 {
     const struct node there = node_at(address);
     section_stream_open(stream, connect_any_link(&there, patience_ms, why), node, why);
+    set_patience(stream->file, patience_ms);
     return stream->file >= 0 && shake_hands(stream, SSL_connect);
 }
 

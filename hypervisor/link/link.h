@@ -26,7 +26,7 @@ int link_listen_at(const char *address, struct text *why);
 bool link_connect(struct section_stream *stream, const char *node, struct text *why);
 // The same, but `node` may be this one.
 bool link_connect_any(struct section_stream *stream, const char *node, struct text *why);
-// The same, to one address of the node, which has so long to accept the connection.
+// The same, to one address of the node, with that patience from the beginning.
 bool link_connect_at(struct section_stream *stream, const char *node, const char *address,
                      uint64_t patience_ms, struct text *why);
 // The same, to the address that `first` is connected to.

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/json.h"
 #include "base/text.h"
@@ -19,7 +20,13 @@
 
 #define BLANKS " \t\r\n"
 
-enum { CONNECT_MS = 3000, DECIMAL = 10, PREFIX_DIGITS_MAX = 3 };
+enum {
+    CONNECT_MS = 3000,
+    PROBE_BYTES = 64 << 10,
+    MS_PER_S = 1000,
+    DECIMAL = 10,
+    PREFIX_DIGITS_MAX = 3
+};
 
 // --- prefixes ------------------------------------------------------------------------------------
 
@@ -176,14 +183,28 @@ struct network network_recall(void)
 
 // --- connecting ----------------------------------------------------------------------------------
 
+// Two texts, and zeroes up to `length`.
+static bool put_route(struct section_stream *stream, const char *first, const char *second,
+                      size_t length)
+{
+    size_t second_at = strlen(first) + 1, end = second_at + strlen(second) + 1;
+    memset(stream->bytes, 0, MAX(length, end));
+    memcpy(stream->bytes, first, second_at);
+    memcpy(stream->bytes + second_at, second, end - second_at);
+    return section_put(stream, "route", stream->bytes, MAX(length, end));
+}
+
 // A release without networks takes the question for a broken migration.
-static bool ask(struct section_stream *stream, const struct network *network,
+static bool ask(struct section_stream *stream, const struct network *network, size_t length,
                 char address[INET6_ADDRSTRLEN])
 {
-    if (section_put(stream, "route", network->text, strlen(network->text)) &&
-        section_expect(stream, "route")) {
-        text_copy(address, INET6_ADDRSTRLEN, (const char *)stream->bytes);
-        return true;
+    if (put_route(stream, network->text, "", length) && section_expect(stream, "route")) {
+        const char *told = (const char *)stream->bytes;
+        const char *name = told + MIN(strlen(told) + 1, stream->length);
+        text_copy(address, INET6_ADDRSTRLEN, told);
+        return strcmp(name, stream->name) == 0 ||
+               section_stream_refuse(stream, CODE_HOST_REFUSED, "%.100s answers at its address",
+                                     name);
     }
     if (strstr(stream->why->bytes, "found section \"route\"") != NULL) {
         text_init(stream->why, stream->why->bytes, stream->why->capacity);
@@ -197,45 +218,61 @@ bool network_ask(const struct network *network, const char *node, char address[I
                  struct text *why)
 {
     struct section_stream stream;
-    bool is_told = link_connect_any(&stream, node, why) && ask(&stream, network, address);
+    bool is_told = link_connect_any(&stream, node, why) && ask(&stream, network, 0, address);
     link_close(&stream);
     return is_told;
 }
 
-void network_answer(struct section_stream *peer)
+bool network_answer(struct section_stream *peer)
 {
+    static struct nodes nodes;
     struct network network;
     char address[INET6_ADDRSTRLEN];
-    if (network_parse((const char *)peer->bytes, &network, peer->why) &&
-        network_find_own(&network, address, peer->why))
-        section_put(peer, "route", address, strlen(address));
+    return network_parse((const char *)peer->bytes, &network, peer->why) &&
+           network_find_own(&network, address, peer->why) && nodes_read(&nodes, peer->why) &&
+           put_route(peer, address, nodes.each[nodes.own].name, peer->length) && section_get(peer);
+}
+
+static bool connect_at(struct section_stream *stream, const struct network *network,
+                       const char *node, const char *address, struct text *why)
+{
+    char again[INET6_ADDRSTRLEN];
+    if (!link_connect_at(stream, node, address, CONNECT_MS, why))
+        return false;
+    if (!ask(stream, network, PROBE_BYTES, again)) {
+        if (why->code == CODE_STREAM)
+            text_add(why, " (check that the hosts and their switches have the same MTU)");
+        return false;
+    }
+    link_set_patience(stream, (uint64_t)LINK_PATIENCE_S * MS_PER_S);
+    return true;
 }
 
 bool network_probe(const struct network *network, const char *node, const char *address,
                    struct text *why)
 {
     struct section_stream stream;
-    char again[INET6_ADDRSTRLEN];
-    bool answers =
-        link_connect_at(&stream, node, address, CONNECT_MS, why) && ask(&stream, network, again);
+    bool answers = connect_at(&stream, network, node, address, why);
     link_close(&stream);
     return answers;
 }
 
 // The first connection is made in any case, so that a host that is down costs its time only once.
-bool network_connect(struct section_stream *stream, const char *node, struct text *detour,
-                     struct text *why)
+bool network_connect(struct section_stream *stream, const char *node, bool *is_on_network,
+                     struct text *detour, struct text *why)
 {
     const struct network network = network_recall();
     char address[INET6_ADDRSTRLEN];
+    *is_on_network = false;
     if (!link_connect(stream, node, why))
         return false;
     if (*network.text == '\0' || !network_find_own(&network, address, detour))
         return true;
     stream->why = detour;
-    bool is_told = ask(stream, &network, address);
+    bool is_told = ask(stream, &network, 0, address);
     link_close(stream);
-    if (is_told && link_connect_at(stream, node, address, CONNECT_MS, detour)) {
+    *is_on_network = is_told && connect_at(stream, &network, node, address, detour);
+    if (*is_on_network) {
         stream->why = why;
         return true;
     }

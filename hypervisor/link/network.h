@@ -4,7 +4,11 @@
 //
 // Hosts do not publish their addresses. A source asks over corosync's links, and connects again:
 //
-//   "route", the network  ─►      ◄─ "route", the destination's address in it
+//   "route": the network, 0, padding  ─►      ◄─ "route": its address there, 0, its name, 0,
+//   padding
+//
+// It asks again on the new connection, with 64 KiB each way. That shows a wrong host at the
+// address, and a switch that drops large frames.
 //
 // What returns false has put one sentence into `why`.
 #pragma once
@@ -41,13 +45,13 @@ bool network_find_own(const struct network *network, char address[INET6_ADDRSTRL
 // That of a node.
 bool network_ask(const struct network *network, const char *node, char address[INET6_ADDRSTRLEN],
                  struct text *why);
-// The other end, after `peer` has got "route".
-void network_answer(struct section_stream *peer);
-// Whether the node's service answers at that address.
+// The other end, after `peer` has got "route". True: it has got a further section.
+bool network_answer(struct section_stream *peer);
+// Whether the service of that very node answers at the address.
 bool network_probe(const struct network *network, const char *node, const char *address,
                    struct text *why);
 
 // As link_connect, over the network if there is one. If that fails, `detour` gets the reason, and
 // corosync's links are used: a VM may have to leave because the network is down.
-bool network_connect(struct section_stream *stream, const char *node, struct text *detour,
-                     struct text *why);
+bool network_connect(struct section_stream *stream, const char *node, bool *is_on_network,
+                     struct text *detour, struct text *why);

@@ -62,8 +62,6 @@ static bool serve_other(struct section_stream *from)
         engine_default()->serve_stream(from);
     else if (section_is(from, "stripe"))
         stripes_serve(from);
-    else if (section_is(from, "route"))
-        network_answer(from);
     else if (section_is(from, "screen"))
         screen_relay_serve(from);
     else if (section_is(from, "request"))
@@ -83,7 +81,9 @@ int incoming_serve(int socket, const struct sockaddr *address, socklen_t length,
         return EXIT_SUCCESS;
     getnameinfo(address, length, peer, sizeof(peer), NULL, 0, NI_NUMERICHOST);
     bool is_known = arrival_accept(&arrival, socket, peer);
-    if (is_known && serve_other(&arrival.from)) {
+    bool has_only_asked =
+        is_known && section_is(&arrival.from, "route") && !network_answer(&arrival.from);
+    if (has_only_asked || (is_known && serve_other(&arrival.from))) {
         arrival_end(&arrival);
         return EXIT_SUCCESS;
     }

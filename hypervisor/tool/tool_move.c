@@ -13,6 +13,7 @@
 #include "fs/protocol/command_event.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/control_call.h"
+#include "hypervisor/link/network.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/tolerance/standby.h"
 #include "hypervisor/manage/tolerance/standby_host.h"
@@ -176,6 +177,17 @@ static void record_migration(const struct watch *watch, const char *node, const 
                                             .level = why != NULL ? EVENT_WARNING : EVENT_INFO});
 }
 
+static void warn_of_detour(const struct watch *watch)
+{
+    const char *reason = json_string(watch->last, "detour");
+    if (watch->last != NULL && !json_object_object_get_ex(watch->last, "detour", NULL) &&
+        *network_recall().text != '\0')
+        reason = "an earlier release had started it";
+    if (reason != NULL)
+        tool_warn("warning: %s used corosync's links in place of the migration network: %s",
+                  watch->vm->name, reason);
+}
+
 int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
                  const struct tool_options *options, struct stop_request *stop)
 {
@@ -194,11 +206,10 @@ int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
     if (is_done && !options->json)
         tool_say("%s %s%s: %s copied, downtime %.0f ms", vm->name, ways[way].outcome, name,
                  copied.bytes, (double)figure(&watch, "downtime_us") / 1000);
-    if (json_string(watch.last, "detour") != NULL)
-        tool_warn("warning: %s used corosync's links in place of the migration network: %s",
-                  vm->name, json_text(watch.last, "detour"));
-    if (way == TOOL_TO_NODE)
+    if (way == TOOL_TO_NODE) {
+        warn_of_detour(&watch);
         record_migration(&watch, name, is_done ? NULL : why.bytes);
+    }
     json_object_put(watch.last);
     json_object_put(arguments);
     return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_MOVE, &why);

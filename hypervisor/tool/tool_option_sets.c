@@ -144,8 +144,9 @@ const struct cli_option tool_migration_options[] = {
     {.name = "streams",
      .value = "N",
      .id = TOOL_OPTION_STREAMS,
-     .help = "Parallel connections, 1 to 8; each uses a CPU on both nodes (default: one for each 2 "
-             "GiB of memory, up to 4 and to half of the host's CPUs)"},
+     .help =
+         "Parallel connections, 1 to 8; each uses a CPU on both nodes (default: 1; on the "
+         "migration network one for each 2 GiB of memory, up to 4 and to half of the host's CPUs)"},
     {.name = "quick", .help = "Transfer the memory through the volume instead of the network"},
     {.name = "if-busy",
      .value = "cancel|force|lun",

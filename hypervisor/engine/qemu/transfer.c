@@ -232,13 +232,12 @@ static bool send_guest(struct run *run)
 {
     const struct departure_wish *wish = &run->wish;
     struct transfer *transfer = run->transfer;
-    const struct machine_options *machine = transfer->parts->driver->machine;
     bool stops_first =
         wish->kind == DEPARTURE_SAVES || misses_writes(run) || must_outrun_variables(run);
     if (!make_movable(run) || (stops_first && !monitor_do(run->monitor, "stop", NULL, run->why)))
         return false;
     run->variables_version = uefi_variables_version(transfer->parts->driver);
-    run->rounds.judge = departure_judge(wish, machine_all_memory(machine));
+    run->rounds.judge = departure_judge(wish);
     struct json_object *parameters = rounds_parameters(&run->rounds, wish->bytes_per_s);
     return begin_migration(run, "migrate", parameters) && await_migration(run, look_at_copy) &&
            has_all_devices(run) && parts_leave(transfer->parts, run->why) &&

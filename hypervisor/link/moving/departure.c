@@ -19,10 +19,10 @@ bool departure_parse_busy(const char *text, enum departure_busy *busy)
 }
 
 // A file keeps every round, and must not outgrow the memory by much.
-struct convergence departure_judge(const struct departure_wish *wish, uint64_t memory_bytes)
+struct convergence departure_judge(const struct departure_wish *wish)
 {
     bool is_to_file = wish->kind == DEPARTURE_SAVES || wish->kind == DEPARTURE_SNAPSHOTS;
-    return convergence_begin(wish->downtime_ms, is_to_file ? 2 * memory_bytes : 0);
+    return convergence_begin(wish->downtime_ms, is_to_file ? 2 * wish->memory_bytes : 0);
 }
 
 void departure_fail_busy(const struct convergence *convergence, struct text *why)

@@ -37,7 +37,9 @@ struct departure_wish {
     uint64_t downtime_ms;       // for the last of the memory; 0: as convergence.h finds
     uint64_t timeout_ms;        // for a standby's answer
     uint64_t bytes_per_s;       // while the guest runs; 0: no limit
-    unsigned stream_count;      // up to STREAMS_MAX; 0: one
+    unsigned stream_count;      // up to STREAMS_MAX; 0: one, or on the migration network:
+    unsigned network_stream_count;
+    uint64_t memory_bytes; // that the guest has now
     enum departure_busy if_busy;
     // For a standby: those of the disks now. The supervisor's renewal must exceed the very ones
     // that the standby is told, so they are read only once.
@@ -46,8 +48,8 @@ struct departure_wish {
     bool is_through_lun; // the memory, from the beginning
 };
 
-// The judge of its rounds, for a guest with so much memory.
-struct convergence departure_judge(const struct departure_wish *wish, uint64_t memory_bytes);
+// The judge of its rounds.
+struct convergence departure_judge(const struct departure_wish *wish);
 // Adds why a guest that is stuck stays where it is.
 void departure_fail_busy(const struct convergence *convergence, struct text *why);
 

@@ -104,9 +104,12 @@ static bool connect_to_node(struct mover *mover)
 {
     struct departure *departure = mover->departure;
     struct text detour;
+    bool is_on_network;
     text_init(&detour, departure->detour, sizeof(departure->detour));
-    if (!network_connect(&mover->to, departure->wish.name, &detour, &mover->why))
+    if (!network_connect(&mover->to, departure->wish.name, &is_on_network, &detour, &mover->why))
         return false;
+    if (is_on_network && departure->wish.stream_count == 0) // they could fill corosync's link
+        departure->wish.stream_count = departure->wish.network_stream_count;
     departure->has_detour = detour.length > 0;
     if (departure->has_detour)
         vm_log("using corosync's links in place of the migration network: %s", detour.bytes);

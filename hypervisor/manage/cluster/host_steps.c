@@ -123,15 +123,16 @@ static bool quit_standby(const char *name, struct text *why)
 static bool use_network(const char *argument, struct text *why)
 {
     enum { LISTEN_MS = 10000 };
+    static struct nodes nodes;
     char address[INET6_ADDRSTRLEN];
     TEXT(ignored, 1);
     (void)argument;
-    if (!network_refresh(why))
+    if (!network_refresh(why) || !nodes_read(&nodes, why))
         return false;
     const struct network network = network_recall();
     uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + LISTEN_MS;
     while (network_find_own(&network, address, &ignored) &&
-           !network_probe(&network, address, address, &ignored) &&
+           !network_probe(&network, nodes.each[nodes.own].name, address, &ignored) &&
            clock_now_ms(CLOCK_MONOTONIC) < deadline_ms)
         usleep(LOOK_EVERY_US);
     return true;

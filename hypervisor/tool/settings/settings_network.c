@@ -98,6 +98,13 @@ static bool check_hosts(const struct network *network, struct text *why)
         const char *error = json_string(json_at(rows, i), "error");
         if (error != NULL)
             text_fail(why, CODE_HOST_REFUSED, "%s; ", error);
+        for (size_t j = 0; j < i && error == NULL; j++) {
+            const char *address = json_text(json_at(rows, i), "address");
+            if (strcmp(address, json_text(json_at(rows, j), "address")) == 0)
+                text_fail(why, CODE_HOST_REFUSED, "%s and %s both have the address %s; ",
+                          json_text(json_at(rows, j), "host"), json_text(json_at(rows, i), "host"),
+                          address);
+        }
     }
     if (why->length > 0)
         text_add(why, "nothing was changed; use --force to name the network anyway");

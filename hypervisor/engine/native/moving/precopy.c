@@ -157,7 +157,7 @@ static bool run_rounds(struct precopy *copy, struct convergence *convergence,
                        enum convergence_verdict *verdict)
 {
     struct departure *departure = copy->departure;
-    *convergence = departure_judge(&departure->wish, copy->ram.length);
+    *convergence = departure_judge(&departure->wish);
     do {
         uint64_t begun_ns = clock_now_ns(CLOCK_MONOTONIC);
         struct convergence_round round = {.copied_bytes = departure->left_bytes,

@@ -61,6 +61,31 @@ void persistent_id_derive(const char *owner, const char *key, char text[PERSISTE
     hash((const uint8_t[16]){0}, input.bytes, text);
 }
 
+static void add_exclusively(uint8_t bytes[16], const char *id)
+{
+    static const char digits[] = "0123456789abcdef";
+    for (size_t count = 0; *id != '\0' && count < 32; id++) {
+        if (*id == '-')
+            continue;
+        bytes[count / 2] ^= (uint8_t)((strchr(digits, *id) - digits) << (count % 2 == 0 ? 4 : 0));
+        count++;
+    }
+}
+
+// Each generation's mark cancels out in the next.
+void persistent_id_inherit(const char *id, const char *owner, const char *heir,
+                           char text[PERSISTENT_ID_BYTES])
+{
+    uint8_t bytes[16] = {0};
+    char mark[PERSISTENT_ID_BYTES];
+    add_exclusively(bytes, id);
+    persistent_id_derive(owner, "", mark);
+    add_exclusively(bytes, mark);
+    persistent_id_derive(heir, "", mark);
+    add_exclusively(bytes, mark);
+    format(bytes, text);
+}
+
 void persistent_id_make(char text[PERSISTENT_ID_BYTES])
 {
     uint8_t bytes[16];

@@ -53,6 +53,11 @@ bool persistent_id_parse(const char *typed, char text[PERSISTENT_ID_BYTES]);
 // The ID of something that belongs to `owner` and has no record of one: the same for the same
 // `key`.
 void persistent_id_derive(const char *owner, const char *key, char text[PERSISTENT_ID_BYTES]);
+// The ID in `heir`, a copy of `owner`, of what has the ID `id` there. A copy of that copy gets the
+// same from either, so a record may stem from any generation. `id` is as persistent_id_parse
+// gives it, and may be `text`.
+void persistent_id_inherit(const char *id, const char *owner, const char *heir,
+                           char text[PERSISTENT_ID_BYTES]);
 void persistent_id_make(char text[PERSISTENT_ID_BYTES]); // a random one
 
 // --- for the daemon ------------------------------------------------------------------------------

@@ -172,7 +172,6 @@ def copy_directory(choice):
     vm, name, has_snapshots = choice.vm, choice.new_name(), choice.of([False, True])
     volume = choice.of(VOLUMES) if has_snapshots else vm.volume
     need(not vm.host and not any(disk.volume for disk in vm.disks if disk.attached))
-    need(not has_snapshots or not vm.has_foreign_snapshots)
     need(not has_snapshots or all(disk.volume in (None, vm.volume) for each in vm.snapshots.values() for disk in each))
 
     def effect(world):
@@ -183,7 +182,6 @@ def copy_directory(choice):
         twin = Vm(volume, name, renewed(disk for disk in vm.disks if not disk.volume), vm.folder, list(vm.tags))
         for snapshot, disks in vm.snapshots.items() if has_snapshots else ():
             twin.snapshots[snapshot] = [replace(disk, volume=disk.volume and volume) for disk in renewed(disks)]
-        twin.has_foreign_snapshots = bool(twin.snapshots)
         world.add(twin)
     program = "cp -a" if has_snapshots else "lunfs clone"
     return Command(f"{program} {choice.path} {directory(volume, name)}", effect, steps=("one",))

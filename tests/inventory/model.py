@@ -61,7 +61,6 @@ class Vm:
     id: str = field(default_factory=lambda: unknown("id"))
     host: str = None  # None: it is stopped
     snapshots: dict = field(default_factory=dict)  # the disks of each, by name
-    has_foreign_snapshots: bool = False  # from `cp -a`; a further copy cannot match their disks with its own
     schedule: str = None  # "new" until it has taken its snapshot, then "ok"
     has_backup_job: bool = False
     backups: list = field(default_factory=list)

@@ -80,7 +80,8 @@ static void derive_unlisted(const char *owner, struct json_object *list, const c
 {
     TEXT(salted, PERSISTENT_ID_BYTES + PATH_MAX);
     text_add(&salted, "%.*s%s", PERSISTENT_ID_BYTES - 1, json_text(list, "salt"), name);
-    persistent_id_derive(owner, salted.bytes, id);
+    persistent_id_derive("", salted.bytes, id);
+    persistent_id_inherit(id, "", owner, id);
 }
 
 // The list of a clone or a restored backup names another VM, and its disks are other disks.
@@ -90,11 +91,9 @@ static void choose_id(const struct reading *reading, struct json_object *entry,
     const char *owner = reading->disks->vm_id, *name = name_of(reading->vm, disk->path);
     struct disk_owner mark;
     if (persistent_id_parse(json_text(entry, "id"), disk->id)) {
-        bool is_inherited = strcmp(json_text(reading->stored, "vm"), owner) != 0;
-        if (is_inherited)
-            persistent_id_derive(owner, json_text(entry, "id"), disk->id);
-        reading->disks->is_list_stale |=
-            json_flag(entry, "outside") || (is_inherited && *owner != '\0');
+        if (strcmp(json_text(reading->stored, "vm"), owner) != 0)
+            persistent_id_inherit(disk->id, json_text(reading->stored, "vm"), owner, disk->id);
+        reading->disks->is_list_stale |= json_flag(entry, "outside");
     } else if (disk->place != VM_DISK_FOREIGN &&
                (disk->place == VM_DISK_OUTSIDE || disk->index < 0 || reading->has_new) &&
                disk_owner_read(disk->path, &mark)) {
@@ -497,7 +496,7 @@ bool vm_disks_id_in(const struct vm_disks *disks, struct json_object *list, cons
     if (!persistent_id_parse(listed, id))
         derive_unlisted(disks->vm_id, list, name, id);
     else if (strcmp(json_text(list, "vm"), disks->vm_id) != 0) // it has come with a copy
-        persistent_id_derive(disks->vm_id, listed, id);
+        persistent_id_inherit(id, json_text(list, "vm"), disks->vm_id, id);
     return *listed != '\0';
 }
 

@@ -44,7 +44,7 @@ struct vm_disks {
     struct vm_disk *each;            // the attached ones first, in their order
     size_t count;
     struct paths lent; // files of the directory that are disks of other VMs; relative
-    // The stored list lacks an ID, is another VM's, or is a snapshot's that says where disks lay.
+    // The stored list lacks an ID, or is a snapshot's that says where disks lay.
     bool is_list_stale;
 };
 

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/cli/value_shares.h"
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
@@ -49,12 +50,38 @@ bool disk_exports_has_leftovers(const struct disk_exports *exports)
     return !memory_is_zero((const void *)exports->leftovers, sizeof(exports->leftovers));
 }
 
+// The row of the export at `socket`, the caller's; or NULL, and `*is_answered` tells why.
+static struct json_object *find_export(const char *file, const char *socket, bool *is_answered)
+{
+    const char *const arguments[] = {"lunfs", "export", "list", file, "--json", NULL};
+    struct json_object *found = NULL, *answer = program_ask(arguments);
+    *is_answered = answer != NULL;
+    for (unsigned i = 0; i < json_count(answer, "exports") && found == NULL; i++) {
+        struct json_object *row = json_element(answer, "exports", i);
+        if (strcmp(json_text(row, "socket"), socket) == 0)
+            found = json_object_get(row);
+    }
+    json_object_put(answer);
+    return found;
+}
+
+// A missing socket proves nothing: lunfsd removes it for a restart or a rejoin, and keeps the
+// export.
+static bool is_ended(const char *file, const char *socket)
+{
+    bool is_answered;
+    CLEANUP_JSON struct json_object *row = find_export(file, socket, &is_answered);
+    return is_answered && row == NULL;
+}
+
 void disk_exports_end_leftovers(struct disk_exports *exports)
 {
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
         const char *file = exports->leftovers[i], *socket = exports->sockets[i];
-        TEXT(ignored, 1); // the first failure was logged
-        if (file != NULL && (access(socket, F_OK) != 0 || end_export(file, socket, &ignored)))
+        TEXT(ignored, 1);                            // the first failure was logged
+        if (file != NULL && access(file, F_OK) != 0) // it may have been renamed with the VM
+            file = exports->vm->directory;
+        if (file != NULL && (end_export(file, socket, &ignored) || is_ended(file, socket)))
             set_leftover(exports, socket, NULL);
     }
 }
@@ -386,13 +413,13 @@ void disk_exports_remove(struct disk_exports *exports, unsigned index)
 {
     const char *file = volume_of(exports, index), *socket = exports->used[index];
     TEXT(why, 500);
-    bool is_ended = end_export(file, socket, &why);
-    if (is_ended && exports->is_foreign[index])
+    bool has_ended = end_export(file, socket, &why);
+    if (has_ended && exports->is_foreign[index])
         foreign_disk_remove(exports->vm, exports->vm->disks[index]);
-    if (!is_ended && access(socket, F_OK) == 0) { // else it was handed over
+    if (!has_ended && access(socket, F_OK) == 0) // else it may just have been handed over
         vm_log("%s", why.bytes);
+    if (!has_ended)
         set_leftover(exports, socket, file);
-    }
     for (exports->count--; index < exports->count; index++) {
         exports->used[index] = exports->used[index + 1];
         exports->is_foreign[index] = exports->is_foreign[index + 1];
@@ -451,19 +478,8 @@ struct json_object *disk_exports_count(const struct disk_exports *exports, const
 
 struct json_object *disk_exports_find(const struct disk_exports *exports, unsigned index)
 {
-    const char *const arguments[] = {"lunfs",  "export", "list", volume_of(exports, index),
-                                     "--json", NULL};
-    struct json_object *rows, *found = NULL, *answer = program_ask(arguments);
-    size_t count =
-        json_object_object_get_ex(answer, "exports", &rows) ? json_object_array_length(rows) : 0;
-    for (size_t i = 0; i < count && found == NULL; i++) {
-        struct json_object *row = json_object_array_get_idx(rows, i);
-        const char *socket = json_text_or(row, "socket", NULL);
-        if (socket != NULL && strcmp(socket, exports->used[index]) == 0)
-            found = json_object_get(row);
-    }
-    json_object_put(answer);
-    return found;
+    bool is_answered;
+    return find_export(volume_of(exports, index), exports->used[index], &is_answered);
 }
 
 void disk_exports_choose_options(const struct hardware *hardware, unsigned index,

@@ -81,22 +81,24 @@ static enum fit find_fit(const struct schedule *schedule, const char *directory,
     return schedule_find_tie(schedule) == SCHEDULE_ASTRAY ? FIT_ASTRAY : FIT_PATH;
 }
 
-// Earlier releases look for a schedule only under the hash of its path.
+// Earlier releases look for a schedule only under the hash of its path. The keys that follow it are
+// fixed too, and one may have been filled since the listing, so two commands end at the same
+// record.
 static bool choose_free(struct schedule *schedule, struct schedule_store *store,
-                        const char *directory, const char *name, struct text *why)
+                        const char *directory, const char *name, const struct persistent_id *id,
+                        const char *except, struct text *why)
 {
-    char key[SCHEDULE_ID_BYTES], random[PERSISTENT_ID_BYTES];
+    char key[SCHEDULE_ID_BYTES];
     schedule_id_of(directory, name, key);
-    schedule_init(schedule, store, key);
-    if (!schedule_load(schedule, why))
-        return false;
-    if (schedule->record == NULL)
-        return true;
-    schedule_deinit(schedule);
-    persistent_id_make(random);
-    schedule_id_of(random, name, key);
-    schedule_init(schedule, store, key);
-    return true;
+    for (;; schedule_id_of(key, name, key)) {
+        schedule_init(schedule, store, key);
+        if (!schedule_load(schedule, why))
+            return false;
+        if (schedule->record == NULL ||
+            (strcmp(key, except) != 0 && find_fit(schedule, directory, id) >= FIT_PATH))
+            return true;
+        schedule_deinit(schedule);
+    }
 }
 
 // `except` is the key of a schedule that does not count. A damaged one holds up no other.
@@ -126,7 +128,7 @@ static bool find_other(struct schedule *schedule, struct schedule_store *store,
         schedule_deinit(schedule);
     }
     if (best == NULL)
-        return choose_free(schedule, store, directory, name, why);
+        return choose_free(schedule, store, directory, name, &id, except, why);
     schedule_init(schedule, store, best);
     return schedule_load(schedule, why);
 }

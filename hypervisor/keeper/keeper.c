@@ -220,16 +220,19 @@ static void on_disks_back(struct keeper *keeper)
 static void take_state(struct keeper *keeper, uint8_t report)
 {
     enum keeper_state before = keeper->state;
+    bool has_booted = before == KEEPER_STARTS && keeper->move.arrival == NULL;
+    if (has_booted)
+        keeper_limits_begin(keeper);
     keeper->state = report == REPORT_PAUSED ? KEEPER_PAUSED : KEEPER_RUNS;
     if (before == KEEPER_STARTS)
         keeper->is_stopped |= report == REPORT_PAUSED;
     keeper_deputy_publish(keeper);
-    if (before == KEEPER_STARTS && keeper->move.arrival == NULL)
+    if (has_booted)
         keeper_pending_confirm(keeper);
     keeper_move_hear_state(keeper);
     if (keeper->move.arrival == NULL)
         keeper_outcome_begin(keeper);
-    if (before == KEEPER_STARTS) // not before, or the limit would slow an incoming migration down
+    if (before == KEEPER_STARTS && !has_booted) // not before, or it would slow the migration down
         keeper_limits_begin(keeper);
     keeper_tell_started(keeper);
     if (before != keeper->state && before != KEEPER_STARTS)
@@ -456,6 +459,7 @@ static bool renew(struct keeper *keeper)
 {
     bool has_failed = keeper->trial.has_failed;
     TEXT(why, PATH_MAX + 500);
+    keeper_deputy_publish(keeper); // what follows may wait for the volume
     if (!has_failed && !keeper_pending_is_due(keeper))
         return true;
     unprepare(keeper);

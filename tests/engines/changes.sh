@@ -28,9 +28,7 @@ else
         on n1 mkdir "$MOUNT/vms"
     }
     vm_create() { on n2 lunvm create "$vm" --engine compact --memory 192M --firmware "$PAYLOAD" --disk 16M --net bridge=br0 "$@"; }
-    vm_process() {
-        on "$1" sh -c 'pgrep --oldest --parent "$(ss -Hxlp | grep "/run/lunvm/$1-.*/control" | grep -oP "pid=\K\d+" | sort -n | head -1)"' sh "${vm##*/}"
-    }
+    vm_process() { on "$1" ps -eL -o pid=,comm= | awk '$2 ~ /^vcpu/ && !seen++ { print $1 }'; }
     guest_await() { wait_until 60 "the VM to run" shows '.status == "running"'; }
     control() {
         on "$1" sh -c 'echo "$2" | socat -t 5 - UNIX-CONNECT:"$(echo /run/lunvm/"$1"-*/control)"' sh "${vm##*/}" \

@@ -23,7 +23,8 @@ FUZZ_ring         := $(FUZZ_BASE) base/virtio/virtio_ring.c fs/export/queue/virt
 FUZZ_device       := $(FUZZ_BASE) base/virtio/virtio_ring.c base/virtio/guest_memory.c \
                      $(addprefix $(NATIVE)/devices/,device_state.c guest_ram.c held_output.c interrupts.c \
                                                     output_gate.c pci/msix.c pci/pci.c) \
-                     $(filter-out %/served_devices.c,$(wildcard $(NATIVE)/devices/virtio/*.c))
+                     $(filter-out %/served_devices.c,$(wildcard $(NATIVE)/devices/virtio/*.c)) \
+                     hypervisor/vm/hardware/memory_file.c
 
 FUZZ_TARGETS      += flash tpm
 FUZZ_tpm          := $(FUZZ_BASE) $(NATIVE)/devices/device_state.c $(wildcard $(NATIVE)/devices/nvram/*.c) \

@@ -23,9 +23,9 @@
 #include "base/host/descriptors.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/vm/hardware/guest_memory.h"
+#include "hypervisor/vm/hardware/memory_file.h"
 
-enum { PIECE_BYTES = GUEST_MEMORY_HUGE_BYTES, PAGE_BYTES = 4096, BLOCK_BYTES = 512 };
+enum { PIECE_BYTES = MEMORY_FILE_HUGE_BYTES, PAGE_BYTES = 4096, BLOCK_BYTES = 512 };
 enum { FOLLOW_BYTES = 256 << 20, MISSES_MAX = 1024, PIECES_AT_FIRST = 1024, PASSES_MAX = 4 };
 enum { ALLOCATING_THREADS = 4, ALLOCATE_BYTES = 64 << 20, HEXADECIMAL = 16 };
 
@@ -46,13 +46,13 @@ static bool open_area(struct unused_area *area, pid_t qemu, char *line)
     uint64_t first = strtoull(line, &line, HEXADECIMAL),
              end = strtoull(line + 1, &line, HEXADECIMAL);
     if (end - first > MACHINE_MEMORY_BYTES_MAX + PIECE_BYTES ||
-        strstr(line, " rw-s 00000000 ") != line || strstr(line, GUEST_MEMORY_NAME) == NULL)
+        strstr(line, " rw-s 00000000 ") != line || strstr(line, MEMORY_FILE_NAME) == NULL)
         return false;
     text_add(&path, "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, (int)qemu, first, end);
     *area = (struct unused_area){.file = open(path.bytes, O_RDONLY | O_CLOEXEC),
                                  .address = first,
                                  .length = end - first,
-                                 .is_spare = strstr(line, GUEST_MEMORY_SPARE_NAME) != NULL};
+                                 .is_spare = strstr(line, MEMORY_FILE_SPARE_NAME) != NULL};
     if (area->file >= 0 && (fstatfs(area->file, &system) != 0 || system.f_type != TMPFS_MAGIC))
         cleanup_close_descriptor(&area->file);
     return area->file >= 0;

@@ -11,7 +11,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "hypervisor/vm/hardware/guest_memory.h"
+#include "hypervisor/vm/hardware/memory_file.h"
 
 enum { READ_WRITE = PROT_READ | PROT_WRITE, PRIVATE = MAP_PRIVATE | MAP_NORESERVE };
 enum { BASE_PIECES = 512 }; // of 2 MiB they are whole pages
@@ -53,7 +53,7 @@ int guest_ram_init(struct guest_ram *ram, uint64_t bytes, uint64_t spare_bytes,
                    enum guest_pages pages)
 {
     uint64_t low = bytes < GUEST_RAM_LOW_END ? bytes : GUEST_RAM_LOW_END;
-    *ram = (struct guest_ram){.file = guest_memory_open(GUEST_MEMORY_NAME, pages),
+    *ram = (struct guest_ram){.file = memory_file_open(MEMORY_FILE_NAME, pages),
                               .length = bytes + spare_bytes,
                               .is_private = pages == GUEST_PAGES_KSM,
                               .faults = -1,

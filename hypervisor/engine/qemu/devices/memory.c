@@ -6,7 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "hypervisor/vm/hardware/guest_memory.h"
+#include "hypervisor/vm/hardware/memory_file.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
 
 enum { STATISTICS_INTERVAL_S = 2, PADDING_BYTES = 8192 };
@@ -32,13 +32,13 @@ static uint64_t first_bytes(const struct driver *driver)
 static void add_backend(struct assembly *assembly, const char *id, const char *name, uint64_t bytes,
                         enum guest_pages pages, bool allocates_now)
 {
-    CLEANUP_CLOSE int file = guest_memory_open(name, pages);
+    CLEANUP_CLOSE int file = memory_file_open(name, pages);
     TEXT(path, sizeof(struct name) + 16);
     text_add(&path, "/proc/self/fd/%s", assembly_add_file(assembly, file).text);
     assembly_add(assembly, ASSEMBLY_OBJECT,
                  MEMBERS(STRING("qom-type", "memory-backend-file"), STRING("id", id),
                          STRING("mem-path", path.bytes), NUMBER("size", bytes),
-                         NUMBER("align", GUEST_MEMORY_HUGE_BYTES), FLAG("share", true),
+                         NUMBER("align", MEMORY_FILE_HUGE_BYTES), FLAG("share", true),
                          FLAG("merge", false), FLAG("prealloc", allocates_now),
                          NUMBER("prealloc-threads", ALLOCATING_THREADS)));
 }
@@ -78,7 +78,7 @@ static void assemble(void *own, struct driver *driver, struct assembly *assembly
     const struct machine_options *machine = driver->machine;
     uint64_t spare = machine_spare_memory(machine);
     (void)own;
-    add_backend(assembly, "ram", GUEST_MEMORY_NAME, first_bytes(driver), machine->pages,
+    add_backend(assembly, "ram", MEMORY_FILE_NAME, first_bytes(driver), machine->pages,
                 must_allocate(driver));
     assembly_add_option(assembly, "-machine", "memory-backend=ram");
     keep_padding_from_smm(driver, assembly);
@@ -91,7 +91,7 @@ static void assemble(void *own, struct driver *driver, struct assembly *assembly
                                      FLAG("free-page-reporting", can_release(machine))));
     if (spare == 0)
         return;
-    add_backend(assembly, "spare-ram", GUEST_MEMORY_SPARE_NAME, spare, machine->pages, false);
+    add_backend(assembly, "spare-ram", MEMORY_FILE_SPARE_NAME, spare, machine->pages, false);
     assembly_add_to_root(assembly, ROOT_SLOT_MEMORY,
                          MEMBERS(STRING("driver", "virtio-mem-pci"), STRING("id", "spare"),
                                  STRING("memdev", "spare-ram"),

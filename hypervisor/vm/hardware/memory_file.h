@@ -5,11 +5,11 @@
 #include "hypervisor/vm/hardware/machine_options.h"
 
 // Names in /proc/PID/maps. The second is for a separate file with the memory that can be added.
-#define GUEST_MEMORY_NAME       "guest memory"
-#define GUEST_MEMORY_SPARE_NAME "spare " GUEST_MEMORY_NAME
+#define MEMORY_FILE_NAME       "guest memory"
+#define MEMORY_FILE_SPARE_NAME "spare " MEMORY_FILE_NAME
 
-enum { GUEST_MEMORY_HUGE_BYTES = 2 << 20 };
+enum { MEMORY_FILE_HUGE_BYTES = 2 << 20 };
 
 // An empty file that no path leads to, and that any user may open again through /proc/self/fd. For
 // transparent huge pages, a mapping needs MADV_HUGEPAGE and must be aligned. -1 and errno.
-int guest_memory_open(const char *name, enum guest_pages pages);
+int memory_file_open(const char *name, enum guest_pages pages);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/vm/hardware/guest_memory.h"
+#include "hypervisor/vm/hardware/memory_file.h"
 
 #include <fcntl.h>
 #include <linux/memfd.h>
@@ -25,7 +25,7 @@ static int open_in_own_tmpfs(const char *name, const char *huge)
     return file;
 }
 
-int guest_memory_open(const char *name, enum guest_pages pages)
+int memory_file_open(const char *name, enum guest_pages pages)
 {
     if (pages == GUEST_PAGES_HUGETLB)
         return memfd_create(name, MFD_CLOEXEC | MFD_HUGETLB | MFD_HUGE_2MB);

@@ -25,7 +25,7 @@
 #include "hypervisor/vm/log/vm_log.h"
 
 enum { TIMEOUT_MS = 600000, TIMEOUT_MS_MIN = 1000, TIMEOUT_MS_MAX = 86400000 };
-enum { AT_MOST_MS = 1500000 }; // systemd forces the power off after 30 minutes
+enum { MAX_TIME_MS = 1500000 }; // systemd forces the power off after 30 minutes
 
 // Returns CLI_CONTINUE, or the exit status after it has reported the error.
 static int parse(const struct cli_call *call, struct tool_options *options, uint64_t *timeout_ms)
@@ -98,12 +98,12 @@ static uint64_t shutdown_age_ms(void)
 static int parse_extension(const struct cli_call *call, uint64_t timeout_ms, uint64_t *extension_ms)
 {
     static const struct value_rule rule = {
-        .name = "--at-most", .example = "25min", .min = TIMEOUT_MS_MIN, .max = TIMEOUT_MS_MAX};
-    const char *given = cli_value(call, "at-most");
-    uint64_t most_ms = cli_has(call, "timeout") ? timeout_ms : AT_MOST_MS;
+        .name = "--max-time", .example = "25min", .min = TIMEOUT_MS_MIN, .max = TIMEOUT_MS_MAX};
+    const char *given = cli_value(call, "max-time");
+    uint64_t most_ms = cli_has(call, "timeout") ? timeout_ms : MAX_TIME_MS;
     TEXT(why, VALUE_WHY_BYTES);
     if (given != NULL && cli_has(call, "all-hosts"))
-        return tool_refuse("--at-most cannot be used with --all-hosts");
+        return tool_refuse("--max-time cannot be used with --all-hosts");
     if (given != NULL && !value_parse_duration(given, &rule, &most_ms, &why))
         return tool_refuse("%s", why.bytes);
     most_ms -= MIN(shutdown_age_ms(), most_ms);
@@ -254,7 +254,7 @@ const struct cli_command tool_host_shutdown_command = {
          .value = "TIME",
          .help = "Power off the VMs that still run after this time (default: "
                  "10min, in which the copying of their memory does not count)"},
-        {.name = "at-most",
+        {.name = "max-time",
          .value = "TIME",
          .help = "Let that copying extend --timeout up to this time after the host's shutdown has "
                  "begun (default: 25min, or not at all if --timeout is given)"},

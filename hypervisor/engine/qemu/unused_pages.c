@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/descriptors.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -246,8 +247,7 @@ static bool allocate_area(const struct unused_area *area, bool (*keep_alive)(voi
            pthread_create(&threads[count], NULL, allocate, &allocation) == 0)
         count++;
     while (count > 0) {
-        struct timespec soon;
-        clock_gettime(CLOCK_MONOTONIC, &soon);
+        struct timespec soon = clock_now(CLOCK_MONOTONIC);
         soon.tv_sec++;
         if (pthread_clockjoin_np(threads[count - 1], NULL, CLOCK_MONOTONIC, &soon) == 0)
             count--;

@@ -70,11 +70,13 @@ qmp_on() {
 }
 
 # has_values_of OLD_FILE NEW_FILE: each value of the old JSON is in the same place in the new, which may have more.
+# "lacks" describes the engine, not what was stored, and the releases' QEMU engine has no parallel streams.
 has_values_of() {
     local differences
     [ -s "$1" ] || fail "the release has printed nothing into $1"
     differences=$(jq --null-input --raw-output --slurpfile old "$1" --slurpfile new "$2" '
-        $old | paths(type != "object" and type != "array") as $path | getpath($path) as $was
+        $old | (.. | objects | .lacks | arrays) -= ["parallel_streams"]
+        | paths(type != "object" and type != "array") as $path | getpath($path) as $was
         | ($new | try getpath($path) catch null) as $is | select($is != $was)
         | "\($path | map(tostring) | join(".")) is \($is | tojson), but \($was | tojson) in the release"')
     [ -z "$differences" ] || fail "$(head <<< "$differences")"

@@ -97,7 +97,8 @@ static void expect_round_trip(const struct vm_setting *setting, const char *valu
                                 json_object_object_get(description, setting->member), &why));
     vm_setting_format(setting, &read, &shown);
     assert_string_equal(shown.bytes, value);
-    assert_int_equal(version_of(read), is_qemu || read.level == 3 ? 3 : 2);
+    bool is_limit = strstr(setting->member, "_limit") != NULL;
+    assert_int_equal(version_of(read), is_limit ? 4 : is_qemu || read.level == 3 ? 3 : 2);
     json_object_put(description);
 }
 

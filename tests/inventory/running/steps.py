@@ -179,9 +179,9 @@ class Run:
             for disk in Process(host, f"lunvm disk list {name} --json").answer():
                 if not disk["attached"]:
                     self.demand(f"lunvm disk delete {name} {disk['id']}")
-        for order, process in self.ended:
-            if order.snapshot and process.process.returncode == 0:
-                self.demand(f"lunvm snapshot delete {order.name} {order.snapshot}")
+        for name in {order.name for order, _ in self.ended if order.snapshot}:
+            for snapshot in Process(host, f"lunvm snapshot list {name} --json").answer():  # a killed command's too
+                self.demand(f"lunvm snapshot delete {name} {snapshot['name']}")
 
     @contextlib.contextmanager
     def step(self, kind):

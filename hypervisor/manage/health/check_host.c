@@ -221,9 +221,12 @@ void judge_doctor(struct json_object *report, const char *host, struct json_obje
         struct json_object *check = json_element(result, "checks", i);
         const char *status = json_text(check, "status");
         bool is_skipped = strcmp(status, "skipped") == 0;
-        enum condition_level level = strcmp(status, "error") == 0  ? LEVEL_ERROR
-                                     : strcmp(status, "note") == 0 ? LEVEL_NOTE
-                                                                   : LEVEL_WARNING;
+        // Hosts with a single network cannot follow this advice, and must be able to be healthy.
+        bool is_note =
+            strcmp(status, "note") == 0 || strcmp(json_text(check, "name"), "ports.migration") == 0;
+        enum condition_level level = strcmp(status, "error") == 0 ? LEVEL_ERROR
+                                     : is_note                    ? LEVEL_NOTE
+                                                                  : LEVEL_WARNING;
         struct condition condition = {
             .kind = is_skipped ? KIND_UNCHECKED : KIND_SETUP,
             .level = is_skipped && most != LEVEL_ERROR ? LEVEL_NOTE : MIN(level, most),

@@ -13,7 +13,7 @@
 #include "hypervisor/engine/native/devices/output_gate.h"
 #include "tests/sim/cluster/workload/ring3_disk.h"
 
-enum { DISKS = 2, BLOCKS = 6, REQUESTS_MAX = 3, ANSWERS_MAX = 8 };
+enum { DISKS = 2, BLOCKS = 6, REQUESTS_MAX = 3, ANSWERS_MAX = 8, PAGES = 32 };
 
 // A moment in the guest's life. Each boot and each take-over begins a branch.
 struct moment {
@@ -26,21 +26,25 @@ struct request {
     unsigned disk, block;
     uint64_t serial;
     bool is_hole;
+    bool is_cached; // the guest has seen it complete at once
     struct moment issued;
 };
 
 // What a checkpoint carries.
 struct memory {
     struct moment now;
-    struct request written[DISKS][BLOCKS]; // the last that completed
-    struct request open[REQUESTS_MAX];     // the oldest first; at most one for a block
+    struct request written[DISKS][BLOCKS]; // the last that was executed
+    struct request open[REQUESTS_MAX];     // the oldest first
     unsigned open_count;
+    struct request flushing;         // the cached write that a flush has followed, if any
+    uint64_t pages[PAGES], page_sum; // a checkpoint carries only the dirty pages
 };
 
 struct message {
     uint64_t epoch; // 0: none
     uint64_t arrives_ns;
     struct memory memory; // of a checkpoint
+    uint32_t dirty;
 };
 
 // One side's end of the link.
@@ -76,10 +80,14 @@ struct copy {
     bool guest_runs;
     unsigned guest_coroutines;
     bool writes_through, is_writing_back;
+    bool caches;                 // its standby is of a release that takes write caches
+    uint32_t dirty, unconfirmed; // pages: since the last checkpoint; of that
+    uint64_t last_standby;       // the ticket of the one that lacks only these pages; 0: none
     struct output_gate gate;
     uint64_t request_stamps[REQUESTS_MAX];
     struct {
         struct moment given;
+        struct request flushed; // what it tells the client is durable
         uint64_t stamp;
     } answers[ANSWERS_MAX];
     unsigned answer_count;
@@ -91,6 +99,9 @@ struct tolerant {
     uint64_t serials, tickets;
     bool may_be_off, is_done;
     struct copy copies[RING3_MACHINES_MAX];
+    struct kept_pages {
+        uint64_t ticket, pages[PAGES];
+    } kept[RING3_MACHINES_MAX]; // of each host's last standby
 
     struct moment *forks; // where each branch began; the last branch is the one that runs
     size_t branch_count;
@@ -130,6 +141,7 @@ void guest_write_through(struct copy *copy);
 // Ends an epoch, and returns its number. All later output is held.
 uint64_t guest_end_epoch(struct copy *copy);
 void guest_release(struct copy *copy, uint64_t epoch);
+bool guest_has_cached_writes(const struct copy *copy);
 // Holds nothing any more.
 void guest_go_alone(struct copy *copy);
 

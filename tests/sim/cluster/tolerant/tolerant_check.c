@@ -3,8 +3,10 @@
 //
 //   - only the past of the copy that took over last gets out, as an answer or as a write;
 //   - a standby that takes over remembers all that got out;
-//   - its disks hold what its memory says, but for the requests that are open in it;
-//   - a write that completed under a standby, or before one, survives the loss of both hosts;
+//   - its disks hold what its memory says, but for the requests that are open or cached in it;
+//   - its pages are those of one moment, also if it has caught up;
+//   - a write that completed before a standby, or was flushed under one, survives the loss of both
+//     hosts;
 //   - the VM is not lost with one copy, unless that one was asking the disks.
 //
 // An old primary may release an acknowledged epoch late. That repeats the survivor's own past.
@@ -95,6 +97,11 @@ bool check_take_over(struct copy *copy)
     struct tolerant *vm = copy->vm;
     if (copy->memory.now.branch != vm->branch_count || !remembers(vm, copy->memory.now, vm->seen))
         fail(copy, "takes over, and does not remember what the world has seen");
+    uint64_t sum = 0;
+    for (unsigned i = 0; i < PAGES; i++)
+        sum += copy->memory.pages[i];
+    if (sum != copy->memory.page_sum)
+        fail(copy, "takes over with an outdated page");
     begin_branch(copy);
     for (unsigned i = 0; i < DISKS * BLOCKS; i++) {
         uint64_t number = 0;

@@ -45,8 +45,8 @@ void link_send(struct copy *from, uint64_t epoch)
         delay_ns_max = 2 * from->link.timeout_ns;
     }
     if (hears(to))
-        to->link.incoming =
-            (struct message){epoch, now_ns(from) + tolerant_draw(vm, delay_ns_max), from->memory};
+        to->link.incoming = (struct message){epoch, now_ns(from) + tolerant_draw(vm, delay_ns_max),
+                                             from->memory, from->unconfirmed};
 }
 
 bool link_receive(struct copy *copy, struct message *message)

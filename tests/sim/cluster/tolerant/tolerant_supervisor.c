@@ -208,8 +208,28 @@ static bool continues_alone(struct copy *copy)
     return true;
 }
 
+static struct kept_pages *kept_on_host_of(const struct copy *copy)
+{
+    return &copy->vm->kept[copy->disks[0].machine->node_id - 1];
+}
+
+// A new standby begins with the pages that the last one has left on its host, or needs them all.
+static void catch_up(struct copy *copy, struct copy *standby)
+{
+    struct kept_pages *kept = kept_on_host_of(standby);
+    if (kept->ticket != 0 &&
+        (kept->ticket == copy->last_standby || SABOTAGE(standby_catch_up_from_any)))
+        memcpy(standby->memory.pages, kept->pages, sizeof(kept->pages));
+    else
+        copy->dirty = UINT32_MAX;
+    kept->ticket = 0;
+    copy->last_standby = standby->ticket;
+}
+
 static void pair(struct copy *copy, struct copy *standby)
 {
+    catch_up(copy, standby);
+    copy->caches = !one_in(copy, 4);
     copy->ticket = 0;
     copy->has_standby = true;
     copy->partner = standby;
@@ -250,7 +270,8 @@ static enum ending run_guest(struct copy *copy)
     copy->role = ROLE_ALONE;
     guest_start(copy);
     while (ending == GOES_ON && outlives_rest(copy, 200) && !vm->is_done) {
-        struct copy *standby = vm->ring3->is_healing ? NULL : start_copy(vm);
+        struct copy *standby =
+            vm->ring3->is_healing || guest_has_cached_writes(copy) ? NULL : start_copy(vm);
         vm->is_done = vm->ring3->is_healing && copy->memory.open_count == 0;
         if (standby != NULL)
             ending = run_with_standby(copy, standby);
@@ -265,6 +286,10 @@ static void take_checkpoint(struct copy *copy, bool keeps)
     struct message checkpoint;
     if (!link_receive(copy, &checkpoint))
         return;
+    for (unsigned i = 0; i < PAGES; i++) {
+        if ((checkpoint.dirty >> i & 1) == 0)
+            checkpoint.memory.pages[i] = copy->memory.pages[i];
+    }
     if (keeps)
         copy->memory = checkpoint.memory;
     link_send(copy, checkpoint.epoch);
@@ -282,6 +307,8 @@ static bool takes_over(struct copy *copy)
     link_close(copy);
     if (!tolerant_lives(copy) || copy->memory.now.branch == 0)
         return false;
+    kept_on_host_of(copy)->ticket = copy->ticket;
+    memcpy(kept_on_host_of(copy)->pages, copy->memory.pages, sizeof(copy->memory.pages));
     copy->role = ROLE_DECIDING;
     if (!SABOTAGE(standby_runs_without_disks) && !gets_disks(copy))
         return false;

@@ -12,7 +12,6 @@ PURE += $(addprefix fs/cluster/membership/,membership.c membership_echo.c member
     membership_tasks.c membership_text.c membership_wishes.c)
 PURE += fs/data/written_ranges.c
 PURE += fs/export/export_format.c
-PURE += fs/export/queue/virtio_block.c
 PURE += $(addprefix fs/export/shares/,share_control.c share_pace.c share_report.c)
 PURE += $(addprefix fs/format/,acl.c format.c format_change.c format_decode.c format_fields.c \
     format_node.c format_quota.c format_text.c format_ticket.c)

@@ -5,8 +5,8 @@
 #include <linux/virtio_blk.h>
 #include <string.h>
 
+#include "base/virtio/virtio_block.h"
 #include "base/virtio/virtio_ring.h"
-#include "fs/export/queue/virtio_block.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { RING_SIZE = 8, MEMORY_BYTES = 4096, EVENT_INDEX = 1, INDIRECT = 2, INFLIGHT = 4 };

@@ -19,7 +19,7 @@ FUZZ_control      := $(FUZZ_BASE) base/json.c fs/control/control_request.c
 FUZZ_vhd          := $(FUZZ_BASE) $(filter-out %/file_posix.c vhd/tool/%,$(wildcard vhd/*.c vhd/*/*.c)) \
                      base/random.c tests/lib/image_states.c tests/sim/image/cut_file.c tests/sim/lib/disk_pages.c
 NATIVE            := hypervisor/engine/native
-FUZZ_ring         := $(FUZZ_BASE) base/virtio/virtio_ring.c fs/export/queue/virtio_block.c base/virtio/guest_memory.c
+FUZZ_ring         := $(FUZZ_BASE) base/virtio/virtio_ring.c base/virtio/virtio_block.c base/virtio/guest_memory.c
 FUZZ_device       := $(FUZZ_BASE) base/virtio/virtio_ring.c base/virtio/guest_memory.c \
                      $(addprefix $(NATIVE)/devices/,device_state.c guest_ram.c held_output.c interrupts.c \
                                                     output_gate.c pci/msix.c pci/pci.c) \

@@ -14,11 +14,11 @@
 #include <stdint.h>
 
 #include "base/runtime/environment_event.h"
+#include "base/virtio/virtio_block.h"
 #include "base/virtio/virtio_ring.h"
 #include "fs/export/queue/export_lane.h"
 #include "fs/export/queue/export_limit.h"
 #include "fs/export/queue/export_space.h"
-#include "fs/export/queue/virtio_block.h"
 #include "fs/export/shares/share_pace.h"
 #include "fs/lanes/first_writes.h"
 #include "fs/lanes/lane.h"

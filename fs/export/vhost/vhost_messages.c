@@ -7,7 +7,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "fs/export/queue/virtio_block.h"
+#include "base/virtio/virtio_block.h"
 #include "fs/export/vhost/vhost_session.h"
 
 static const uint64_t ring_features =

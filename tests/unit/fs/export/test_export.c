@@ -7,7 +7,7 @@
 
 #include "base/block/write_log.h"
 #include "base/virtio/vhost_user.h"
-#include "fs/export/queue/virtio_block.h"
+#include "base/virtio/virtio_block.h"
 #include "tests/unit/fs/export/export_world.h"
 
 static void moves_data(bool is_simple)

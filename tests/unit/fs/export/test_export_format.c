@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
+#include "base/virtio/virtio_block.h"
 #include "fs/export/export_format.h"
-#include "fs/export/queue/virtio_block.h"
 
 static void names_tell_the_format(void **state)
 {

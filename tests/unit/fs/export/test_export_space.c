@@ -7,7 +7,7 @@
 #include <sys/mman.h>
 
 #include "base/virtio/vhost_user.h"
-#include "fs/export/queue/virtio_block.h"
+#include "base/virtio/virtio_block.h"
 #include "tests/unit/fs/export/export_world.h"
 
 enum { PATIENCE_MS = 10000, A_WHILE_MS = 700 }; // longer than a look at the free space is put off

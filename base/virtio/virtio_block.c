@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fs/export/queue/virtio_block.h"
+#include "base/virtio/virtio_block.h"
 
 #include <linux/virtio_blk.h>
 #include <string.h>

@@ -12,7 +12,7 @@ PURE += hypervisor/link/screen/screen_render.c hypervisor/link/screen/screen_fra
 PURE += hypervisor/engine/native/devices/nvram/tpm_crb.c hypervisor/vm/nvram/variable_store.c
 PURE += hypervisor/manage/memory/shares.c $(wildcard hypervisor/manage/placement/*.c)
 PURE += hypervisor/manage/backup/retention.c
-PURE += hypervisor/engine/native/machine/epoch_pace.c
+PURE += hypervisor/engine/native/machine/epoch_pace.c hypervisor/engine/native/machine/hot_pages.c
 PURE += hypervisor/link/moving/convergence.c hypervisor/link/moving/hand_over_rule.c
 
 # lunvm emulates a PC, and uses the x86 interface of KVM.

@@ -153,6 +153,7 @@ bench: test-packages
 	@BUILD=$(BUILD) tests/bench/restart
 	@BUILD=$(BUILD) tests/bench/failover
 	@BUILD=$(BUILD) PROTECTED_COUNTS="$${PROTECTED_COUNTS:-12 50 100}" tests/bench/protected
+	@BUILD=$(BUILD) tests/bench/checkpoints
 	@BUILD=$(BUILD) tests/bench/tolerance
 	@BUILD=$(BUILD) HOST_COUNT=2 tests/lib/contain bench-hosts tests/hosts/run tests/bench/beside-qemu.sh
 	@BUILD=$(BUILD) HOST_COUNT=1 HOST_MIB=4096 tests/lib/contain bench-hosts tests/hosts/run tests/bench/density.sh

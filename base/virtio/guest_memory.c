@@ -62,6 +62,10 @@ void guest_memory_mark_address(const struct guest_memory *memory, uint64_t guest
             return;
         // Release: the front end copies the page as soon as it sees the bit.
         __atomic_fetch_or(&memory->log[page / 8], (uint8_t)(1 << page % 8), __ATOMIC_RELEASE);
+        uint64_t group = page / GUEST_LOG_GROUP_PAGES;
+        if (memory->log_groups != NULL)
+            __atomic_fetch_or(&memory->log_groups[group / 64], UINT64_C(1) << group % 64,
+                              __ATOMIC_RELEASE);
     }
 }
 

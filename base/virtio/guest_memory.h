@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { GUEST_REGIONS_MAX = 32, GUEST_PAGE_BYTES = 4096 };
+enum { GUEST_REGIONS_MAX = 32, GUEST_PAGE_BYTES = 4096, GUEST_LOG_GROUP_PAGES = 4096 };
 
 struct guest_region {
     uint64_t guest_address;
@@ -27,6 +27,7 @@ struct guest_memory {
     // guest address 0 on. NULL: nobody wants to know.
     uint8_t *log;
     uint64_t log_bytes;
+    uint64_t *log_groups; // a bit for each group of pages with a mark; may be NULL
 };
 
 // Adds a region. False if there are too many, it is empty, wraps, or overlaps another one.

@@ -56,8 +56,10 @@ enum order {
     // socket, plus MACHINE_CDROM_SOCKETS times that of the drive.
     ORDER_MEDIUM = 'd',
     ORDER_OPEN_TRAY = 'j', // ask the guest to unlock and open that of the drive `index`
-    ORDER_STAY = 's',      // the move is over, and the guest goes on here
-    ORDER_TPM = 'z',       // the two sockets of a new swtpm come along, or none: there will be none
+    // The move is over, and the guest goes on here. `number`: for how many ms a lost standby may
+    // catch up.
+    ORDER_STAY = 's',
+    ORDER_TPM = 'z', // the two sockets of a new swtpm come along, or none: there will be none
 };
 
 enum report {

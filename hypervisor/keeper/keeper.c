@@ -26,6 +26,7 @@
 #include "hypervisor/link/side_loop.h"
 #include "hypervisor/vm/events/vm_event.h"
 #include "hypervisor/vm/files/vm_generation.h"
+#include "hypervisor/vm/files/vm_tolerance.h"
 #include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/status/run_folder.h"
 
@@ -423,6 +424,8 @@ static bool prepare(struct keeper *keeper, struct text *why)
     if (!keeper_nvram_open(keeper, why) || !keeper_cdrom_begin(keeper, why) ||
         !keeper_tpm_begin(keeper, why))
         return false;
+    vm->machine.expects_standby =
+        (arrival != NULL && arrival->is_standby) || vm_tolerance_is_enabled(vm);
     if (arrival == NULL)
         return disk_exports_begin(&keeper->exports, vm, why);
     vm->machine.arrives = &arrival->manifest.slots;

@@ -14,6 +14,7 @@
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/link/moving/standby_wire.h"
 #include "hypervisor/vm/events/vm_event.h"
 #include "hypervisor/vm/log/vm_log.h"
 
@@ -80,7 +81,12 @@ static void continue_alone(struct keeper *keeper)
     struct keeper_primary *primary = &keeper->primary;
     const struct departure *departure = primary->departure;
     TEXT(why, sizeof(primary->last_loss));
-    keeper_order(keeper, ORDER_STAY, 0);
+    keeper_order(keeper, ORDER_STAY, departure->may_catch_up ? STANDBY_CATCH_UP_MS : 0);
+    if (departure->may_catch_up) {
+        text_copy(primary->awaited, sizeof(primary->awaited), departure->wish.name);
+        primary->awaited_until_ms =
+            clock_now_ms(CLOCK_MONOTONIC) + departure->wish.timeout_ms + STANDBY_RETURN_MS;
+    }
     describe_end(primary, &why);
     vm_log("the VM runs without a standby: %s", why.bytes);
     if (departure->epochs.count > 0 && why.code != CODE_CANCELLED && why.code != CODE_VM_OFF) {
@@ -233,7 +239,7 @@ static void watch_mover(struct keeper_primary *primary)
 {
     const struct departure *departure = primary->departure;
     uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC);
-    uint64_t progress = departure->epochs.count + departure->epochs.sent_bytes;
+    uint64_t progress = departure->epochs.heartbeats + departure->epochs.sent_bytes;
     if (progress != primary->progress)
         primary->waits_since_ms = now_ms;
     primary->progress = progress;
@@ -244,6 +250,7 @@ static void watch_mover(struct keeper_primary *primary)
 static void become_ready(struct keeper *keeper)
 {
     const char *standby = keeper->primary.departure->wish.name;
+    keeper->primary.awaited_until_ms = 0;
     set_state(keeper, PRIMARY_READY);
     vm_log("the standby on %s is ready", standby);
     vm_event(keeper->vm->directory, keeper->vm->id, EVENT_INFO, "ft.ready", "has a standby on %s",
@@ -370,6 +377,9 @@ int keeper_primary_query(struct keeper *keeper, struct json_object **result, con
         json_add_text(*result, "standby", departure->wish.name);
     if (departure != NULL && primary->state == PRIMARY_COPYING)
         json_add_number(*result, "left_bytes", departure->left_bytes);
+    if (departure == NULL && clock_now_ms(CLOCK_MONOTONIC) < primary->awaited_until_ms)
+        json_add_text(*result, "awaited", primary->awaited);
+    json_add_number(*result, "copied_bytes", departure != NULL ? departure->copied_bytes : 0);
     epoch_figures_to_json(departure != NULL ? &departure->epochs : &none, *result);
     json_add_number(*result, "losses", primary->loss_count);
     if (primary->loss_count > 0)

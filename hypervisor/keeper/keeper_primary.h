@@ -31,6 +31,8 @@ struct keeper_primary {
     const char *cancelled;             // why the mover was killed; NULL: it was not
     int cancel_code;
     bool fails_over; // the standby is to take over, and needs the ownership of every disk for that
+    char awaited[NODE_TEXT_BYTES]; // the host of a lost standby that may catch up,
+    uint64_t awaited_until_ms;     // of CLOCK_MONOTONIC
     unsigned loss_count;
     char last_loss[400];
 };

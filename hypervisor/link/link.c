@@ -310,6 +310,19 @@ void link_set_patience(const struct section_stream *stream, uint64_t ms)
     set_patience(stream->file, ms);
 }
 
+bool link_was_broken(const struct section_stream *stream)
+{
+    return stream->error != 0 && stream->error != EPIPE;
+}
+
+bool link_can_reach(const char *node, uint64_t patience_ms, struct text *why)
+{
+    struct nodes nodes;
+    const struct node *found = nodes_read(&nodes, why) ? nodes_find(&nodes, node, why) : NULL;
+    CLEANUP_CLOSE int file = found != NULL ? connect_any_link(found, patience_ms, why) : -1;
+    return file >= 0;
+}
+
 void link_close(struct section_stream *stream)
 {
     SSL_free(stream->context);

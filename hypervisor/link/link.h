@@ -35,5 +35,9 @@ bool link_connect_beside(struct section_stream *stream, const struct section_str
 bool link_accept(struct section_stream *stream, int socket, const char *peer, struct text *why);
 // From now on the other end counts as gone after so long a silence.
 void link_set_patience(const struct section_stream *stream, uint64_t ms);
+// Of one that has failed: the network has ended it, or silence, rather than the other end.
+bool link_was_broken(const struct section_stream *stream);
+// Whether the node's service accepts a connection in that time.
+bool link_can_reach(const char *node, uint64_t patience_ms, struct text *why);
 // Of any stream. It says nothing to the other end, so that a child may go on with the connection.
 void link_close(struct section_stream *stream);

@@ -82,8 +82,9 @@ bool section_stream_refuse(struct section_stream *stream, int code, const char *
     return false;
 }
 
-static const char *trouble_of(ssize_t result)
+static const char *note_trouble(struct section_stream *stream, ssize_t result)
 {
+    stream->error = result < 0 ? errno : 0;
     return result == 0 ? "unexpected end of data" : errno == EAGAIN ? "timed out" : strerror(errno);
 }
 
@@ -107,7 +108,7 @@ static bool put(struct section_stream *stream, const struct section_head_wire *h
             return section_stream_refuse(
                 stream,
                 count < 0 && (errno == ENOSPC || errno == EDQUOT) ? CODE_VOLUME_FULL : CODE_STREAM,
-                "%s, while writing section \"%s\"", trouble_of(count), head->name);
+                "%s, while writing section \"%s\"", note_trouble(stream, count), head->name);
         next += count;
         left -= (size_t)count;
     }
@@ -167,7 +168,7 @@ static bool read_all(struct section_stream *stream, void *bytes, size_t length, 
         ssize_t count =
             TEMP_FAILURE_RETRY(stream->read(stream, (uint8_t *)bytes + done, length - done));
         if (count <= 0)
-            return refuse(stream, trouble_of(count), where);
+            return refuse(stream, note_trouble(stream, count), where);
         done += (size_t)count;
     }
     return true;

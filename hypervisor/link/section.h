@@ -32,8 +32,9 @@ _Static_assert(sizeof(struct section_head_wire) == 32, "head of a section");
 struct section_stream {
     const char *name; // of the other end, for people
     struct text
-        *why; // has one sentence after the first call that returned false; later ones add none
-    int file; // -1: closed
+        *why;  // has one sentence after the first call that returned false; later ones add none
+    int file;  // -1: closed
+    int error; // the errno of a read or write that has failed; 0 for the end of the data
     // As read(2) and write(2), which they are unless somebody puts others here.
     ssize_t (*read)(struct section_stream *stream, void *bytes, size_t length);
     ssize_t (*write)(struct section_stream *stream, const void *bytes, size_t length);

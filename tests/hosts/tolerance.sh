@@ -34,6 +34,19 @@ guest_clears_free_memory() {
         umount /zeroes'
 }
 
+# guest_start_with_rings HOST: a VM that is large and fault tolerant when it starts has KVM's dirty rings in the place of bitmaps.
+# Its spare memory is never used, so the hosts' pools can pretend to have it.
+guest_start_with_rings() {
+    local host
+    for host in "${HOSTS[@]}"; do on "$host" sh -c 'mkdir -p /run/lunvm && printf "\0\0\0\0\0\1\0\0" > /run/lunvm/pool'; done
+    machine "$1" set 1 --memory-max 8G
+    machine "$1" "ft enable" 1
+    machine "$1" start 1
+    machine "$1" "ft disable" 1
+    wait_until 300 "the guest to answer" in_guest 1 true
+    on "$1" sh -c 'grep -qs " 00040000 .*kvm-vcpu" $(pgrep -x lunvm | sed "s|.*|/proc/&/maps|")' || fail "no ring is mapped"
+}
+
 ft_status() { machine "$1" "ft status" 1 --json; }
 
 # shellcheck disable=SC2034 # for scenarios
@@ -44,6 +57,24 @@ _read_pair() {
 
 # await_standby HOST: asks that host until the VM has a standby, and sets PRIMARY and STANDBY.
 await_standby() { wait_until 600 "a standby" _read_pair "$1" || fail "$(ft_status "$1")"; }
+
+# Only the connections to the standby's listener are cut. Corosync and the lock traffic pass.
+link_rule() { on "$PRIMARY" ip rule "$1" to "${NODE_ADDRESS[$STANDBY]}" ipproto tcp dport 7712 blackhole; }
+
+_log_count() { on "$PRIMARY" sh -c 'cat /run/lunvm/guest1-*/log' | grep -c "$1" || true; }
+_has_logged_more() { [ "$(_log_count "$1")" -gt "$2" ]; }
+
+# The link returns as soon as the primary has continued alone.
+standby_catches_up() {
+    local losses catch_ups
+    losses=$(_log_count "runs without a standby") catch_ups=$(_log_count "on $STANDBY catches up")
+    link_rule add
+    wait_until 120 "the primary to continue alone" _has_logged_more "runs without a standby" "$losses"
+    link_rule delete
+    await_standby "$PRIMARY"
+    expect "the standby has caught up" _has_logged_more "on $STANDBY catches up" "$catch_ups"
+    echo "it has got $(ft_status "$PRIMARY" | jq '.copied_bytes / 1048576 | round') MiB"
+}
 
 runs_on() { [ "$(machine "$1" show 1 --json | jq -r '"\(.state) \(.node)"')" = "running $1" ]; }
 

@@ -762,6 +762,16 @@ tests/unit/test_epochs_SOURCES   := tests/unit/hypervisor/test_epochs.c tests/un
 tests/unit/test_epochs_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_epochs_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_write_cache
+tests/unit/test_write_cache_SOURCES   := tests/unit/hypervisor/test_write_cache.c
+tests/unit/test_write_cache_LIBRARIES := hypervisor fs/protocol base
+tests/unit/test_write_cache_LDLIBS    := -lcmocka
+
+UNIT_TESTS += tests/unit/test_block_queues
+tests/unit/test_block_queues_SOURCES   := tests/unit/hypervisor/test_block_queues.c tests/unit/hypervisor/guest_driver.c
+tests/unit/test_block_queues_LIBRARIES := hypervisor fs/protocol base
+tests/unit/test_block_queues_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_ring3_model
 tests/unit/test_ring3_model_SOURCES   := tests/unit/sim/test_ring3_model.c tests/sim/cluster/workload/ring3_model.c
 tests/unit/test_ring3_model_LIBRARIES := base

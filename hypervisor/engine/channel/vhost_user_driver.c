@@ -24,10 +24,10 @@
 enum {
     PAGE_BYTES = 4096,
     TAG_DESCRIPTORS = 4, // header, data and status, and one unused
-    RING_SIZE = BLOCK_TAGS * TAG_DESCRIPTORS,
-    ENVELOPES_AT = 2 * PAGE_BYTES,
+    RING_SIZE = BLOCK_STORAGE_TAGS * TAG_DESCRIPTORS,
+    ENVELOPES_AT = 3 * PAGE_BYTES,
     BUFFERS_AT = ENVELOPES_AT + PAGE_BYTES,
-    REGION_BYTES = BUFFERS_AT + BLOCK_TAGS * BLOCK_BUFFER_BYTES,
+    REGION_BYTES = BUFFERS_AT + BLOCK_STORAGE_TAGS * BLOCK_BUFFER_BYTES,
     SECTOR_BYTES = 512,
     CONFIG_BYTES = VHOST_USER_LUNFS_WAITS_AT + 1,
 };
@@ -37,7 +37,7 @@ struct envelope {
     struct virtio_blk_discard_write_zeroes range;
     uint8_t status;
 };
-_Static_assert(BLOCK_TAGS * sizeof(struct envelope) <= PAGE_BYTES, "in one page");
+_Static_assert(BLOCK_STORAGE_TAGS * sizeof(struct envelope) <= PAGE_BYTES, "in one page");
 
 // --- requests ------------------------------------------------------------------------------------
 
@@ -60,6 +60,7 @@ static struct vring_desc describe_data(const struct vhost_user_driver *driver, u
     const struct envelope *envelope = envelope_of(driver, tag);
     switch (request->operation) {
     case BLOCK_DISCARD:
+    case BLOCK_ZERO:
         return describe(driver, &envelope->range, sizeof(envelope->range), 0);
     case BLOCK_GET_SERIAL:
         memset(buffer, 0, BLOCK_SERIAL_BYTES);
@@ -72,20 +73,21 @@ static struct vring_desc describe_data(const struct vhost_user_driver *driver, u
 
 static void offer(struct vhost_user_driver *driver, unsigned tag)
 {
-    static const uint32_t types[] = {[BLOCK_READ] = VIRTIO_BLK_T_IN,
-                                     [BLOCK_WRITE] = VIRTIO_BLK_T_OUT,
-                                     [BLOCK_FLUSH] = VIRTIO_BLK_T_FLUSH,
-                                     [BLOCK_DISCARD] = VIRTIO_BLK_T_DISCARD,
-                                     [BLOCK_GET_SERIAL] = VIRTIO_BLK_T_GET_ID};
+    static const uint32_t types[] = {
+        [BLOCK_READ] = VIRTIO_BLK_T_IN,           [BLOCK_WRITE] = VIRTIO_BLK_T_OUT,
+        [BLOCK_FLUSH] = VIRTIO_BLK_T_FLUSH,       [BLOCK_DISCARD] = VIRTIO_BLK_T_DISCARD,
+        [BLOCK_GET_SERIAL] = VIRTIO_BLK_T_GET_ID, [BLOCK_ZERO] = VIRTIO_BLK_T_WRITE_ZEROES};
     const struct block_request *request = &driver->requests[tag];
     struct envelope *envelope = envelope_of(driver, tag);
     uint64_t sector = request->offset / SECTOR_BYTES;
+    bool is_range = request->operation == BLOCK_DISCARD || request->operation == BLOCK_ZERO;
     uint16_t head = (uint16_t)(tag * TAG_DESCRIPTORS), last = head;
     struct vring_desc *table = driver->ring.desc;
-    *envelope = (struct envelope){
-        .header = {types[request->operation], 0, request->operation != BLOCK_DISCARD ? sector : 0},
-        .range = {sector, request->bytes / SECTOR_BYTES, 0},
-        .status = VIRTIO_BLK_S_IOERR};
+    *envelope =
+        (struct envelope){.header = {types[request->operation], 0, is_range ? 0 : sector},
+                          .range = {sector, request->bytes / SECTOR_BYTES,
+                                    request->may_unmap ? VIRTIO_BLK_WRITE_ZEROES_FLAG_UNMAP : 0},
+                          .status = VIRTIO_BLK_S_IOERR};
     table[last++] = describe(driver, &envelope->header, sizeof(envelope->header), 0);
     if (request->operation != BLOCK_FLUSH)
         table[last++] = describe_data(driver, tag);
@@ -103,7 +105,7 @@ static void submit(void *context, unsigned tag, const struct block_request *requ
 {
     struct vhost_user_driver *driver = context;
     driver->requests[tag] = *request;
-    driver->unanswered |= 1u << tag;
+    driver->unanswered |= BIT(tag);
     if (driver->socket >= 0)
         offer(driver, tag);
 }
@@ -117,10 +119,10 @@ static void collect(struct vhost_user_driver *driver)
 {
     for (uint16_t end = used_index(driver); driver->answered != end; driver->answered++) {
         uint32_t head = driver->ring.used->ring[driver->answered % RING_SIZE].id;
-        unsigned tag = head / TAG_DESCRIPTORS % BLOCK_TAGS;
+        unsigned tag = head / TAG_DESCRIPTORS % BLOCK_STORAGE_TAGS;
         if ((driver->unanswered >> tag & 1) == 0)
             continue;
-        driver->unanswered &= ~(1u << tag);
+        driver->unanswered &= ~BIT(tag);
         driver->wires.complete(driver->wires.context, tag,
                                envelope_of(driver, tag)->status == VIRTIO_BLK_S_OK);
     }
@@ -177,7 +179,8 @@ static bool negotiate(struct vhost_user_driver *driver, uint64_t *protocol)
         (*protocol & BIT(VHOST_USER_PROTOCOL_F_CONFIG)) == 0)
         return false;
     *features &= BIT(VHOST_USER_F_PROTOCOL_FEATURES) | BIT(VIRTIO_F_VERSION_1) |
-                 BIT(VIRTIO_BLK_F_BLK_SIZE) | BIT(VIRTIO_BLK_F_FLUSH) | BIT(VIRTIO_BLK_F_DISCARD);
+                 BIT(VIRTIO_BLK_F_BLK_SIZE) | BIT(VIRTIO_BLK_F_FLUSH) | BIT(VIRTIO_BLK_F_DISCARD) |
+                 BIT(VIRTIO_BLK_F_WRITE_ZEROES);
     *protocol &=
         BIT(VHOST_USER_PROTOCOL_F_CONFIG) | BIT(VHOST_USER_PROTOCOL_F_INFLIGHT_SHMFD) | messages;
     return tell(driver, VHOST_USER_SET_PROTOCOL_FEATURES, protocol, sizeof(*protocol), -1) &&
@@ -262,7 +265,7 @@ bool vhost_user_driver_connect(struct vhost_user_driver *driver, const char *pat
         errno = EPROTO;
         return false;
     }
-    for (unsigned tag = 0; tag < BLOCK_TAGS; tag++) {
+    for (unsigned tag = 0; tag < BLOCK_STORAGE_TAGS; tag++) {
         if ((driver->unanswered >> tag & 1) != 0)
             offer(driver, tag);
     }
@@ -289,6 +292,11 @@ void vhost_user_driver_work(struct vhost_user_driver *driver)
     collect(driver);
     if (files[SOCKET].revents != 0 || (has_changed && !read_config(driver)))
         hang_up(driver);
+}
+
+void vhost_user_driver_wake(const struct vhost_user_driver *driver)
+{
+    eventfd_write(driver->call, 1);
 }
 
 bool vhost_user_driver_leave(struct vhost_user_driver *driver)

@@ -28,8 +28,8 @@ struct vhost_user_driver {
     } region;
     struct vring ring;
     uint16_t offered, answered; // indexes of the ring
-    uint32_t unanswered;        // tags
-    struct block_request requests[BLOCK_TAGS];
+    uint64_t unanswered;        // tags
+    struct block_request requests[BLOCK_STORAGE_TAGS];
 
     // What the back end said last.
     uint64_t features, capacity_bytes;
@@ -48,6 +48,8 @@ bool vhost_user_driver_can_discard(const struct vhost_user_driver *driver);
 bool vhost_user_driver_connect(struct vhost_user_driver *driver, const char *path);
 // Completes what is answered, and notices a back end that has hung up.
 void vhost_user_driver_work(struct vhost_user_driver *driver);
+// Makes that due.
+void vhost_user_driver_wake(const struct vhost_user_driver *driver);
 // Stops the back end and hangs up, without completing anything. False if it may still carry out a
 // request, so that the disk cannot be used elsewhere.
 bool vhost_user_driver_leave(struct vhost_user_driver *driver);

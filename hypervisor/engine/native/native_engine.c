@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "hypervisor/engine/channel/nic_orders.h"
 #include "hypervisor/engine/native/machine/life.h"
+#include "hypervisor/engine/native/moving/kept_memory.h"
 #include "hypervisor/engine/native/moving/page_streams.h"
 #include "hypervisor/engine/native/moving/receiving.h"
 #include "hypervisor/engine/native/moving/sending.h"
@@ -47,7 +48,11 @@ static void begin(struct life *life, struct machine_options *machine,
           socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) == 0);
     machine->parts = parts_all;
     life->channel = pair[0];
+    CLEANUP_CLOSE int kept =
+        files->arrival != NULL ? kept_memory_take(files->arrival->lost_standby) : -1;
+    machine->files[MACHINE_FILE_MEMORY] = kept >= 0 ? kept : 0;
     life->process = life_begin(machine, files, pair[1]);
+    machine->files[MACHINE_FILE_MEMORY] = 0;
     if (files->is_supervised)
         close(pair[1]);
 }
@@ -137,7 +142,7 @@ static pid_t depart(const struct life *life, struct departure *departure,
 static bool can_receive(struct arrival *arrival, const struct vm *vm)
 {
     return (arrival->manifest.is_linked && shared_base_is_here(arrival->manifest.id)) ||
-           arrival_has_memory(arrival, vm);
+           kept_memory_is_here(arrival->lost_standby) || arrival_has_memory(arrival, vm);
 }
 
 static bool receive(struct life *life, struct arrival *arrival, const struct vm *vm)

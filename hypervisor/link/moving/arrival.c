@@ -10,6 +10,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/departure.h"
+#include "hypervisor/link/moving/standby_wire.h"
 #include "hypervisor/link/moving/step.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/disk_exports.h"
@@ -48,13 +49,28 @@ bool arrival_accept(struct arrival *arrival, int socket, const char *peer)
     return arrival->is_live && section_get(&arrival->from);
 }
 
+static bool take_wire(struct arrival *arrival)
+{
+    struct standby_wire wire;
+    memcpy(&wire, arrival->from.bytes, sizeof(wire));
+    if (arrival->from.length != sizeof(wire) || le64_get(wire.version) != STANDBY_WIRE_CACHES)
+        return section_stream_refuse(&arrival->from, CODE_STREAM,
+                                     "unknown version of the standby's protocol");
+    arrival->wire = STANDBY_WIRE_CACHES;
+    arrival->lost_standby = le64_get(wire.lost_standby);
+    return section_get(&arrival->from);
+}
+
 static bool agree_to_stand_by(struct arrival *arrival)
 {
     uint64_t timeout_ms = section_number(&arrival->from);
     arrival->is_standby = true;
     arrival->timeout_ms =
         timeout_ms < DEPARTURE_TIMEOUT_MS_MAX ? timeout_ms : DEPARTURE_TIMEOUT_MS_MAX;
-    return section_say(&arrival->from, "standby") && section_get(&arrival->from);
+    arrival->wire = STANDBY_WIRE_FIRST;
+    return section_put_number(&arrival->from, "standby", STANDBY_WIRE_CACHES) &&
+           section_get(&arrival->from) &&
+           (!section_is(&arrival->from, "wire") || take_wire(arrival));
 }
 
 bool arrival_find_machine(struct arrival *arrival, struct vm *vm)

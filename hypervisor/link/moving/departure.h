@@ -75,6 +75,7 @@ struct departure {
     // renewed, and that the standby may have a checkpoint.
     atomic_bool may_be_offered, may_have_gone, is_done;
     atomic_bool has_lost_process; // ... and that the VM process has hung up without a word
+    atomic_bool may_catch_up;     // ... and that only the link may have failed
     char why[PATH_MAX + 300];
     int code; // of `why`
 };

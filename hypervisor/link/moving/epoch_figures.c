@@ -27,6 +27,7 @@ void epoch_figures_to_json(const struct epoch_figures *figures, struct json_obje
         pauses_us[i] = figures->recent_pauses_us[i];
     qsort(pauses_us, count, sizeof(pauses_us[0]), compare);
     json_add_number(object, "epochs", all);
+    json_add_number(object, "dirty_bytes", figures->dirty_bytes);
     json_add_number(object, "sent_bytes", figures->sent_bytes);
     json_add_number(object, "pause_us", figures->pause_us);
     json_add_number(object, "commit_us", figures->commit_us);

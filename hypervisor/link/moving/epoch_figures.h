@@ -11,7 +11,8 @@ struct json_object;
 enum { EPOCH_FIGURES_RECENT = 256 };
 
 struct epoch_figures {
-    _Atomic uint64_t count, sent_bytes, pause_us, commit_us;
+    _Atomic uint64_t count, dirty_bytes, sent_bytes, pause_us, commit_us;
+    _Atomic uint64_t heartbeats;
     _Atomic uint64_t recent_pauses_us[EPOCH_FIGURES_RECENT];
 };
 

@@ -10,6 +10,7 @@
 #include "base/host/clock.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/link.h"
+#include "hypervisor/link/moving/standby_wire.h"
 #include "hypervisor/link/moving/state_file.h"
 #include "hypervisor/link/moving/step.h"
 #include "hypervisor/link/network.h"
@@ -147,12 +148,21 @@ bool mover_renew(struct mover *mover)
                                  "/run/lunvm on its host");
 }
 
+static bool choose_wire(struct mover *mover)
+{
+    const struct standby_wire wire = {le64_make(STANDBY_WIRE_CACHES),
+                                      le64_make(mover->lost_standby)};
+    bool is_first = section_number(&mover->to) < STANDBY_WIRE_CACHES;
+    mover->standby_wire = is_first ? STANDBY_WIRE_FIRST : STANDBY_WIRE_CACHES;
+    return is_first || section_put(&mover->to, "wire", &wire, sizeof(wire));
+}
+
 // A lunvm without fault tolerance finds an unknown section.
 static bool ask_for_standby(struct mover *mover)
 {
     if (section_put_number(&mover->to, "standby", mover->departure->wish.timeout_ms) &&
         section_expect(&mover->to, "standby"))
-        return true;
+        return choose_wire(mover);
     text_add(&mover->why, " (check that lunvm on that host is not older than on this one)");
     return false;
 }

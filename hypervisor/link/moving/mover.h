@@ -34,12 +34,14 @@ struct mover {
     const struct disk_exports *exports;
     const struct mover_work *work;
     void *own;
-    uint64_t frozen_ns; // CLOCK_MONOTONIC, in put_guest
+    uint64_t frozen_ns;    // CLOCK_MONOTONIC, in put_guest
+    uint64_t lost_standby; // in meet: standby_wire.h
 
     struct text why;
     struct section_stream machine, to; // to the life's process; to the destination or the file
     struct hand_over hand_over;
     uint64_t offered_ns;
+    uint64_t standby_wire; // its version
 };
 
 static inline bool mover_is_live(const struct mover *mover)

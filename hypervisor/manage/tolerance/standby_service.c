@@ -17,6 +17,7 @@
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/link/link.h"
 #include "hypervisor/link/members.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
@@ -32,6 +33,7 @@
 enum {
     LOOK_EVERY_US = 500000,
     ANSWER_MS = 5000,
+    PROBE_MS = 500,
     PAUSE_MS_MIN = 1000, // between two failed attempts; it doubles
     PAUSE_MS_MAX = 30000,
     QUICK_LOSSES = 3, // in a row, after which a new standby has to wait too
@@ -47,6 +49,7 @@ enum {
 struct charge {
     const char *folder;
     char standby[NODE_TEXT_BYTES]; // the host that had it at the last look; "": none
+    char awaited[NODE_TEXT_BYTES]; // the only one to try, because it may catch up; "": none
     uint64_t losses;               // as the supervisor counts them
     unsigned quick_losses;
     uint64_t avoided; // hosts that have just failed; they are tried again when no other is left
@@ -75,12 +78,27 @@ static bool start_if_wished(const struct charge *charge, const struct vm *vm,
     return standby_start(vm, host, wish, &lock, why) || why->code == CODE_HAS_STANDBY;
 }
 
+// The link may still be down, or the old standby there may not have ended yet.
+static bool try_awaited(const struct charge *charge, const struct vm *vm,
+                        const struct vm_tolerance *wish, unsigned host, struct text *why)
+{
+    const struct standby_search search = {vm, charge->awaited, .is_strict = false};
+    if (standby_host_choose(&search, why) == (int)host)
+        return start_if_wished(charge, vm, wish, charge->awaited, why);
+    if (why->length == 0)
+        text_fail(why, CODE_RULE, "that host cannot take a standby now");
+    return false;
+}
+
 static bool try_hosts(struct charge *charge, const struct vm *vm, const struct vm_tolerance *wish,
                       struct text *why)
 {
     static struct nodes nodes;
     if (!standby_check_vm(vm, why) || !nodes_read(&nodes, why))
         return false;
+    unsigned awaited = nodes_find_host(&nodes, charge->awaited);
+    if (*charge->awaited != '\0' && awaited != NODES_MAX)
+        return try_awaited(charge, vm, wish, awaited, why);
     for (;;) {
         const struct standby_search search = {vm, wish->host, charge->avoided, .is_strict = false};
         TEXT(problem, WHY_BYTES);
@@ -198,6 +216,16 @@ static bool is_due(struct charge *charge)
     return clock_now_ms(CLOCK_MONOTONIC) >= charge->due_ms;
 }
 
+static void await_host(struct charge *charge)
+{
+    TEXT(why, WHY_BYTES);
+    TEXT(problem, WHY_BYTES);
+    if (!link_can_reach(charge->awaited, PROBE_MS, &why) || !attempt(charge, &why))
+        text_add(&problem, "waiting for %s, whose standby needs no full copy: %s", charge->awaited,
+                 why.bytes);
+    local_tolerance_set_problem(charge->folder, problem.bytes);
+}
+
 static void look(struct charge *charge)
 {
     CLEANUP_JSON struct json_object *answer = ask(charge, "query-ft");
@@ -212,11 +240,14 @@ static void look(struct charge *charge)
     }
     if (has_lost)
         note_loss(charge, answer);
+    text_copy(charge->awaited, sizeof(charge->awaited), json_text(answer, "awaited"));
     const char *hindrance = find_hindrance(charge);
     if (hindrance != NULL)
         local_tolerance_set_problem(charge->folder, hindrance);
     else if (!is_due(charge))
         return;
+    else if (*charge->awaited != '\0')
+        await_host(charge);
     else if (attempt(charge, &why))
         local_tolerance_set_problem(charge->folder, "");
     else

@@ -79,6 +79,7 @@ enum machine_file {
     MACHINE_FILE_TPM_CONTROL,
     MACHINE_FILE_SCREEN,
     MACHINE_FILE_INPUT,
+    MACHINE_FILE_MEMORY, // of a lost standby, for one that catches up
     MACHINE_FILES
 };
 
@@ -117,9 +118,10 @@ struct machine_options {
     struct virtio_console_options ports[VIRTIO_CONSOLE_PORTS_MAX];
     // Not NULL: it does not boot, it arrives, and its disks are at the sockets of their slots.
     const struct machine_slots *arrives;
-    bool is_lazy;       // ... and goes on before its memory is there, where that can be
-    bool stands_by;     // ... as a standby, which may wait for months
-    bool is_unconfined; // the process keeps its rights
+    bool is_lazy;         // ... and goes on before its memory is there, where that can be
+    bool stands_by;       // ... as a standby, which may wait for months
+    bool expects_standby; // it is fault tolerant
+    bool is_unconfined;   // the process keeps its rights
 };
 
 // On the compact engine an AHCI disk leaves its slot empty, and has only the socket of that.

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
-# The host of a fault-tolerant Linux guest loses power. Two hosts are enough.
+# The host of a fault-tolerant Linux guest loses power. Two hosts are enough. RINGS=1: with KVM's dirty rings.
 . "$REPOSITORY/tests/hosts/tolerance.sh"
 
 # On a busy test host, a standby can be silent for seconds.
 gets_a_standby() {
     guest_create n2 1 --memory 128M
-    guest_start n2 1
+    if [ -n "${RINGS:-}" ]; then guest_start_with_rings n2; else guest_start n2 1; fi
     guest_clears_free_memory
     machine n2 "ft enable" 1 --standby n1 --timeout 20s
     counter_start

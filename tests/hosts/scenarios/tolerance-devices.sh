@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
 # shellcheck disable=SC2016 # scripts for other shells
-# The devices of a fault-tolerant guest with two vCPUs, and what can be done to it. It needs two hosts, and is the last
+# The devices of a fault-tolerant guest with two vCPUs and KVM's dirty rings, and what can be done to it. It needs two hosts, and is the last
 # scenario of its run, because both lose power.
 . "$REPOSITORY/tests/hosts/tolerance.sh"
 . "$REPOSITORY/tests/vm/modules.sh"
@@ -47,7 +47,7 @@ boots() {
     machine n1 create 1 --kernel "$BUILD/machine/kernel/vmlinuz" --initrd "$RUN_DIR/initramfs" --memory 160M --vcpus 2 \
         --append "console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests address=10.77.1.101" \
         --net bridge=br0 --net bridge=br0,model=e1000 --vsock 7 --disk 1M --disk 1M --disk 1M --disk-bus virtio,virtio,ahci
-    guest_start n1 1
+    guest_start_with_rings n1
     expect_equal "vCPUs" "$(in_guest 1 nproc)" 2
     in_guest 1 'rm -r /modules'
     guest_clears_free_memory
@@ -89,7 +89,7 @@ signal_standby() {
         kill -s "$1" "$pid" 2> /dev/null || [ ! -e "/proc/$pid" ] || exit; done' sh "$2"
 }
 
-# The guest stops soon after its standby, so it usually reads the word only afterwards.
+# The guest stops at its first output after its standby has, so it usually reads the word only afterwards.
 waits_for_the_standby() {
     local early
     signal_standby n2 STOP
@@ -111,6 +111,12 @@ pauses() {
     machine n2 resume 1
     provers_go_on
     expect_equal "state and lost standbys" "$(ft_status n1 | jq -r '"\(.state) \(.losses)"')" "ready 0"
+}
+
+catches_up() {
+    await_standby n1
+    standby_catches_up
+    provers_go_on
 }
 
 fails_over() {
@@ -135,11 +141,14 @@ resets() {
     runs_on n2
 }
 
+# Its last writes are still in the caches, and it does not flush them.
 powers_off() {
-    local host
-    on n2 sh -c 'echo "poweroff -f" | lunvm console "$1" > /dev/null' sh "$VOLUME/guest1"
+    local host disk script='for d in vda sda; do echo farewell | dd of=/dev/$d bs=4k seek=128 conv=sync oflag=direct status=none; done'
+    wait_until 120 "the guest's AHCI disk" has_disks
+    on n2 sh -c 'echo "$2; poweroff -nf" | lunvm console "$1" > /dev/null' sh "$VOLUME/guest1" "$script"
     for host in n2 n1; do wait_until 120 "the VM to end on $host" has_no_supervisor "$host"; done
     expect_equal "its state" "$(machine n1 show 1 --json | jq -r .state)" off
+    for disk in 0 2; do expect "disk $disk has the last write" on n1 grep -q farewell "$VOLUME/guest1/disk$disk.raw"; done
     not event_ms n1 ft.failover 0
 }
 
@@ -164,6 +173,7 @@ step "it checks its memory and its disks" connects
 step "its output leaves through all of them" speaks n1 unhindered
 step "it waits for a stopped standby, and all devices work afterwards" waits_for_the_standby
 step "it is paused and resumed, and keeps its standby" pauses
+step "its link breaks, and the standby catches up" catches_up
 step "after a fail-over, its memory is intact and all devices work" fails_over
 step "it is reset, and gets a new standby" resets
 step "it powers off, and its standby does not take over" powers_off

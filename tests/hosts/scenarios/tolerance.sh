@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
 # shellcheck disable=SC2317 # faults are called by their names
-# A fault-tolerant guest serves its counter over one connection, through ROUNDS (10) faults at random moments. After each,
+# A fault-tolerant guest serves its counter over one connection, through ROUNDS (11) faults at random moments. After each,
 # all hosts return and the VM must get a standby by itself. It needs three hosts.
 #
-# SEED and a round's number determine its fault and its times, so FIRST=N continues an earlier run. Rounds 1 to 10, 11 to 20
+# SEED and a round's number determine its fault and its times, so FIRST=N continues an earlier run. Rounds 1 to 11, 12 to 22
 # and so on have each fault once. FAULTS=REGEX: only these. FT_OPTIONS: for `lunvm ft enable`.
 . "$REPOSITORY/tests/hosts/tolerance.sh"
 
@@ -12,7 +12,7 @@
 HOST_REJOIN=rejoin
 RESULTS=$RUN_DIR/results
 FAULTS_ALL=(primary_loses_power standby_loses_power primary_is_cut_off standby_is_cut_off primary_is_cut_off_briefly
-    their_link_is_cut primary_loses_the_lun standby_loses_the_lun all_lose_the_lun ft_test)
+    their_link_is_cut their_link_breaks_briefly primary_loses_the_lun standby_loses_the_lun all_lose_the_lun ft_test)
 
 # draw WORD...: a number of 28 bits.
 draw() { echo $((16#$(md5sum <<< "$SEED $*" | cut -c 1-7))); }
@@ -81,8 +81,6 @@ primary_is_cut_off_briefly() {
     partition_heal main
 }
 
-# Only the connections to the standby's listener are cut. Corosync and the lock traffic pass.
-link_rule() { on "$PRIMARY" ip rule "$1" to "${NODE_ADDRESS[$STANDBY]}" ipproto tcp dport 7712 blackhole; }
 their_link_is_cut() {
     link_rule add
     FAULT_MS=$(clock_ms)
@@ -104,6 +102,12 @@ all_lose_the_lun() { lose_the_lun "${HOSTS[@]}"; }
 ft_test() {
     machine "$STANDBY" "ft test" 1
     runs_on "$STANDBY"
+}
+
+# Only a take-over shows whether it has all pages.
+their_link_breaks_briefly() {
+    standby_catches_up
+    ft_test
 }
 
 # --- rounds ----------------------------------------------------------------------------------------------
@@ -142,7 +146,7 @@ play() {
 }
 
 step "a fault-tolerant guest serves a counter" begins
-for ((round = ${FIRST:-1}; round < ${FIRST:-1} + ${ROUNDS:-10}; round++)); do
+for ((round = ${FIRST:-1}; round < ${FIRST:-1} + ${ROUNDS:-11}; round++)); do
     fault=$(fault_of "$round")
     step "round $round: ${fault//_/ }" play "$round" "$fault"
 done

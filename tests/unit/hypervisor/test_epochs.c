@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The parts of fault tolerance that need no guest: the gate, held frames and drive requests, the
+// The parts of fault tolerance that need no guest: the gate, held frames, the
 // length of epochs, and a standby whose link breaks anywhere.
 #include <linux/virtio_net.h>
 #include <poll.h>
@@ -13,8 +13,8 @@
 
 #include <cmocka.h>
 
+#include "base/host/socket_files.h"
 #include "base/text.h"
-#include "hypervisor/engine/native/devices/ahci/gated_storage.h"
 #include "hypervisor/engine/native/devices/device_state.h"
 #include "hypervisor/engine/native/devices/net/frame_port.h"
 #include "hypervisor/engine/native/devices/net/nic.h"
@@ -53,40 +53,58 @@ static void only_the_last_sealed_epoch_is_confirmed(void **state)
     assert_false(output_gate_lets(&gate, output_gate_stamp(&gate)));
 }
 
-static void epochs_lengthen_until_output_waits(void **state)
+// A checkpoint at time 0 that is confirmed after so long.
+static uint64_t quiet_ms_after(uint64_t commit_ms, bool has_heartbeat)
 {
-    const uint64_t lengths_ms[] = {25, 50, 100, 200, 200};
-    struct epoch_pace pace = {0};
+    struct epoch_pace pace = {.has_heartbeat = has_heartbeat};
+    epoch_pace_begin(&pace, 0, 0);
+    epoch_pace_confirm(&pace, commit_ms * ms);
+    assert_int_equal(epoch_pace_due_ns(&pace, true), 0);
+    return epoch_pace_due_ns(&pace, false) / ms;
+}
+
+static void a_quiet_epoch_is_as_long_as_its_checkpoint_is_costly(void **state)
+{
     (void)state;
-    for (size_t i = 0; i < sizeof(lengths_ms) / sizeof(lengths_ms[0]); i++) {
-        epoch_pace_begin(&pace, 7, ms / 2, false);
-        assert_int_equal(epoch_pace_due_ns(&pace, false), 7 + lengths_ms[i] * ms);
-        assert_int_equal(epoch_pace_due_ns(&pace, true), 7 + 2 * ms);
+    assert_int_equal(quiet_ms_after(1, true), 500);
+    assert_int_equal(quiet_ms_after(100, true), 2000);
+    assert_int_equal(quiet_ms_after(5000, true), 20000);
+    assert_int_equal(quiet_ms_after(5000, false), 200);
+}
+
+static void output_leaves_at_once_until_pauses_take_a_fifth(void **state)
+{
+    const uint64_t first_ns = 9000 * ms, count = 10000;
+    struct epoch_pace pace = {.has_heartbeat = true};
+    uint64_t now_ns = first_ns;
+    (void)state;
+    for (uint64_t i = 0; i < count; i++) {
+        epoch_pace_begin(&pace, now_ns += ms, ms);
+        uint64_t due_ns = epoch_pace_due_ns(&pace, true);
+        assert_true(i >= 20 || due_ns <= now_ns);
+        now_ns = due_ns > now_ns ? due_ns : now_ns;
     }
-    epoch_pace_begin(&pace, 0, ms, true);
-    assert_int_equal(epoch_pace_due_ns(&pace, false), 25 * ms);
-    epoch_pace_begin(&pace, 0, 900 * ms, true);
-    assert_int_equal(epoch_pace_due_ns(&pace, false), epoch_pace_limit_ns(&pace));
+    assert_in_range((now_ns - first_ns) / ms, 5 * count - EPOCH_CREDIT_MS, 5 * count);
+    epoch_pace_begin(&pace, now_ns, 900 * ms);
+    assert_int_equal(epoch_pace_due_ns(&pace, true), epoch_pace_limit_ns(&pace));
 }
 
 // KVM's log, of which a bit that is not cleared is there again in the next epoch.
 static void only_pages_that_are_written_again_stay_writable(void **state)
 {
-    enum { BUSY = 1, ONCE = 2, EPOCHS_BUSY = 4 * HOT_PAGES_EPOCHS };
-    uint64_t were_dirty = 0, log = ONCE;
-    struct hot_pages hot = {&were_dirty, 1};
-    unsigned exit_count = 0;
+    enum { BUSY = 1, ONCE = 2, PERIODS = 4, EPOCHS_BUSY = PERIODS * HOT_PAGES_EPOCHS };
     (void)state;
-    for (; hot.epoch <= EPOCHS_BUSY; hot.epoch++) {
-        exit_count += (log & BUSY) == 0;
-        log |= BUSY;
-        log &= ~hot_pages_sift(&hot, 0, log);
-        assert_int_equal(log & ONCE, 0);
-    }
-    assert_int_equal(exit_count, 1 + EPOCHS_BUSY / HOT_PAGES_EPOCHS);
-    for (log = BUSY; log != 0; hot.epoch++) {
-        assert_true(hot.epoch <= EPOCHS_BUSY + HOT_PAGES_EPOCHS);
-        log &= ~hot_pages_sift(&hot, 0, log);
+    for (uint64_t every = 1; every <= 5; every++) {
+        struct hot_pages hot = {0};
+        uint64_t log = ONCE, epoch = 0, exit_count = 0;
+        for (; epoch < EPOCHS_BUSY; epoch++) {
+            exit_count += epoch % every == 0 && (log & BUSY) == 0;
+            log |= epoch % every == 0 ? BUSY : 0;
+            log &= ~hot_pages_sift(&hot, 0, epoch, log);
+            assert_int_equal(log & ONCE, 0);
+        }
+        assert_int_equal(exit_count, 1 + PERIODS);
+        assert_int_equal(hot_pages_sift(&hot, 0, epoch, log), BUSY);
     }
 }
 
@@ -195,7 +213,7 @@ static void a_relay_holds_packets_and_logs_the_buffers_that_were_used(void **sta
     (void)state;
     guest_driver_init(&driver);
     assert_true(virtio_rng_init(&rng, &driver.place) && guest_driver_start(&driver, 0, 1));
-    driver.ram.log = (struct guest_ram_log){log, sizeof(log), -1};
+    driver.ram.log = (struct guest_ram_log){log, sizeof(log), -1, NULL};
     output_gate_close(&driver.gate);
     struct ring_relay *relay = ring_relay_new(&rng.served.pci, &driver.ram, 0, true);
     for (unsigned i = 0; i < GUEST_DRIVER_RING_SIZE + 2; i++) {
@@ -216,42 +234,12 @@ static void a_relay_holds_packets_and_logs_the_buffers_that_were_used(void **sta
     guest_driver_deinit(&driver);
 }
 
-// --- a drive -------------------------------------------------------------------------------------
-
-static void note_request(void *context, unsigned tag, const struct block_request *request)
-{
-    text_add(context, "%c%u ", "rwfds"[request->operation], tag);
-}
-
-static void a_drives_write_is_held_and_then_flushed(void **state)
-{
-    struct output_gate gate = {0};
-    struct gated_storage gated;
-    TEXT(seen, 100);
-    (void)state;
-    const struct block_storage storage =
-        gated_storage_init(&gated, &(struct block_storage){NULL, note_request, &seen}, &gate);
-    storage.submit(storage.context, 0, &(struct block_request){.operation = BLOCK_WRITE});
-    output_gate_close(&gate);
-    storage.submit(storage.context, 31, &(struct block_request){.operation = BLOCK_WRITE});
-    storage.submit(storage.context, 2, &(struct block_request){.operation = BLOCK_READ});
-    gated_storage_release(&gated);
-    assert_true(gated_storage_complete(&gated, 2, true));
-    assert_false(gated_storage_complete(&gated, 0, true));
-    assert_true(gated_storage_complete(&gated, 0, true));
-    assert_string_equal(seen.bytes, "w0 r2 f0 ");
-    confirm_all(&gate);
-    gated_storage_release(&gated);
-    gated_storage_release(&gated);
-    assert_true(gated_storage_complete(&gated, 31, false));
-    assert_string_equal(seen.bytes, "w0 r2 f0 w31 ");
-}
-
 // --- a standby -----------------------------------------------------------------------------------
 
 enum { MEMORY_PAGES = 512, EPOCHS = 3 };
 
-// Page 0 and the state have the epoch's number, and so has the page with that number.
+// Page 0 and the state have the epoch's number, and so has the page with that number. A page of a
+// cache is a twin of page 0.
 static void send_epoch(struct change_sender *sender, uint8_t epoch)
 {
     static uint8_t bytes[PAGE];
@@ -259,6 +247,10 @@ static void send_epoch(struct change_sender *sender, uint8_t epoch)
     struct checkpoint state = {.state = bytes, .state_end = PAGE};
     const struct checkpoint_wire wire = {.epoch = le64_make(epoch), .state_bytes = le64_make(PAGE)};
     TEXT(why, 100);
+    const struct twin_wire twin = {le64_make(MEMORY_PAGES + checkpoint_cache_page(0)),
+                                   le64_make(0)};
+    assert_true(section_say(sender->to, "beat") &&
+                section_put(sender->to, "twins", &twin, sizeof(twin)));
     memset(bytes, epoch, PAGE);
     assert_true(change_sender_add(sender, 0, bytes, NULL) && change_sender_flush(sender));
     assert_true(change_sender_add(sender, epoch, bytes, NULL) && change_sender_flush(sender));
@@ -298,6 +290,17 @@ static ssize_t count_confirmations(struct section_stream *stream, const void *by
     return (ssize_t)length;
 }
 
+static uint8_t read_cache(struct section_stream *process)
+{
+    uint8_t byte = 0;
+    int file = -1;
+    assert_true(section_expect(process, "end") &&
+                socket_files_receive(process->file, &byte, 1, &file, 1, 0));
+    assert_int_equal(pread(file, &byte, 1, (off_t)(checkpoint_cache_page(0) * PAGE)), 1);
+    close(file);
+    return byte;
+}
+
 // The epoch of the state that the VM process was given; 0: none.
 static unsigned stand_by(int link, struct remote_ram *ram)
 {
@@ -318,6 +321,7 @@ static unsigned stand_by(int link, struct remote_ram *ram)
     assert_true(!is_loaded ||
                 (section_expect(&process, "cards") && section_expect(&process, "state")));
     unsigned epoch = is_loaded ? process.bytes[0] : 0;
+    assert_true(!is_loaded || read_cache(&process) == epoch);
     section_stream_close(&arrival.from);
     section_stream_close(&machine);
     section_stream_close(&process);
@@ -351,12 +355,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_last_sealed_epoch_is_confirmed),
-        cmocka_unit_test(epochs_lengthen_until_output_waits),
+        cmocka_unit_test(a_quiet_epoch_is_as_long_as_its_checkpoint_is_costly),
+        cmocka_unit_test(output_leaves_at_once_until_pauses_take_a_fifth),
         cmocka_unit_test(only_pages_that_are_written_again_stay_writable),
         cmocka_unit_test(frames_wait_with_their_offloads_and_in_order),
         cmocka_unit_test(a_large_frame_waits_for_all_its_buffers),
         cmocka_unit_test(a_relay_holds_packets_and_logs_the_buffers_that_were_used),
-        cmocka_unit_test(a_drives_write_is_held_and_then_flushed),
         cmocka_unit_test(a_broken_link_leaves_the_last_whole_checkpoint),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

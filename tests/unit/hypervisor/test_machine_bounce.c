@@ -108,7 +108,7 @@ static void test_both_ways_are_copied_and_logged(void **state)
         driver.ram.bytes[BUFFER + i] = (uint8_t)(i % 251);
     guest_driver_send(&driver, 1, buffers, 4);
     bounce_work(bounce);
-    driver.ram.log = (struct guest_ram_log){log, sizeof(log), -1};
+    driver.ram.log = (struct guest_ram_log){log, sizeof(log), -1, NULL};
     vhost_ring_view_memory(&driver.ram, &bounce->memory);
     assert_true(answer(1));
     assert_int_equal(guest_driver_take(&driver, 1), 3);
@@ -183,81 +183,6 @@ static void test_nonsense_stops_the_device(void **state)
     }
 }
 
-// --- behind a closed output gate -----------------------------------------------------------------
-
-static void close_gate(void)
-{
-    virtio_pci_rest(&device);
-    output_gate_close(&driver.gate);
-    virtio_pci_wake(&device);
-}
-
-static void ask_for(uint8_t type, uint32_t answer_bytes)
-{
-    driver.ram.bytes[BUFFER] = type;
-    ask(0, answer_bytes);
-}
-
-static bool answer_to(uint8_t type)
-{
-    driver.ram.bytes[BUFFER] = type;
-    return answer(0);
-}
-
-static void test_a_change_waits_for_its_own_epoch(void **state)
-{
-    const uint8_t types[] = {VIRTIO_BLK_T_OUT, VIRTIO_BLK_T_DISCARD, VIRTIO_BLK_T_WRITE_ZEROES, 99};
-    (void)state;
-    close_gate();
-    for (size_t i = 0; i < sizeof(types); i++) {
-        uint64_t before = output_gate_seal(&driver.gate);
-        ask_for(types[i], 1);
-        assert_true(driver.gate.has_output);
-        assert_true(output_gate_confirm(&driver.gate, before));
-        bounce_work(bounce);
-        assert_false(answer_to(types[i]));
-        assert_true(output_gate_confirm(&driver.gate, output_gate_seal(&driver.gate)));
-        bounce_work(bounce);
-        assert_true(answer_to(types[i]));
-        assert_int_equal(guest_driver_take(&driver, 0), 1);
-    }
-}
-
-// A standby starts at the used index, so that must not pass the write.
-static void test_a_read_is_done_at_once_but_answered_in_order(void **state)
-{
-    (void)state;
-    close_gate();
-    ask_for(VIRTIO_BLK_T_OUT, 1);
-    ask_for(VIRTIO_BLK_T_IN, 513);
-    assert_true(answer_to(VIRTIO_BLK_T_IN));
-    assert_int_equal(guest_driver_take(&driver, 0), -1);
-    assert_true(bounce_is_idle(bounce));
-    output_gate_confirm(&driver.gate, output_gate_seal(&driver.gate));
-    bounce_work(bounce);
-    assert_false(bounce_is_idle(bounce));
-    assert_true(answer_to(VIRTIO_BLK_T_OUT));
-    assert_int_equal(guest_driver_take(&driver, 0), 1);
-    assert_int_equal(guest_driver_take(&driver, 0), 513);
-}
-
-static void test_open_requests_come_again_without_the_gate(void **state)
-{
-    (void)state;
-    close_gate();
-    ask_for(VIRTIO_BLK_T_OUT, 1);
-    ask_for(VIRTIO_BLK_T_IN, 513);
-    assert_true(answer_to(VIRTIO_BLK_T_IN));
-    virtio_pci_rest(&device);
-    output_gate_open(&driver.gate);
-    virtio_pci_wake(&device);
-    bounce_work(bounce);
-    assert_true(answer(0) && answer(0));
-    assert_int_equal(guest_driver_take(&driver, 0), 1);
-    assert_int_equal(guest_driver_take(&driver, 0), 513);
-    assert_int_equal(guest_driver_take(&driver, 0), -1);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -269,11 +194,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_what_was_not_taken_comes_again_after_a_rest, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_nonsense_stops_the_device, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_change_waits_for_its_own_epoch, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_read_is_done_at_once_but_answered_in_order, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(test_open_requests_come_again_without_the_gate, set_up,
-                                        tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -49,7 +49,7 @@ static void begin(bool compresses)
     memset(pair.standby, 'o', sizeof(pair.standby));
     text_init(&pair.why, pair.why_bytes, sizeof(pair.why_bytes));
     section_stream_open(&pair.link, memfd_create("link", 0), "", &pair.why);
-    sent_pages_init(&pair.sent, PAGES);
+    sent_pages_init(&pair.sent, PAGES, PAGES);
     change_sender_init(&pair.sender, &pair.link, compresses);
 }
 
@@ -119,6 +119,34 @@ static void a_busy_page_outlasts_those_that_are_written_once(void **state)
     assert_null(sent_pages_find(&pair.sent, 1));
 }
 
+static void a_sweep_beyond_the_copies_still_finds_many(void **state)
+{
+    enum { SWEPT = PAGES / 8 * 3 / 2, EPOCHS = 100 };
+    (void)state;
+    begin(false);
+    for (int epoch = 0; epoch < EPOCHS; epoch++) {
+        for (size_t page = 0; page < SWEPT; page++)
+            guest_writes(page, 0, 1, epoch);
+        pass_epoch();
+    }
+    assert_in_range(pair.sender.sent_bytes, 0, EPOCHS * SWEPT * PAGE * 3 / 4);
+}
+
+static void a_twin_is_equal_in_every_byte(void **state)
+{
+    uint64_t page = 0;
+    (void)state;
+    begin(false);
+    guest_writes(7, 0, PAGE, 't');
+    pass_epoch();
+    assert_true(sent_pages_find_equal(&pair.sent, pair.guest[7], &page) && page == 7);
+    for (size_t at = 0; at < PAGE; at++) {
+        pair.guest[7][at] ^= 1;
+        assert_false(sent_pages_find_equal(&pair.sent, pair.guest[7], &page));
+        pair.guest[7][at] ^= 1;
+    }
+}
+
 static void follow_random_writes(bool compresses)
 {
     unsigned seed = 1;
@@ -171,6 +199,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(only_changed_lines_are_sent, end),
         cmocka_unit_test_teardown(a_busy_page_outlasts_those_that_are_written_once, end),
+        cmocka_unit_test_teardown(a_sweep_beyond_the_copies_still_finds_many, end),
+        cmocka_unit_test_teardown(a_twin_is_equal_in_every_byte, end),
         cmocka_unit_test_teardown(the_standby_follows_random_writes, end),
         cmocka_unit_test_teardown(a_wrong_section_is_refused, end),
     };

@@ -15,12 +15,12 @@
 #include <unistd.h>
 
 #include "tests/web/mock_kvm/guest.h"
+#include "tests/web/mock_kvm/memory.h"
 
-enum { FILES_MAX = 4096, SLOTS_MAX = 32, TSC_KHZ = 2000000, PAGE_BYTES = 4096 };
+enum { FILES_MAX = 4096, TSC_KHZ = 2000000 };
 
 // What the kernel would keep for the process.
 static struct {
-    struct kvm_userspace_memory_region slots[SLOTS_MAX];
     struct kvm_run *runs[FILES_MAX]; // by descriptor
     int first_vcpu;
     struct guest guest;
@@ -36,25 +36,14 @@ int __wrap_ioctl(int file, unsigned long request, ...);
 static int create_vcpu(uintptr_t id)
 {
     int file = memfd_create("vcpu", MFD_CLOEXEC);
-    if (file < 0 || file >= FILES_MAX || ftruncate(file, GUEST_RUN_BYTES) != 0)
+    if (file < 0 || file >= FILES_MAX || ftruncate(file, MEMORY_VCPU_BYTES) != 0)
         return -1;
-    kernel.runs[file] = mmap(NULL, GUEST_RUN_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
-    if (id == 0)
+    kernel.runs[file] = mmap(NULL, MEMORY_VCPU_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    if (id == 0) {
         kernel.first_vcpu = file;
+        memory_set_vcpu(kernel.runs[file]);
+    }
     return kernel.runs[file] != MAP_FAILED ? file : -1;
-}
-
-static uint8_t *memory_at(uint64_t address)
-{
-    // NOLINTNEXTLINE(performance-no-int-to-ptr): KVM's interface
-    return (uint8_t *)(uintptr_t)kernel.slots[0].userspace_addr + address;
-}
-
-// A migration skips pages of zeros, and would have nothing to copy.
-static void fill_memory(void)
-{
-    enum { FIRST = 16 << 20, BYTES = 16 << 20 };
-    memset(memory_at(FIRST), 'x', BYTES);
 }
 
 static int run_vcpu(int file)
@@ -63,10 +52,11 @@ static int run_vcpu(int file)
     while (!__atomic_load_n(&run->immediate_exit, __ATOMIC_SEQ_CST)) {
         bool is_first = file == kernel.first_vcpu;
         if (is_first && !kernel.guest.has_booted && kernel.guest.boot_step == 0)
-            fill_memory();
-        if (is_first && guest_step(&kernel.guest, run))
+            memory_fill();
+        if (is_first && (guest_step(&kernel.guest, run) || memory_write(run)))
             return 0;
-        poll(NULL, 0, GUEST_IDLE_MS);
+        if (!__atomic_load_n(&run->immediate_exit, __ATOMIC_SEQ_CST))
+            poll(NULL, 0, GUEST_IDLE_MS);
     }
     errno = EINTR;
     return -1;
@@ -83,15 +73,8 @@ static void list_cpu_features(struct kvm_cpuid2 *list)
     }
 }
 
-static void fill_dirty_log(const struct kvm_dirty_log *log)
-{
-    uint64_t pages = kernel.slots[log->slot % SLOTS_MAX].memory_size / PAGE_BYTES;
-    memset(log->dirty_bitmap, 0, (pages + 63) / 64 * sizeof(uint64_t));
-}
-
 static int answer(int file, unsigned long request, void *argument)
 {
-    const struct kvm_userspace_memory_region *slot = argument;
     switch (request) {
     case KVM_GET_API_VERSION:
         return KVM_API_VERSION;
@@ -116,17 +99,12 @@ static int answer(int file, unsigned long request, void *argument)
     case KVM_GET_SUPPORTED_CPUID:
         list_cpu_features(argument);
         return 0;
-    case KVM_SET_USER_MEMORY_REGION:
-        kernel.slots[slot->slot % SLOTS_MAX] = *slot;
-        return 0;
-    case KVM_GET_DIRTY_LOG:
-        fill_dirty_log(argument);
-        return 0;
     case KVM_SET_VCPU_EVENTS: // only a migration or a restore sets them
         kernel.guest.has_booted = true;
         return 0;
     default:
-        if (_IOC_DIR(request) == _IOC_READ && request != KVM_SET_IRQCHIP)
+        if (!memory_answer(request, argument) && _IOC_DIR(request) == _IOC_READ &&
+            request != KVM_SET_IRQCHIP)
             memset(argument, 0, _IOC_SIZE(request));
         return 0;
     }

@@ -52,8 +52,15 @@ static void add_region(struct guest_ram *ram, uint64_t address, uint64_t offset,
 int guest_ram_init(struct guest_ram *ram, uint64_t bytes, uint64_t spare_bytes,
                    enum guest_pages pages)
 {
+    return guest_ram_init_from(ram, memory_file_open(MEMORY_FILE_NAME, pages), bytes, spare_bytes,
+                               pages);
+}
+
+int guest_ram_init_from(struct guest_ram *ram, int file, uint64_t bytes, uint64_t spare_bytes,
+                        enum guest_pages pages)
+{
     uint64_t low = bytes < GUEST_RAM_LOW_END ? bytes : GUEST_RAM_LOW_END;
-    *ram = (struct guest_ram){.file = memory_file_open(MEMORY_FILE_NAME, pages),
+    *ram = (struct guest_ram){.file = file,
                               .length = bytes + spare_bytes,
                               .is_private = pages == GUEST_PAGES_KSM,
                               .faults = -1,

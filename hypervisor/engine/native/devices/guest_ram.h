@@ -31,7 +31,8 @@ struct guest_ram_region {
 struct guest_ram_log {
     uint8_t *bits; // NULL: nobody wants to know
     uint64_t bytes;
-    int file; // has them at its beginning, for other processes
+    int file;         // has them at its beginning, for other processes
+    uint64_t *groups; // as guest_memory.log_groups; only this process marks them
 };
 
 struct guest_ram {
@@ -53,6 +54,9 @@ struct guest_ram {
 // Both sizes are multiples of the pages'. 0 or a negative errno, with nothing left behind.
 int guest_ram_init(struct guest_ram *ram, uint64_t bytes, uint64_t spare_bytes,
                    enum guest_pages pages);
+// The same with the memfd of an earlier one, and what that holds. `file` is ours in any case.
+int guest_ram_init_from(struct guest_ram *ram, int file, uint64_t bytes, uint64_t spare_bytes,
+                        enum guest_pages pages);
 // The last `bytes` of the spare ones are video memory. Before guest_ram_add_spare.
 void guest_ram_set_video(struct guest_ram *ram, uint64_t bytes);
 // The spare bytes, if there are any, become one more region behind the others.

@@ -5,16 +5,16 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-enum { PAGE = GUEST_RAM_PAGE_BYTES, TRIM_EVERY = 256 };
+enum { PAGE = GUEST_RAM_PAGE_BYTES, TRIM_EVERY = 256, NUMBERS_AT = CHECKPOINT_EXTRA_PAGES * PAGE };
 
 static uint64_t capacity_of(uint64_t memory_bytes)
 {
-    return memory_bytes / PAGE + CHECKPOINT_STATE_PAGES;
+    return memory_bytes / PAGE + CHECKPOINT_EXTRA_PAGES;
 }
 
 static uint64_t copies_at(uint64_t capacity)
 {
-    return CHECKPOINT_STATE_BYTES + (capacity * sizeof(uint64_t) + PAGE - 1) / PAGE * PAGE;
+    return NUMBERS_AT + (capacity * sizeof(uint64_t) + PAGE - 1) / PAGE * PAGE;
 }
 
 static uint64_t bytes_of(uint64_t capacity)
@@ -40,7 +40,7 @@ bool checkpoint_map(struct checkpoint *checkpoint, int file, uint64_t memory_byt
         return false;
     madvise(all, bytes_of(capacity), MADV_DONTDUMP);
     *checkpoint = (struct checkpoint){.state = all,
-                                      .numbers = (void *)(all + CHECKPOINT_STATE_BYTES),
+                                      .numbers = (void *)(all + NUMBERS_AT),
                                       .copies = all + copies_at(capacity),
                                       .capacity = capacity};
     return true;

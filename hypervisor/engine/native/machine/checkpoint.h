@@ -1,25 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 // One checkpoint in memory: the sections of the machine's state, and copies of pages.
 //
-//   │ state │ a number for each copy │ the copies │
+//   │ state │ the disks' caches │ a number for each copy │ the copies │
+//
+// The pages of the first two are numbered behind those of the guest's memory. Only a standby keeps
+// the caches here; a primary has copies of their changed pages.
 //
 // The primary's VM process fills one that it shares with its mover. A standby gathers one before it
 // touches the guest's memory. There is room for all pages, but only what is used takes memory.
 #pragma once
 
+#include "hypervisor/engine/native/devices/cache/cache_image.h"
 #include "hypervisor/link/section.h"
 #include "hypervisor/vm/hardware/machine_options.h"
 
 enum {
     CHECKPOINT_STATE_PAGES = 4096,
-    CHECKPOINT_STATE_BYTES = CHECKPOINT_STATE_PAGES * GUEST_RAM_PAGE_BYTES
+    CHECKPOINT_STATE_BYTES = CHECKPOINT_STATE_PAGES * GUEST_RAM_PAGE_BYTES,
+    CHECKPOINT_EXTRA_PAGES = CHECKPOINT_STATE_PAGES + MACHINE_DISKS_MAX * CACHE_IMAGE_PAGES,
 };
+
+// The first page of a disk's cache, counted from the state's.
+static inline uint64_t checkpoint_cache_page(unsigned disk)
+{
+    return CHECKPOINT_STATE_PAGES + (uint64_t)disk * CACHE_IMAGE_PAGES;
+}
 
 struct checkpoint {
     uint8_t *state; // NULL: not mapped
     uint64_t *numbers;
     uint8_t *copies;
-    uint64_t capacity; // of both: the pages of the memory and of the state
+    uint64_t capacity; // of both: the pages of the memory and the extra ones
     size_t state_at, state_end;
     uint64_t resident_count, recent_count, use_count; // for checkpoint_trim
 };

@@ -2,6 +2,7 @@
 #include "hypervisor/engine/native/machine/confinement.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <sched.h>
 #include <seccomp.h>
 #include <stddef.h>
@@ -43,6 +44,7 @@ static const struct row rows[] = {
     // bounce regions, a linked clone's base
     {SCMP_SYS(memfd_create), 0, 0, 0},
     {SCMP_SYS(ftruncate), 0, 0, 0},
+    {SCMP_SYS(fcntl), 1, UINT32_MAX, F_ADD_SEALS},
     {SCMP_SYS(lseek), 0, 0, 0},
     // a disk whose process has died and is back
     {SCMP_SYS(socket), 0, UINT32_MAX, AF_UNIX},

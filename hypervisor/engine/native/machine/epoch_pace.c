@@ -1,26 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/engine/native/machine/epoch_pace.h"
 
-static uint64_t clamp_ms(uint64_t ns, uint64_t least_ms, uint64_t most_ms)
-{
-    const uint64_t least_ns = least_ms * 1000000, most_ns = most_ms * 1000000;
-    return ns < least_ns ? least_ns : ns > most_ns ? most_ns : ns;
-}
+#include <sys/param.h>
 
-void epoch_pace_begin(struct epoch_pace *pace, uint64_t now_ns, uint64_t pause_ns, bool had_output)
+static const uint64_t ms = 1000000, mib = 1 << 20;
+
+void epoch_pace_begin(struct epoch_pace *pace, uint64_t now_ns, uint64_t pause_ns)
 {
+    uint64_t saved_since_ns = now_ns - MIN(now_ns, EPOCH_CREDIT_MS * ms);
+    uint64_t earliest_ns =
+        MAX(pace->earliest_ns, saved_since_ns) + (EPOCH_RUNS_PER_PAUSE + 1) * pause_ns;
     pace->began_ns = now_ns;
-    pace->shortest_ns = clamp_ms(EPOCH_RUNS_PER_PAUSE * pause_ns, 1, EPOCH_LIMIT_MS);
-    pace->length_ns = clamp_ms(had_output ? 0 : 2 * pace->length_ns, EPOCH_SHORT_MS, EPOCH_LONG_MS);
+    pace->pause_ns = pause_ns;
+    pace->earliest_ns = MIN(earliest_ns, epoch_pace_limit_ns(pace));
 }
 
-uint64_t epoch_pace_due_ns(const struct epoch_pace *pace, bool has_output)
+void epoch_pace_confirm(struct epoch_pace *pace, uint64_t now_ns)
 {
-    bool is_shortest = has_output || pace->length_ns < pace->shortest_ns;
-    return pace->began_ns + (is_shortest ? pace->shortest_ns : pace->length_ns);
+    uint64_t wanted_ns = EPOCH_RUNS_PER_COMMIT * (pace->pause_ns + now_ns - pace->began_ns);
+    uint64_t most_ms = pace->has_heartbeat ? EPOCH_QUIET_MS_MAX : EPOCH_QUIET_MS_UNBEATEN;
+    pace->quiet_ns = MIN(MAX(wanted_ns, EPOCH_QUIET_MS_MIN * ms), most_ms * ms);
+}
+
+uint64_t epoch_pace_due_ns(const struct epoch_pace *pace, bool is_urgent)
+{
+    return is_urgent ? pace->earliest_ns : MAX(pace->earliest_ns, pace->began_ns + pace->quiet_ns);
 }
 
 uint64_t epoch_pace_limit_ns(const struct epoch_pace *pace)
 {
-    return pace->began_ns + EPOCH_LIMIT_MS * UINT64_C(1000000);
+    return pace->began_ns + EPOCH_LIMIT_MS * ms;
+}
+
+uint64_t epoch_pace_dirty_limit(uint64_t memory_bytes)
+{
+    return MIN(MAX(memory_bytes / 8, 256 * mib), 1024 * mib);
+}
+
+bool epoch_pace_affords_hot_pages(uint64_t dirty_bytes, bool has_output)
+{
+    return dirty_bytes <= (has_output ? 2 : 64) * mib;
 }

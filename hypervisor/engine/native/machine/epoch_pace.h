@@ -1,26 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
-// When an epoch ends. Output that waits ends it early. Without output it doubles, because a page
-// that the guest writes often is then copied once instead of many times. Pure.
+// When an epoch ends. One is urgent if output waits for it, or if it has dirtied as much as a
+// checkpoint should hold. Any other lasts long, because a page that the guest writes often is then
+// sent once instead of many times. Pure.
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
 enum {
-    EPOCH_SHORT_MS = 25, // of a quiet epoch after one with output, which tends to come in bursts
-    EPOCH_LONG_MS = 200,
-    // A guest that has run for so long waits for the standby. That bounds the dirty pages of an
-    // epoch, and with them its pause, its buffers and the delay of output.
+    EPOCH_QUIET_MS_MIN = 500,
+    EPOCH_QUIET_MS_MAX = 20000,
+    EPOCH_QUIET_MS_UNBEATEN = 200, // for a standby that takes no heartbeats
+    EPOCH_RUNS_PER_COMMIT = 20,    // a quiet epoch, by what the last checkpoint has taken in all
+    // A guest whose epoch is urgent and has lasted so long waits for the last one's confirmation.
     EPOCH_LIMIT_MS = 250,
-    EPOCH_RUNS_PER_PAUSE = 4, // so pauses take at most a fifth of the guest's time
+    EPOCH_RUNS_PER_PAUSE = 4, // so pauses take at most a fifth of the guest's time,
+    EPOCH_CREDIT_MS = 200,    // of which it can save up this much
 };
 
-// Times are in nanoseconds. Zeroed: the first epoch is due.
+// Times are in nanoseconds. Zeroed but for its first member: the first epoch is due.
 struct epoch_pace {
-    uint64_t began_ns, shortest_ns, length_ns;
+    bool has_heartbeat;
+    uint64_t began_ns, pause_ns, earliest_ns, quiet_ns;
 };
 
-// The guest continues after a checkpoint.
-void epoch_pace_begin(struct epoch_pace *pace, uint64_t now_ns, uint64_t pause_ns, bool had_output);
-uint64_t epoch_pace_due_ns(const struct epoch_pace *pace, bool has_output);
+// The guest continues after a checkpoint; the standby has confirmed that.
+void epoch_pace_begin(struct epoch_pace *pace, uint64_t now_ns, uint64_t pause_ns);
+void epoch_pace_confirm(struct epoch_pace *pace, uint64_t now_ns);
+uint64_t epoch_pace_due_ns(const struct epoch_pace *pace, bool is_urgent);
 uint64_t epoch_pace_limit_ns(const struct epoch_pace *pace);
+
+// The dirty bytes that make an epoch urgent. That bounds its pause and its buffers.
+uint64_t epoch_pace_dirty_limit(uint64_t memory_bytes);
+// Hot pages are copied in each pause, whether they were written or not.
+bool epoch_pace_affords_hot_pages(uint64_t dirty_bytes, bool has_output);

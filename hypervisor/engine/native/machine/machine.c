@@ -178,18 +178,48 @@ static bool add_devices(struct machine *machine)
                                        .interrupts = &machine->interrupts,
                                        .ram = &machine->ram,
                                        .gate = &machine->epochs.gate,
+                                       .caches = machine->caches.images,
                                        .is_level_3 =
                                            hardware_has_level(&machine->options->hardware, 3)};
     const struct virtio_balloon_wires balloon = {on_memory_told, machine};
     return virtio_devices_init(&machine->devices, machine->options, &place, &balloon, machine->why);
 }
 
+// A loss of entries ends the standby or the migration at its next harvest, but not the guest.
+static bool on_dirty_ring_full(void *context)
+{
+    struct machine *machine = context;
+    port_bus_lock(&machine->ports);
+    dirty_rings_collect(&machine->harvest.rings, &machine->ram);
+    bool has_room = dirty_rings_return(&machine->harvest.rings, machine->file);
+    port_bus_unlock(&machine->ports);
+    return has_room;
+}
+
+// Only a checkpoint needs rings, and only if reading the bitmaps would be much of its pause. With
+// bitmaps, hot pages can stay writable.
 static bool make_vcpus(struct machine *machine, const struct boot_entry *entry)
 {
-    const struct vcpu one = {
-        .ports = &machine->ports, .pci = &machine->pci, .ended = on_vcpu_ended, .context = machine};
-    return vcpus_make(&machine->vcpus, machine->options->vcpu_count, &one, machine->system,
-                      machine->file, entry, machine->why);
+    const uint64_t bitmaps_bytes_max = UINT64_C(4) << 30;
+    const struct vcpu one = {.ports = &machine->ports,
+                             .pci = &machine->pci,
+                             .ended = on_vcpu_ended,
+                             .empty_dirty_ring = on_dirty_ring_full,
+                             .context = machine};
+    struct dirty_rings *rings = &machine->harvest.rings;
+    machine->harvest.machine = machine->file;
+    machine->harvest.ram = &machine->ram;
+    if (machine->options->expects_standby &&
+        machine->ram.length - machine->ram.video.length > bitmaps_bytes_max)
+        dirty_rings_enable(rings, machine->file);
+    if (!vcpus_make(&machine->vcpus, machine->options->vcpu_count, &one, machine->system,
+                    machine->file, entry, machine->why))
+        return false;
+    for (unsigned i = 0; i < machine->vcpus.count && rings->are_in_use; i++) {
+        if (!dirty_rings_add(rings, machine->vcpus.each[i].file))
+            return fail(machine, CODE_KVM, "cannot map the dirty ring of a vCPU");
+    }
+    return true;
 }
 
 // --- life ----------------------------------------------------------------------------------------
@@ -211,8 +241,18 @@ static bool load(struct machine *machine, struct boot_entry *entry)
         file = options->boot.uefi_code;
     bool is_loaded = firmware_load(&machine->firmware, file, &machine->ram, machine->why);
     if (options->arrives != NULL)
-        memset(machine->ram.regions[0].bytes, 0, 1 << 20);
+        memset(machine->ram.regions[0].bytes, 0, MACHINE_FIRMWARE_RAM_BYTES);
     return is_loaded;
+}
+
+static int allocate_memory(struct machine *machine, uint64_t spare_bytes)
+{
+    const struct machine_options *options = machine->options;
+    int kept = options->files[MACHINE_FILE_MEMORY];
+    return kept != 0
+               ? guest_ram_init_from(&machine->ram, kept, options->memory_bytes, spare_bytes,
+                                     options->pages)
+               : guest_ram_init(&machine->ram, options->memory_bytes, spare_bytes, options->pages);
 }
 
 static bool build(struct machine *machine)
@@ -222,9 +262,7 @@ static bool build(struct machine *machine)
     if (machine->system < 0)
         return false;
     uint64_t video_bytes = machine_video_memory(machine->options);
-    int result = guest_ram_init(&machine->ram, machine->options->memory_bytes,
-                                machine_spare_memory(machine->options) + video_bytes,
-                                machine->options->pages);
+    int result = allocate_memory(machine, machine_spare_memory(machine->options) + video_bytes);
     if (result != 0) {
         errno = -result;
         return fail(machine, CODE_NO_MEMORY,
@@ -264,7 +302,11 @@ static void take_down(struct machine *machine)
     vcpus_deinit(&machine->vcpus);
     machine_parts_destroy(&machine->parts);
     virtio_devices_deinit(&machine->devices);
+    machine_caches_end(machine);
     machine_epochs_deinit(&machine->epochs);
+    missed_pages_end(machine);
+    harvest_end(&machine->harvest);
+    dirty_rings_deinit(&machine->harvest.rings);
     section_stream_close(&machine->move.mover);
     dirty_pages_unmap(&machine->move.dirty);
     interrupts_deinit(&machine->interrupts);
@@ -293,6 +335,12 @@ enum {
     FILES = DEVICES + VIRTIO_DEVICES_FILES_MAX
 };
 
+// -1 is never.
+static int sooner(int one_ms, int other_ms)
+{
+    return one_ms < 0 || (other_ms >= 0 && other_ms < one_ms) ? other_ms : one_ms;
+}
+
 // What is waited for; returns for how long.
 static int list_files(struct machine *machine, bool is_listening, struct pollfd files[FILES])
 {
@@ -306,10 +354,8 @@ static int list_files(struct machine *machine, bool is_listening, struct pollfd 
     machine_parts_list(&machine->parts, &files[PARTS]);
     int patience_ms = virtio_devices_list(&machine->devices, &files[DEVICES]);
     port_bus_unlock(&machine->ports);
-    if (epoch_ms >= 0 && (patience_ms < 0 || epoch_ms < patience_ms))
-        patience_ms = epoch_ms;
     int throttle_ms = machine_move_throttle(machine);
-    return throttle_ms >= 0 ? throttle_ms : patience_ms;
+    return throttle_ms >= 0 ? throttle_ms : sooner(patience_ms, epoch_ms);
 }
 
 // The guest may have spoken in between: then the timer is news again, and nothing is read. One that
@@ -342,10 +388,10 @@ static void serve_devices(struct machine *machine, struct typed *typed,
 static void serve(struct machine *machine)
 {
     struct typed typed = {.count = 0};
-    while (machine_runs(machine)) {
+    for (int wind_down_ms = -1; machine_runs(machine);) {
         struct pollfd files[FILES];
         uint64_t ignored;
-        int patience_ms = list_files(machine, typed_has_room(&typed), files);
+        int patience_ms = sooner(list_files(machine, typed_has_room(&typed), files), wind_down_ms);
         bool is_frozen = machine->move.is_frozen;
         if ((is_frozen ? poll(files, MOVER + 1, -1) : poll(files, FILES, patience_ms)) < 0)
             continue;
@@ -359,7 +405,7 @@ static void serve(struct machine *machine)
             machine_move_hear(machine);
         if (files[ORDERS].revents != 0) // at last: which disk `files` are of may change
             machine_follow_order(machine);
-        machine_move_wind_down(machine);
+        wind_down_ms = machine_move_wind_down(machine);
         if (!machine->move.is_frozen)
             machine_report_disks(machine);
     }
@@ -379,6 +425,24 @@ static void await_release(struct machine *machine)
     machine_epochs_end(machine);
 }
 
+// A guest need not flush before it powers off or resets.
+static void write_caches_out(struct machine *machine)
+{
+    struct typed typed = {.count = 0};
+    while (!machine->epochs.gate.is_closed && machine_caches_have_changes(&machine->caches)) {
+        struct pollfd files[FILES];
+        struct message order;
+        int patience_ms = list_files(machine, false, files);
+        files[WAKE].fd = -1;
+        on_watchdog_wait(machine, 0);
+        poll(files, FILES, patience_ms);
+        serve_devices(machine, &typed, files);
+        if (files[ORDERS].revents != 0 && message_receive(machine->channel, &order) &&
+            order.what == ORDER_ANSWER)
+            machine_report(machine, REPORT_ALIVE, 0, 0);
+    }
+}
+
 static void run(struct machine *machine)
 {
     machine_set_paused(machine, machine->is_paused);
@@ -386,6 +450,7 @@ static void run(struct machine *machine)
     vcpus_join(&machine->vcpus);
     if (machine->epochs.gate.is_closed && atomic_load(&machine->end) != MACHINE_FAILED)
         await_release(machine);
+    write_caches_out(machine);
     const struct vcpu *failed = atomic_load(&machine->failed_vcpu);
     if (atomic_load(&machine->end) == MACHINE_FAILED && failed != NULL) {
         text_fail(machine->why, CODE_KVM,

@@ -16,9 +16,14 @@
 #include "hypervisor/engine/native/devices/held_output.h"
 #include "hypervisor/engine/native/machine/checkpoint.h"
 #include "hypervisor/engine/native/machine/epoch_pace.h"
-#include "hypervisor/engine/native/machine/hot_pages.h"
 
 struct machine;
+
+// The section "hold"; it does not leave the host.
+struct epochs_hold {
+    uint64_t standby; // the ID of its manifest
+    uint64_t wire;    // the version that it speaks
+};
 
 struct machine_epochs {
     struct output_gate gate;
@@ -26,7 +31,11 @@ struct machine_epochs {
     struct checkpoint checkpoint;
     struct section_stream state;
     struct epoch_pace pace;
-    struct hot_pages hot;
+    struct epochs_hold hold;
+    bool has_confirmed;         // the standby, any checkpoint
+    uint64_t unconfirmed_count; // the copies of the one that is under way
+    uint64_t counted_ns;        // when the epoch's dirty pages were counted last
+    bool is_full;               // of them
     enum {
         EPOCHS_NONE,    // not yet, or no longer
         EPOCHS_READY,   // for the next checkpoint
@@ -38,6 +47,9 @@ struct machine_epochs {
 // A byte of the serial port. Any thread, under the lock of the devices.
 void machine_epochs_print(struct machine *machine, uint8_t byte);
 
+// The standby should soon know of what has just changed, although it is no output.
+void machine_epochs_hurry(struct machine *machine);
+
 // Whether the mover's last section is one of the above, and following it. False with a `why`.
 bool machine_epochs_is_meant(const struct section_stream *mover);
 bool machine_epochs_follow(struct machine *machine);
@@ -45,9 +57,11 @@ bool machine_epochs_follow(struct machine *machine);
 int machine_epochs_work(struct machine *machine);
 // The mover is gone.
 void machine_epochs_stop(struct machine *machine);
-// Opens the gate. The devices stay in their slower mode until their next rest.
+// Opens the gate. The devices stay in their slower mode until their caches are drained.
 void machine_epochs_end(struct machine *machine);
 void machine_epochs_deinit(struct machine_epochs *epochs);
 
 // On the standby, before its state comes: "cards" ─► "fits". False with a `why`.
 bool machine_epochs_check_cards(struct machine *machine);
+// The same, behind its state: a byte with the memfd of the checkpoint, for the disks' caches.
+bool machine_epochs_take_caches(struct machine *machine);

@@ -28,7 +28,8 @@ static bool give_memory(struct machine *machine)
     const struct guest_ram *ram = &machine->ram;
     port_bus_lock(&machine->ports);
     const struct machine_memory memory = {(uintptr_t)ram->bytes, ram->is_private,
-                                          ram->video.address};
+                                          ram->video.address, machine->move.missed.standby,
+                                          machine->options->files[MACHINE_FILE_MEMORY] != 0};
     port_bus_unlock(&machine->ports);
     const int files[] = {ram->file, ram->faults};
     return section_put(mover, "memory", &memory, sizeof(memory)) &&
@@ -60,14 +61,32 @@ static void wake(struct machine *machine)
 
 // --- leaving -------------------------------------------------------------------------------------
 
-// Devices rest in between: each write of theirs is before the log began, or in it.
-static int set_log(struct machine *machine, struct guest_ram_log log)
+static bool collect_all(struct machine *machine)
 {
+    return harvest_collect(&machine->harvest, &machine->move.dirty, true) &&
+           harvest_protect(&machine->harvest, &machine->move.dirty, false);
+}
+
+// Devices rest in between: each write of theirs is before the log began, or in it. `pages` may be
+// the present ones, or none.
+static int set_log(struct machine *machine, struct dirty_pages pages)
+{
+    struct machine_move *move = &machine->move;
     port_bus_lock(&machine->ports);
     rest(machine);
-    machine->ram.log = log;
+    if (move->is_winding_down)
+        machine_caches_end(machine);
+    if (move->missed.standby != 0 && !collect_all(machine))
+        missed_pages_end(machine);
+    struct dirty_pages before = move->dirty;
+    move->dirty = pages;
+    machine->ram.log = pages.log;
     wake(machine);
     port_bus_unlock(&machine->ports);
+    if (before.words != pages.words)
+        dirty_pages_unmap(&before);
+    if (pages.words == NULL)
+        harvest_end(&machine->harvest);
     return kvm_machine_set_memory(machine->file, &machine->ram);
 }
 
@@ -80,6 +99,7 @@ void machine_move_begin(struct machine *machine, int socket, int dirty_pages)
         move->postponed_files[1] = dirty_pages;
         return;
     }
+    move->is_leaving = true;
     text_init(&move->why, move->why_bytes, sizeof(move->why_bytes));
     section_stream_open(&move->mover, socket, "", &move->why);
     if (!cpu_host_can_pass_state(machine->file, &machine->options->hardware, &move->why)) {
@@ -87,8 +107,9 @@ void machine_move_begin(struct machine *machine, int socket, int dirty_pages)
         machine_move_hang_up(machine);
         return;
     }
-    bool logs = (dirty_pages_map(&move->dirty, dirty_pages, machine_all_memory(machine->options)) &&
-                 set_log(machine, move->dirty.log) == 0) ||
+    struct dirty_pages pages;
+    bool logs = (dirty_pages_map(&pages, dirty_pages, machine_all_memory(machine->options)) &&
+                 set_log(machine, pages) == 0) ||
                 fail(machine, "cannot enable dirty page logging");
     if (!logs || !give_memory(machine) ||
         !machine_pass_model(&machine->vcpus.model, &move->mover, false))
@@ -98,8 +119,7 @@ void machine_move_begin(struct machine *machine, int socket, int dirty_pages)
 static bool harvest(struct machine *machine)
 {
     port_bus_lock(&machine->ports);
-    bool is_done = dirty_pages_harvest(&machine->move.dirty, machine->file, &machine->ram,
-                                       &machine->epochs.hot);
+    bool is_done = collect_all(machine);
     port_bus_unlock(&machine->ports);
     return is_done ? section_say(&machine->move.mover, "harvested")
                    : fail(machine, "cannot read the dirty page log from KVM");
@@ -146,6 +166,10 @@ static bool follow(struct machine *machine)
         return machine_epochs_follow(machine);
     if (section_is(&move->mover, "harvest"))
         return harvest(machine);
+    if (section_is(&move->mover, "missed") && move->missed.standby != 0) {
+        missed_pages_give(machine);
+        return true;
+    }
     if (section_is(&move->mover, "freeze"))
         return freeze(machine);
     if (section_is(&move->mover, "state") && move->is_frozen)
@@ -185,8 +209,11 @@ static void stay(struct machine *machine)
     struct machine_move *move = &machine->move;
     if (move->has_arrived && machine->options->stands_by)
         virtio_devices_discard_input(&machine->devices);
-    set_log(machine, (struct guest_ram_log){.bits = NULL}); // a log that goes on costs time only
-    dirty_pages_unmap(&move->dirty);
+    if (clock_now_ms(CLOCK_MONOTONIC) >= move->missed.until_ms)
+        missed_pages_end(machine);
+    // If this fails, a log that goes on costs time only.
+    set_log(machine, move->missed.standby != 0 ? move->dirty : (struct dirty_pages){.words = NULL});
+    move->is_winding_down = machine->caches.are_in_use;
     if (move->has_arrived)
         virtio_devices_announce(&machine->devices);
     port_bus_lock(&machine->ports);
@@ -196,10 +223,13 @@ static void stay(struct machine *machine)
     machine_set_paused(machine, machine->is_paused);
 }
 
-void machine_move_end(struct machine *machine)
+void machine_move_end(struct machine *machine, uint64_t catch_up_ms)
 {
     struct machine_move *move = &machine->move;
     machine_move_hang_up(machine);
+    move->is_leaving = false;
+    if (catch_up_ms > 0)
+        move->missed.until_ms = clock_now_ms(CLOCK_MONOTONIC) + catch_up_ms;
     if (move->is_postponed) {
         close(move->postponed_files[0]);
         close(move->postponed_files[1]);
@@ -213,20 +243,42 @@ void machine_move_end(struct machine *machine)
         stay(machine);
 }
 
-void machine_move_wind_down(struct machine *machine)
+static void leave_caches(struct machine *machine)
 {
     struct machine_move *move = &machine->move;
-    if (!move->is_winding_down)
-        return;
     port_bus_lock(&machine->ports);
-    move->is_winding_down = !virtio_devices_drain(&machine->devices);
+    bool are_drained = machine_caches_drain(machine);
     port_bus_unlock(&machine->ports);
-    if (move->is_winding_down)
+    if (!are_drained)
         return;
     stay(machine);
     if (move->is_postponed)
         machine_move_begin(machine, move->postponed_files[0], move->postponed_files[1]);
     move->is_postponed = false;
+}
+
+// That takes a rest, and a request may still wait for the fence of the standby's host. Some guests
+// are never idle.
+static bool may_end_log(struct machine *machine)
+{
+    enum { BUSY_MS_MAX = 600000 };
+    uint64_t now_ms = clock_now_ms(CLOCK_MONOTONIC), until_ms = machine->move.missed.until_ms;
+    port_bus_lock(&machine->ports);
+    bool may_end = now_ms >= until_ms &&
+                   (virtio_devices_are_idle(&machine->devices) || now_ms >= until_ms + BUSY_MS_MAX);
+    port_bus_unlock(&machine->ports);
+    return may_end;
+}
+
+int machine_move_wind_down(struct machine *machine)
+{
+    enum { LOOK_EVERY_MS = 1000 };
+    const struct machine_move *move = &machine->move;
+    if (move->is_winding_down)
+        leave_caches(machine);
+    else if (move->missed.standby != 0 && !move->is_leaving && may_end_log(machine))
+        stay(machine);
+    return move->is_winding_down || move->missed.standby != 0 ? LOOK_EVERY_MS : -1;
 }
 
 // --- arriving ------------------------------------------------------------------------------------
@@ -269,7 +321,8 @@ static bool load(struct machine *machine, struct section_stream *mover)
 {
     rest(machine);
     if (machine_pass_state(machine, mover, true))
-        return section_say(mover, "loaded");
+        return (!machine->options->stands_by || machine_epochs_take_caches(machine)) &&
+               section_say(mover, "loaded");
     while (!section_is(mover, "end") && section_get(mover))
         continue;
     return false;

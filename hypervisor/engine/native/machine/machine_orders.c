@@ -69,10 +69,12 @@ static void pull(struct machine *machine, unsigned slot)
     machine_report(machine, REPORT_LEFT, slot, 0);
 }
 
+// A disk leaves only when its cache is written.
 void machine_empty_slots(struct machine *machine)
 {
     port_bus_lock(&machine->ports);
-    uint32_t left = pci_slots_take_left(&machine->slots);
+    uint32_t left =
+        machine_caches_have_changes(&machine->caches) ? 0 : pci_slots_take_left(&machine->slots);
     for (unsigned i = MACHINE_DISK_SLOT; i < MACHINE_SLOTS_END; i++) {
         if ((left >> i & 1) != 0)
             virtio_devices_remove(&machine->devices, i);
@@ -147,12 +149,13 @@ void machine_follow_order(struct machine *machine)
     case ORDER_PAUSE:
     case ORDER_RESUME:
         machine_set_paused(machine, order.what == ORDER_PAUSE);
+        machine_epochs_hurry(machine);
         break;
     case ORDER_MOVE:
         machine_move_begin(machine, files[0], files[1]);
         break;
     case ORDER_STAY:
-        machine_move_end(machine);
+        machine_move_end(machine, order.number);
         break;
     case ORDER_COMPLETE:
         machine_move_complete(machine);
@@ -165,5 +168,7 @@ void machine_follow_order(struct machine *machine)
         break;
     default:
         tell_device(machine, &order, files);
+        if (order.what != ORDER_ASK)
+            machine_epochs_hurry(machine);
     }
 }

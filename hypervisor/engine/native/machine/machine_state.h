@@ -18,12 +18,16 @@
 #include "hypervisor/engine/native/devices/pci/watchdog.h"
 #include "hypervisor/engine/native/devices/port_bus.h"
 #include "hypervisor/engine/native/devices/power.h"
+#include "hypervisor/engine/native/machine/harvest.h"
 #include "hypervisor/engine/native/machine/machine.h"
+#include "hypervisor/engine/native/machine/machine_caches.h"
 #include "hypervisor/engine/native/machine/machine_epochs.h"
 #include "hypervisor/engine/native/machine/machine_move.h"
 #include "hypervisor/engine/native/machine/machine_part.h"
 #include "hypervisor/engine/native/machine/vcpus.h"
 #include "hypervisor/engine/native/machine/virtio_devices.h"
+
+enum { MACHINE_FIRMWARE_RAM_BYTES = 1 << 20 }; // that loading the firmware writes to
 
 struct machine {
     const struct machine_options *options;
@@ -55,7 +59,9 @@ struct machine {
     struct vcpus vcpus;
     bool is_paused; // by its keeper
     struct machine_move move;
+    struct harvest harvest;
     struct machine_epochs epochs;
+    struct machine_caches caches;
     atomic_int end;                           // enum machine_end, or less: it runs
     _Atomic(const struct vcpu *) failed_vcpu; // the first one; NULL: none
     int wake; // an eventfd: there is something to do for the caller's thread

@@ -199,6 +199,9 @@ static bool answer(const struct vcpu *vcpu, enum vcpu_end *end)
     case KVM_EXIT_MMIO:
         answer_memory(vcpu);
         return true;
+    case KVM_EXIT_DIRTY_RING_FULL:
+        *end = VCPU_FAILED;
+        return vcpu->empty_dirty_ring(vcpu->context);
     case KVM_EXIT_HYPERV:
         hyperv_answer(&run->hyperv);
         return true;

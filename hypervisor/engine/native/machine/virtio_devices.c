@@ -6,6 +6,7 @@
 
 #include "base/host/clock.h"
 #include "base/text.h"
+#include "hypervisor/engine/native/devices/cache/cached_disk.h"
 #include "hypervisor/engine/native/devices/pci/pci.h"
 #include "hypervisor/vm/log/vm_log.h"
 
@@ -31,6 +32,16 @@ static bool has(const struct virtio_devices *devices, unsigned slot)
 static bool has_disk(const struct virtio_devices *devices, unsigned index)
 {
     return has(devices, MACHINE_DISK_SLOT + index);
+}
+
+static struct cached_disk *cached_of(const struct virtio_devices *devices, unsigned index)
+{
+    return has_disk(devices, index) ? devices->disks[index].cached : NULL;
+}
+
+static bool is_connected(const struct vhost_user_disk *disk)
+{
+    return (disk->cached != NULL ? disk->cached->driver.socket : disk->socket) >= 0;
 }
 
 static struct virtio_place place_in(const struct virtio_devices *devices, unsigned slot)
@@ -70,6 +81,7 @@ void virtio_devices_remove(struct virtio_devices *devices, unsigned slot)
         return;
     if (slot < MACHINE_CARD_SLOT) {
         vhost_user_disk_deinit(&devices->disks[slot - MACHINE_DISK_SLOT]);
+        cache_image_close(&devices->place.caches[slot - MACHINE_DISK_SLOT]);
     } else {
         nic_free(devices->cards[slot - MACHINE_CARD_SLOT]);
         devices->cards[slot - MACHINE_CARD_SLOT] = NULL;
@@ -159,7 +171,9 @@ int virtio_devices_list(const struct virtio_devices *devices,
         files[NEWS + i] = (struct pollfd){news, POLLIN, 0};
         files[BOUNCES + i] =
             (struct pollfd){has_disk(devices, i) ? devices->disks[i].bounce_news : -1, POLLIN, 0};
-        if (has_disk(devices, i) && file < 0)
+        if (cached_of(devices, i) != NULL)
+            files[NEWS + i].fd = cached_of(devices, i)->queues.news;
+        if (has_disk(devices, i) && !is_connected(&devices->disks[i]))
             patience_ms = RETRY_MS;
     }
     for (unsigned i = 0; i < MACHINE_CARDS_MAX; i++) {
@@ -181,7 +195,10 @@ void virtio_devices_work(struct virtio_devices *devices,
     vhost_vsock_work(&devices->vsock);
     announce_cards(devices);
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
-        if (!has_disk(devices, i))
+        struct cached_disk *cached = cached_of(devices, i);
+        if (cached != NULL && (files[NEWS + i].revents != 0 || cached->driver.socket < 0))
+            cached_disk_work(cached);
+        if (!has_disk(devices, i) || cached != NULL)
             continue;
         if (files[DISKS + i].fd < 0 || files[DISKS + i].revents != 0)
             vhost_user_disk_resume(&devices->disks[i]);
@@ -195,8 +212,10 @@ void virtio_devices_work(struct virtio_devices *devices,
 bool virtio_devices_lack_disk(const struct virtio_devices *devices)
 {
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
+        const struct vhost_user_disk *disk = &devices->disks[i];
         if (has_disk(devices, i) &&
-            (devices->disks[i].socket < 0 || devices->disks[i].waits_for_space))
+            (!is_connected(disk) ||
+             (disk->cached != NULL ? disk->cached->driver.waits_for_space : disk->waits_for_space)))
             return true;
     }
     return false;
@@ -276,6 +295,15 @@ void virtio_devices_announce(struct virtio_devices *devices)
 
 // --- with a standby ------------------------------------------------------------------------------
 
+bool virtio_devices_are_idle(const struct virtio_devices *devices)
+{
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
+        if (has_disk(devices, i) && !vhost_user_disk_is_idle(&devices->disks[i]))
+            return false;
+    }
+    return true;
+}
+
 bool virtio_devices_are_answered(const struct virtio_devices *devices)
 {
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
@@ -303,21 +331,47 @@ void virtio_devices_release(struct virtio_devices *devices)
             nic_release(devices->cards[i]);
     }
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
-        if (has_disk(devices, i))
-            vhost_user_disk_bounce(&devices->disks[i]);
+        if (cached_of(devices, i) != NULL)
+            cached_disk_work(cached_of(devices, i));
     }
     virtio_console_release(&devices->served.console);
     vhost_vsock_work(&devices->vsock);
 }
 
-bool virtio_devices_drain(struct virtio_devices *devices)
+bool virtio_devices_begin_caching(struct virtio_devices *devices)
 {
-    bool are_drained = true;
+    devices->lacks_disks = true;
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
-        if (has_disk(devices, i) && !vhost_user_disk_drain(&devices->disks[i]))
+        if (has_disk(devices, i) &&
+            !vhost_user_disk_begin_caching(&devices->disks[i], &devices->place.caches[i])) {
+            virtio_devices_end_caching(devices);
+            return false;
+        }
+    }
+    return true;
+}
+
+bool virtio_devices_drain(struct virtio_devices *devices, bool drains)
+{
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
+        if (cached_of(devices, i) != NULL && !cached_disk_can_drain(cached_of(devices, i)))
+            drains = false;
+    }
+    bool are_drained = drains;
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
+        if (cached_of(devices, i) != NULL && !cached_disk_drain(cached_of(devices, i), drains))
             are_drained = false;
     }
     return are_drained;
+}
+
+void virtio_devices_end_caching(struct virtio_devices *devices)
+{
+    devices->lacks_disks = true;
+    for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
+        if (has_disk(devices, i))
+            vhost_user_disk_end_caching(&devices->disks[i]);
+    }
 }
 
 void virtio_devices_discard_input(struct virtio_devices *devices)

@@ -64,6 +64,8 @@ void virtio_devices_announce(struct virtio_devices *devices);
 
 // --- with a standby ------------------------------------------------------------------------------
 
+// As vhost_user_disk_is_idle, for all.
+bool virtio_devices_are_idle(const struct virtio_devices *devices);
 // They rest. Whether each disk has answered all that it had taken.
 bool virtio_devices_are_answered(const struct virtio_devices *devices);
 // Around a checkpoint: nothing writes to the guest's memory in between.
@@ -71,8 +73,11 @@ void virtio_devices_seal(struct virtio_devices *devices);
 void virtio_devices_continue(struct virtio_devices *devices);
 // The output gate lets more through.
 void virtio_devices_release(struct virtio_devices *devices);
-// As vhost_user_disk_drain, for all.
-bool virtio_devices_drain(struct virtio_devices *devices);
+// They rest. All disks go through cached_disk.h from their next wake on, or none. False with errno.
+bool virtio_devices_begin_caching(struct virtio_devices *devices);
+void virtio_devices_end_caching(struct virtio_devices *devices);
+// As cached_disk_drain, for all or none.
+bool virtio_devices_drain(struct virtio_devices *devices, bool drains);
 // They rest. Drops the frames that have gathered for the NICs.
 void virtio_devices_discard_input(struct virtio_devices *devices);
 // The features that the NIC with this index offers; 0: there is none, or it is an e1000.

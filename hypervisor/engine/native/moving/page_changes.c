@@ -55,6 +55,8 @@ bool change_sender_add(struct change_sender *sender, uint64_t page, const uint8_
     uint8_t *record = sender->records + sender->length;
     size_t length = sizeof(struct record_wire);
     uint64_t lines = 0;
+    if (theirs != NULL && memcmp(bytes, theirs, PAGE) == 0)
+        return true;
     for (size_t at = 0; at < PAGE; at += LINE) {
         if (is_same_line(bytes + at, before + at))
             continue;
@@ -62,8 +64,6 @@ bool change_sender_add(struct change_sender *sender, uint64_t page, const uint8_
         length += LINE;
         lines |= UINT64_C(1) << at / LINE;
     }
-    if (lines == 0 && theirs != NULL)
-        return true;
     const struct record_wire wire = {le64_make(2 * page + (theirs == NULL)), le64_make(lines)};
     memcpy(record, &wire, sizeof(wire));
     sender->length += length;

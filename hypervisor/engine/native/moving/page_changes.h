@@ -9,6 +9,17 @@
 
 #include "hypervisor/link/pages.h"
 
+// A section "twins" has these: a page of a disk's cache equals one of the guest's memory, as of the
+// end of this epoch. Most data is there before the guest writes it, and would be sent twice.
+struct twin_wire {
+    le64_t page, source;
+};
+
+enum {
+    TWINS_MAX = SECTION_BYTES_MAX / sizeof(struct twin_wire), // of a checkpoint
+    CHANGES_BUSY_PAGES = 2048, // after so many, a side that works says "busy"
+};
+
 struct change_sender {
     struct section_stream *to;
     struct ZSTD_CCtx_s *compressor; // NULL: nothing is compressed

@@ -50,7 +50,7 @@ static void keep_pace(uint64_t bytes_per_s, uint64_t bytes, uint64_t since_ns)
 static bool take_pages(struct precopy *copy, struct page_list *list)
 {
     list->count = 0;
-    list->is_first_round = copy->departure->round_count == 0;
+    list->is_first_round = copy->departure->round_count == 0 && !copy->catches_up;
     pthread_mutex_lock(&copy->lock);
     while (list->count < PAGES_MAX && dirty_pages_take(&copy->dirty, &copy->next_page))
         list->pages[list->count++] = copy->next_page;

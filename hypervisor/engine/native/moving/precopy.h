@@ -30,6 +30,7 @@ struct precopy {
     struct state_index index; // if `to` is a file
     struct precopy_stream further[STREAMS_MAX - 1];
     unsigned further_count;
+    bool catches_up;      // the other side's memory does not begin as zeroes
     pthread_mutex_t lock; // of these two
     struct dirty_pages dirty;
     uint64_t next_page;

@@ -55,6 +55,8 @@ static bool take_pages(struct receiving *r)
             goes_on = take_spooled(r);
         else if (section_is(from, "round"))
             goes_on = arrival_say(r->arrival, "round");
+        else if (section_is(from, "kept") && r->arrival->is_standby)
+            goes_on = section_put_number(from, "kept", r->target->ram.is_kept);
         else if (section_is(from, "streams") && r->arrival->is_live)
             goes_on = page_streams_admit(from, r->arrival->manifest.id, &r->target->ram, pages);
         else

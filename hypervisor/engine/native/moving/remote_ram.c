@@ -39,6 +39,8 @@ bool remote_ram_get(struct remote_ram *ram, struct section_stream *machine, pid_
     ram->process = process;
     ram->address = told.address;
     ram->video_address = (uint32_t)told.video_address;
+    ram->lost_standby = told.lost_standby;
+    ram->is_kept = told.is_kept != 0;
     ram->file = files[0];
     ram->faults = files[1];
     if (!told.is_private)

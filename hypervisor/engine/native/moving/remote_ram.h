@@ -11,10 +11,12 @@ struct remote_ram {
     pid_t process;
     uint64_t address;       // there
     uint32_t video_address; // of its frame buffer, in the guest
-    int file;               // the memfd
-    int private_file;       // -1: the memfd has it all
-    int faults;             // the userfaultfd of one that waits for its pages; else -1
-    uint8_t *bytes;         // the memfd, once it is mapped here
+    uint64_t lost_standby;  // as in struct machine_memory
+    bool is_kept;
+    int file;         // the memfd
+    int private_file; // -1: the memfd has it all
+    int faults;       // the userfaultfd of one that waits for its pages; else -1
+    uint8_t *bytes;   // the memfd, once it is mapped here
 };
 
 // A memfd that no machine has yet. It is closed with the rest.

@@ -5,17 +5,24 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/host/socket_files.h"
 #include "base/memory.h"
-#include "hypervisor/engine/native/machine/checkpoint.h"
+#include "hypervisor/engine/native/machine/machine_epochs.h"
 #include "hypervisor/engine/native/moving/page_changes.h"
 #include "hypervisor/engine/native/moving/sent_pages.h"
 #include "hypervisor/link/link.h"
+#include "hypervisor/link/moving/standby_wire.h"
+#include "hypervisor/vm/log/vm_log.h"
 
-enum { PAGE = GUEST_RAM_PAGE_BYTES };
+enum {
+    PAGE = GUEST_RAM_PAGE_BYTES,
+    CHECKPOINT_PATIENCE_MS = EPOCH_QUIET_MS_MAX + DEPARTURE_TIMEOUT_MS_MAX
+};
 
 struct replicating {
     struct mover *mover;
@@ -24,6 +31,10 @@ struct replicating {
     uint8_t *sent_state; // as the standby has it; it begins with zeroes
     struct sent_pages sent_pages;
     struct change_sender sender;
+    struct twin_wire *twins; // of this checkpoint
+    size_t twin_count;
+    bool has_heartbeat;
+    uint64_t heard_ms; // from the standby
 };
 
 static bool send_page(struct replicating *r, uint64_t page, const uint8_t *bytes,
@@ -34,18 +45,48 @@ static bool send_page(struct replicating *r, uint64_t page, const uint8_t *bytes
     return is_sent;
 }
 
-static bool send_memory(struct replicating *r, uint64_t count)
+static bool is_cached_data(const struct replicating *r, uint64_t page)
 {
-    for (uint64_t i = 0; i < count; i++) {
-        uint64_t page = r->checkpoint.numbers[i];
-        const uint8_t *bytes = checkpoint_copy(&r->checkpoint, i);
-        if (page >= r->memory_pages)
-            return section_stream_fail(&r->mover->machine, "a checkpoint does not match this VM");
-        if (!send_page(r, page, bytes, sent_pages_find(&r->sent_pages, page)))
-            return false;
-        sent_pages_keep(&r->sent_pages, page, bytes);
-    }
+    uint64_t first = r->memory_pages + checkpoint_cache_page(0);
+    return page >= first && (page - first) % CACHE_IMAGE_PAGES >= CACHE_DATA_PAGE;
+}
+
+// It follows the guest's pages, so their copies are those of this epoch.
+static bool send_cached_data(struct replicating *r, uint64_t page, const uint8_t *bytes)
+{
+    uint64_t source;
+    if (r->twin_count == TWINS_MAX || !sent_pages_find_equal(&r->sent_pages, bytes, &source) ||
+        source >= r->memory_pages)
+        return send_page(r, page, bytes, NULL);
+    r->twins[r->twin_count++] = (struct twin_wire){le64_make(page), le64_make(source)};
     return true;
+}
+
+static bool send_copy(struct replicating *r, uint64_t page, const uint8_t *bytes)
+{
+    if (page >= r->checkpoint.capacity)
+        return section_stream_fail(&r->mover->machine, "a checkpoint does not match this VM");
+    if (is_cached_data(r, page))
+        return send_cached_data(r, page, bytes);
+    const uint8_t *theirs = sent_pages_find(&r->sent_pages, page);
+    bool is_sent = send_page(r, page, bytes, theirs);
+    sent_pages_keep(&r->sent_pages, page, bytes);
+    return is_sent;
+}
+
+// Comparing pages that have not changed sends nothing.
+static bool send_copies(struct replicating *r, uint64_t count)
+{
+    struct section_stream *to = &r->mover->to;
+    r->twin_count = 0;
+    for (uint64_t i = 0; i < count; i++) {
+        if (!send_copy(r, r->checkpoint.numbers[i], checkpoint_copy(&r->checkpoint, i)) ||
+            ((i + 1) % CHANGES_BUSY_PAGES == 0 && r->has_heartbeat && !section_say(to, "busy")))
+            return false;
+    }
+    r->sender.sent_bytes += r->twin_count * sizeof(*r->twins);
+    return r->twin_count == 0 ||
+           section_put(to, "twins", r->twins, r->twin_count * sizeof(*r->twins));
 }
 
 static bool send_state(struct replicating *r, uint64_t bytes)
@@ -59,24 +100,70 @@ static bool send_state(struct replicating *r, uint64_t bytes)
     return change_sender_flush(&r->sender);
 }
 
+static bool hear(struct replicating *r, const char *name)
+{
+    struct section_stream *to = &r->mover->to;
+    do {
+        if (!section_get(to))
+            return false;
+        r->heard_ms = clock_now_ms(CLOCK_MONOTONIC);
+        r->mover->departure->epochs.heartbeats++;
+    } while (section_is(to, "busy"));
+    return section_require(to, name);
+}
+
+static bool beat(struct replicating *r)
+{
+    return section_say(&r->mover->to, "beat") && hear(r, "beat");
+}
+
+static bool await_checkpoint(struct replicating *r)
+{
+    struct section_stream *machine = &r->mover->machine;
+    int every_ms = (int)MIN(r->mover->departure->wish.timeout_ms / 4, EPOCH_LIMIT_MS);
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + CHECKPOINT_PATIENCE_MS;
+    while (r->has_heartbeat && poll(&(struct pollfd){machine->file, POLLIN, 0}, 1, every_ms) != 1) {
+        if (clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms)
+            return section_stream_fail(machine, "the VM process has made no checkpoint for %d s",
+                                       CHECKPOINT_PATIENCE_MS / 1000);
+        if (!beat(r))
+            return false;
+    }
+    return section_get(machine);
+}
+
+// The standby reads nothing while it applies a large one, so the next could time out on its way.
 static bool send_epoch(struct replicating *r)
 {
     struct mover *mover = r->mover;
     struct checkpoint_wire wire;
-    if (!section_get(&mover->machine) ||
-        !checkpoint_take_wire(&r->checkpoint, &mover->machine, &wire))
+    if (!await_checkpoint(r) || !checkpoint_take_wire(&r->checkpoint, &mover->machine, &wire))
         return false;
-    uint64_t begun_ns = clock_now_ns(CLOCK_MONOTONIC);
-    if (!send_memory(r, le64_get(wire.page_count)) || !send_state(r, le64_get(wire.state_bytes)))
+    uint64_t begun_ns = clock_now_ns(CLOCK_MONOTONIC), count = le64_get(wire.page_count);
+    if (!send_copies(r, count) || !send_state(r, le64_get(wire.state_bytes)))
         return false;
-    checkpoint_trim(&r->checkpoint, le64_get(wire.page_count));
+    checkpoint_trim(&r->checkpoint, count);
     mover->departure->may_have_gone = true;
-    if (!section_pass(&mover->machine, &mover->to) || !section_expect(&mover->to, "safe") ||
+    if (!section_pass(&mover->machine, &mover->to) || !hear(r, "safe") ||
         !section_pass(&mover->to, &mover->machine))
         return false;
+    mover->departure->epochs.dirty_bytes += count * PAGE;
     epoch_figures_add(&mover->departure->epochs, le64_get(wire.pause_ns),
                       clock_now_ns(CLOCK_MONOTONIC) - begun_ns);
-    return true;
+    return count < CHANGES_BUSY_PAGES || !r->has_heartbeat || beat(r);
+}
+
+// If the standby has the memory of the last one, the pre-copy begins with what that has missed.
+static bool choose_pages(struct mover *mover, struct precopy *copy)
+{
+    if (mover->standby_wire < STANDBY_WIRE_CACHES || mover->lost_standby == 0)
+        return true;
+    if (!section_say(&mover->to, "kept") || !section_expect(&mover->to, "kept"))
+        return false;
+    copy->catches_up = section_number(&mover->to) != 0;
+    if (copy->catches_up)
+        vm_log("the standby on %s catches up", mover->departure->wish.name);
+    return !copy->catches_up || section_say(&mover->machine, "missed");
 }
 
 static bool check_cards(struct mover *mover)
@@ -89,9 +176,11 @@ static bool hold_output(struct replicating *r)
 {
     struct section_stream *machine = &r->mover->machine;
     const struct iovec byte = {(void *)"", 1};
+    const struct epochs_hold hold = {r->mover->departure->manifest.id, r->mover->standby_wire};
     CLEANUP_CLOSE int file = checkpoint_make(r->memory_pages * PAGE);
     if (file < 0 || !checkpoint_map(&r->checkpoint, file, r->memory_pages * PAGE) ||
-        !section_say(machine, "hold") || !socket_files_send(machine->file, &byte, 1, &file, 1, 0))
+        !section_put(machine, "hold", &hold, sizeof(hold)) ||
+        !socket_files_send(machine->file, &byte, 1, &file, 1, 0))
         return section_stream_fail(machine, "cannot allocate a checkpoint: %s", strerror(errno));
     return section_expect(machine, "holds");
 }
@@ -109,25 +198,33 @@ static void hear_last_word(struct mover *mover)
     mover->departure->has_lost_process = !section_is(machine, "error");
 }
 
-// The renewal comes when the disks write through, and so makes all earlier writes durable. The
+// The renewal comes when all new writes are cached, and so makes all earlier writes durable. The
 // first checkpoint has what the pre-copy has left, and gets a migration's patience.
 void replicating_run(struct mover *mover, struct precopy *copy)
 {
     const struct departure_wish *wish = &mover->departure->wish;
     struct replicating r = {.mover = mover,
                             .memory_pages = copy->ram.length / PAGE,
-                            .sent_state = memory_new(CHECKPOINT_STATE_BYTES)};
-    sent_pages_init(&r.sent_pages, r.memory_pages);
+                            .sent_state = memory_new(CHECKPOINT_STATE_BYTES),
+                            .twins = memory_new(TWINS_MAX * sizeof(*r.twins)),
+                            .has_heartbeat = mover->standby_wire >= STANDBY_WIRE_CACHES};
+    sent_pages_init(&r.sent_pages, MIN(r.memory_pages, (uint64_t)sysconf(_SC_PHYS_PAGES)),
+                    r.memory_pages + CHECKPOINT_EXTRA_PAGES);
     change_sender_init(&r.sender, &mover->to, wish->compresses);
-    if (precopy_converge(copy) && check_cards(mover) && hold_output(&r) && mover_renew(mover) &&
-        section_say(&mover->machine, "begin") && send_epoch(&r)) {
+    if (choose_pages(mover, copy) && precopy_converge(copy) && check_cards(mover) &&
+        hold_output(&r) && mover_renew(mover) && section_say(&mover->machine, "begin") &&
+        send_epoch(&r)) {
         link_set_patience(&mover->to, wish->timeout_ms);
         while (send_epoch(&r))
             continue;
+        bool was_silent = clock_now_ms(CLOCK_MONOTONIC) - r.heard_ms >= wish->timeout_ms;
+        mover->departure->may_catch_up =
+            r.has_heartbeat && (was_silent || link_was_broken(&mover->to));
     }
     hear_last_word(mover);
     change_sender_deinit(&r.sender);
     sent_pages_deinit(&r.sent_pages);
     checkpoint_unmap(&r.checkpoint);
     free(r.sent_state);
+    free(r.twins);
 }

@@ -2,8 +2,12 @@
 // The primary's mover after the pre-copy: it sends a checkpoint for each epoch, and tells the VM
 // process when the standby has it.
 //
-//   "changes" ... "epoch" ─►        the state counts as pages behind the memory, so that only those
-//                         ◄─ "safe"     parts of it are sent that have changed
+//   "changes" ... "twins", "epoch" ─►   ◄─ "safe"      pages are numbered as in checkpoint.h
+//   "beat" ─►   ◄─ "beat"                              in a long epoch, and after a large
+//   checkpoint "busy", either way                                 is skipped; it only ends a
+//   silence
+//
+// Version 1 of standby_wire.h has only "changes", "epoch" and "safe".
 #pragma once
 
 #include "hypervisor/engine/native/moving/precopy.h"

@@ -33,6 +33,7 @@ static bool meet_machine(struct mover *mover)
          !remote_ram_find_used(&copy->ram, &copy->dirty)))
         return section_stream_fail(&mover->machine, "cannot access the guest's memory: %s",
                                    strerror(errno));
+    mover->lost_standby = copy->ram.lost_standby;
     departure->manifest.slots.video_address = copy->ram.video_address;
     departure->manifest.resident_bytes = dirty_pages_bytes(&copy->dirty);
     return section_expect(&mover->machine, "model");

@@ -14,7 +14,7 @@
 #include "base/text.h"
 #include "hypervisor/engine/channel/vhost_user_driver.h"
 #include "hypervisor/engine/native/devices/ahci/ahci.h"
-#include "hypervisor/engine/native/devices/ahci/gated_storage.h"
+#include "hypervisor/engine/native/devices/cache/write_cache.h"
 #include "hypervisor/engine/native/devices/virtio/vhost_ring.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
 #include "hypervisor/engine/native/parts/parts.h"
@@ -30,7 +30,7 @@ struct drive {
     unsigned port;
     const char *socket; // NULL: an empty CD-ROM drive
     struct vhost_user_driver driver;
-    struct gated_storage gated;
+    struct write_cache cache; // of a disk
 };
 
 struct part {
@@ -75,8 +75,26 @@ static void report_tray(void *context)
 static void on_complete(void *context, unsigned tag, bool is_good)
 {
     struct drive *drive = context;
-    if (gated_storage_complete(&drive->gated, tag, is_good))
-        ahci_complete(drive->ahci, drive->port, tag, is_good);
+    ahci_complete(drive->ahci, drive->port, tag, is_good);
+}
+
+static void on_answer_for_cache(void *context, unsigned tag, bool is_good)
+{
+    write_cache_hear(&((struct drive *)context)->cache, tag, is_good);
+}
+
+static void on_cache_wake(void *context)
+{
+    vhost_user_driver_wake(&((const struct drive *)context)->driver);
+}
+
+static void serve_caches(void *device)
+{
+    struct part *part = device;
+    for (unsigned i = 0; i < part->drive_count; i++) {
+        if (&part->drives[i] != part->cdrom)
+            write_cache_work(&part->drives[i].cache);
+    }
 }
 
 // --- back ends -----------------------------------------------------------------------------------
@@ -127,6 +145,7 @@ static void work(void *device)
         if ((was_connected || is_time) && reconnect(part, drive))
             vm_log("%s: the disk's back end reconnected", drive->socket);
     }
+    serve_caches(part);
 }
 
 static bool lacks_disk(const void *device)
@@ -209,13 +228,7 @@ static void stay(void *device, bool has_arrived)
         if (has_arrived && part->ahci.ports[i].submitted == 0)
             ahci_restart(&part->ahci, i);
     }
-}
-
-static void release(void *device)
-{
-    struct part *part = device;
-    for (unsigned i = 0; i < part->drive_count; i++)
-        gated_storage_release(&part->drives[i].gated);
+    serve_caches(part);
 }
 
 // --- life ----------------------------------------------------------------------------------------
@@ -240,15 +253,18 @@ static void destroy(void *device)
     free(part);
 }
 
-// The disks of a VM that arrives are not served yet, and its state says what they are.
-static bool add_drive(struct part *part, const char *socket, bool is_cdrom)
+// The disks of a VM that arrives are not served yet, and its state says what they are. A
+// CD-ROM drive has no `image`.
+static bool add_drive(struct part *part, const char *socket, struct cache_image *image)
 {
+    bool is_cdrom = image == NULL;
     struct drive *drive = &part->drives[part->drive_count];
     struct vhost_user_driver *driver = &drive->driver;
     bool connects = socket != NULL && part->machine->options->arrives == NULL;
     struct ata_drive ata;
     *drive = (struct drive){.ahci = &part->ahci, .port = part->drive_count++, .socket = socket};
-    const struct vhost_user_driver_wires wires = {on_complete, drive, part->news};
+    const struct vhost_user_driver_wires wires = {is_cdrom ? on_complete : on_answer_for_cache,
+                                                  drive, part->news};
     if (!vhost_user_driver_init(driver, &wires) ||
         (connects && !vhost_user_driver_connect(driver, socket))) {
         text_fail(part->machine->why, CODE_EXPORT, "%s: %s",
@@ -266,8 +282,10 @@ static bool add_drive(struct part *part, const char *socket, bool is_cdrom)
         ata.has_small_sectors = part->machine->options->hardware.has_small_sectors;
     }
     const struct block_storage behind = vhost_user_driver_storage(driver);
+    const struct write_cache_wires cached = {
+        behind, &part->machine->epochs.gate, image, on_complete, on_cache_wake, drive};
     const struct block_storage storage =
-        gated_storage_init(&drive->gated, &behind, &part->machine->epochs.gate);
+        is_cdrom ? behind : write_cache_init(&drive->cache, &cached);
     ahci_add_drive(&part->ahci, &ata, &storage);
     return true;
 }
@@ -276,13 +294,14 @@ static bool add_drives(struct part *part, const struct machine_options *options)
 {
     const struct machine_cdrom *cdrom = &options->cdroms[0];
     for (unsigned i = 0; i < options->disk_count; i++) {
-        const char *socket = options->disks[machine_disk_slot(options, i) - MACHINE_DISK_SLOT];
-        if (hardware_is_ahci_disk(&options->hardware, i) && !add_drive(part, socket, false))
+        unsigned place = machine_disk_slot(options, i) - MACHINE_DISK_SLOT;
+        if (hardware_is_ahci_disk(&options->hardware, i) &&
+            !add_drive(part, options->disks[place], &part->machine->caches.images[place]))
             return false;
     }
     part->medium = cdrom->medium;
     return !cdrom->is_present ||
-           add_drive(part, cdrom->medium != 0 ? cdrom->sockets[cdrom->socket] : NULL, true);
+           add_drive(part, cdrom->medium != 0 ? cdrom->sockets[cdrom->socket] : NULL, NULL);
 }
 
 static void *create(struct machine *machine)
@@ -319,5 +338,5 @@ const struct machine_part part_ahci = {
     .leave_disks = leave_disks,
     .state = state,
     .stay = stay,
-    .release = release,
+    .release = serve_caches,
 };

@@ -25,9 +25,7 @@ enum {
 
 struct bounce_request {
     unsigned queue;
-    enum { REQUEST_NONE, REQUEST_HELD, REQUEST_UNDER_WAY, REQUEST_ANSWERED } state;
-    uint64_t stamp;   // of the output gate
-    uint32_t written; // as answered
+    bool is_under_way;
     size_t question_bytes, answer_bytes;
     size_t first_page, page_count;
     struct virtio_chain chain; // last: only the vectors in use are touched
@@ -37,7 +35,6 @@ struct bounce_queue {
     struct virtio_ring ring; // the guest's
     struct vring shadow;
     uint16_t offered, kicked, answered;          // indices of the shadow
-    uint16_t order[SHADOW_SIZE], first, end;     // if it is ordered: the heads of the open requests
     struct bounce_request requests[SHADOW_SIZE]; // by their heads
 };
 
@@ -132,25 +129,15 @@ static struct bounce_request *take(struct bounce *bounce, unsigned index)
 static void offer(struct bounce *bounce, struct bounce_request *request)
 {
     struct bounce_queue *queue = bounce->queues[request->queue];
-    request->state = REQUEST_UNDER_WAY;
+    request->is_under_way = true;
     queue->shadow.desc[request->chain.head] = (struct vring_desc){
         address_of(request), 2 * sizeof(struct vring_desc), VRING_DESC_F_INDIRECT, 0};
     queue->shadow.avail->ring[queue->offered++ % SHADOW_SIZE] = request->chain.head;
     __atomic_store_n(&queue->shadow.avail->idx, queue->offered, __ATOMIC_RELEASE);
 }
 
-// By the copy of its header, which the guest cannot change. A flush concerns only answered writes.
-static bool is_output(const struct bounce *bounce, const struct bounce_request *request)
-{
-    struct virtio_blk_outhdr header;
-    memcpy(&header, bounce->region.bytes + address_of(request) + QUESTION_AT, sizeof(header));
-    return header.type != VIRTIO_BLK_T_IN && header.type != VIRTIO_BLK_T_GET_ID &&
-           header.type != VIRTIO_BLK_T_FLUSH;
-}
-
 static void admit(struct bounce *bounce, struct bounce_request *request)
 {
-    struct bounce_queue *queue = bounce->queues[request->queue];
     uint64_t address = address_of(request);
     const struct vring_desc table[] = {
         {address + QUESTION_AT, (uint32_t)request->question_bytes, VRING_DESC_F_NEXT, 1},
@@ -159,23 +146,7 @@ static void admit(struct bounce *bounce, struct bounce_request *request)
     memcpy(bounce->region.bytes + address, table, sizeof(table));
     virtio_served_read(&request->chain, bounce->region.bytes + address + QUESTION_AT,
                        request->question_bytes);
-    if (!bounce->is_ordered) {
-        offer(bounce, request);
-        return;
-    }
-    queue->order[queue->end++ % SHADOW_SIZE] = request->chain.head;
-    request->state = REQUEST_HELD;
-    request->stamp = is_output(bounce, request) ? output_gate_stamp(bounce->device->gate) : 0;
-}
-
-static void release(struct bounce *bounce, struct bounce_queue *queue)
-{
-    for (uint16_t i = queue->first; i != queue->end; i++) {
-        struct bounce_request *request = &queue->requests[queue->order[i % SHADOW_SIZE]];
-        if (request->state == REQUEST_HELD &&
-            output_gate_lets(bounce->device->gate, request->stamp))
-            offer(bounce, request);
-    }
+    offer(bounce, request);
 }
 
 // One of each queue in turn. It ends, for nothing is given back meanwhile.
@@ -195,8 +166,6 @@ static void pass_on(struct bounce *bounce)
     }
     for (unsigned i = 0; i < count; i++) {
         struct bounce_queue *queue = bounce->queues[i];
-        if (queue != NULL)
-            release(bounce, queue);
         if (queue != NULL && queue->kicked != queue->offered) {
             queue->kicked = queue->offered;
             eventfd_write(bounce->shadows[i].kick, 1);
@@ -206,13 +175,13 @@ static void pass_on(struct bounce *bounce)
 
 // --- to the guest --------------------------------------------------------------------------------
 
-static void give(struct bounce *bounce, struct bounce_request *request)
+static void give(struct bounce *bounce, struct bounce_request *request, uint32_t written)
 {
     virtio_served_write(&request->chain, bounce->region.bytes + address_of_answer(request),
                         request->answer_bytes);
     virtio_served_mark(&bounce->memory, &request->chain);
-    virtio_ring_give(&bounce->queues[request->queue]->ring, request->chain.head, request->written);
-    request->state = REQUEST_NONE;
+    virtio_ring_give(&bounce->queues[request->queue]->ring, request->chain.head, written);
+    request->is_under_way = false;
     free_room(bounce, request);
 }
 
@@ -222,30 +191,11 @@ static void collect_queue(struct bounce *bounce, struct bounce_queue *queue)
     for (; queue->answered != end; queue->answered++) {
         const struct vring_used_elem used = queue->shadow.used->ring[queue->answered % SHADOW_SIZE];
         struct bounce_request *request = &queue->requests[used.id % SHADOW_SIZE];
-        if (request->state != REQUEST_UNDER_WAY) {
+        if (request->is_under_way)
+            give(bounce, request, used.len);
+        else
             virtio_pci_break(bounce->device);
-            continue;
-        }
-        request->state = REQUEST_ANSWERED;
-        request->written = used.len;
-        if (!bounce->is_ordered)
-            give(bounce, request);
     }
-    for (; queue->first != queue->end; queue->first++) {
-        struct bounce_request *request = &queue->requests[queue->order[queue->first % SHADOW_SIZE]];
-        if (request->state != REQUEST_ANSWERED)
-            break;
-        give(bounce, request);
-    }
-}
-
-bool bounce_is_idle(const struct bounce *bounce)
-{
-    for (unsigned i = 0; i < bounce->device->queue_count; i++) {
-        if (bounce->queues[i] != NULL && bounce->queues[i]->offered != bounce->queues[i]->answered)
-            return false;
-    }
-    return true;
 }
 
 void bounce_collect(struct bounce *bounce)
@@ -265,8 +215,7 @@ void bounce_work(struct bounce *bounce)
     struct epoll_event ignored[2 * VIRTIO_QUEUES_MAX];
     epoll_wait(bounce->news, ignored, 2 * VIRTIO_QUEUES_MAX, 0);
     bounce_collect(bounce);
-    if (!bounce->is_draining)
-        pass_on(bounce);
+    pass_on(bounce);
 }
 
 // --- life ----------------------------------------------------------------------------------------
@@ -306,7 +255,6 @@ struct bounce *bounce_new(struct virtio_pci *device, const struct guest_ram *ram
     struct bounce *bounce = memory_new(sizeof(*bounce));
     bounce->device = device;
     bounce->news = news;
-    bounce->is_ordered = output_gate_is_closed(device->gate);
     vhost_ring_view_memory(ram, &bounce->memory);
     bool is_good = guest_ram_init(&bounce->region, REQUESTS_AT + (uint64_t)BOUNCE_PAGES_MAX * PAGE,
                                   0, GUEST_PAGES_SMALL) == 0;

@@ -8,10 +8,6 @@
 // Requests keep their order, so that what lunfsd has not taken when it is stopped counts as never
 // taken from the guest.
 //
-// One that is made behind a closed output gate holds each request that changes the disk until the
-// gate lets it through, and answers each queue in order. The open requests are then those from the
-// used index on, at any moment, so a checkpoint needs neither a drain nor a list of them.
-//
 // The lock of the machine's devices is held by whoever calls these functions.
 #pragma once
 
@@ -33,8 +29,6 @@ struct bounce {
     struct bounce_queue *queues[VIRTIO_QUEUES_MAX]; // NULL: not in use
     struct bounce_request *waiting;                 // for room, before all others; or NULL
     unsigned turn;                                  // the queue that comes next
-    bool is_ordered;
-    bool is_draining; // the caller's: no further request is passed on
     uint8_t is_used[BOUNCE_WINDOW_PAGES];
 };
 
@@ -45,8 +39,6 @@ void bounce_free(struct bounce *bounce); // NULL: nothing
 
 // What the shadows' driver has, when the guest's has `features`.
 uint64_t bounce_features(uint64_t features);
-// Whether the other process has answered all that it was given.
-bool bounce_is_idle(const struct bounce *bounce);
 // Hands the guest what is answered.
 void bounce_collect(struct bounce *bounce);
 // The same, and passes on what it asks for.

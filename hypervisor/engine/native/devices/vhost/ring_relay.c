@@ -21,8 +21,12 @@ static void mark_oldest(struct ring_relay *relay)
                           request->written[i].iov_len);
 }
 
+// The kernel logs the used ring itself, but marks no group.
 void ring_relay_mark(struct ring_relay *relay, uint16_t next)
 {
+    guest_memory_mark(&relay->memory, relay->ring.used,
+                      sizeof(struct vring_used) +
+                          relay->ring.place.size * sizeof(struct vring_used_elem));
     while (relay->unmarked != next && relay->unmarked != relay->ring.next_available)
         mark_oldest(relay);
 }

@@ -18,6 +18,7 @@
 #include "base/text.h"
 #include "base/virtio/vhost_user.h"
 #include "hypervisor/engine/channel/vhost_user_call.h"
+#include "hypervisor/engine/native/devices/cache/cached_disk.h"
 #include "hypervisor/engine/native/devices/device_state.h"
 #include "hypervisor/engine/native/devices/guest_ram.h"
 #include "hypervisor/engine/native/devices/vhost/bounce.h"
@@ -31,6 +32,7 @@ enum {
     CONFIG_BYTES = 60, // as far as virtio 1.1 goes: a back end refuses to tell more than it knows
 };
 _Static_assert(CONFIG_BYTES <= sizeof(struct virtio_blk_config), "what a disk says of itself");
+_Static_assert((int)QUEUES_WANTED_MAX <= CACHE_QUEUES, "a checkpoint has all queues");
 
 #define BIT(feature) (UINT64_C(1) << (feature))
 
@@ -169,6 +171,22 @@ static bool is_answered(const struct vhost_user_disk *disk, unsigned index, uint
            used_index(&address) == next;
 }
 
+bool vhost_user_disk_is_idle(const struct vhost_user_disk *disk)
+{
+    for (unsigned i = 0; i < disk->pci.queue_count && disk->is_started; i++) {
+        const struct virtio_queue *queue = &its_queues(disk)[i];
+        const uint8_t *available =
+            guest_ram_at(its_ram(disk), queue->available, sizeof(struct vring_avail));
+        uint16_t offered;
+        if (!queue->is_enabled || available == NULL)
+            continue;
+        memcpy(&offered, available + offsetof(struct vring_avail, idx), sizeof(offered));
+        if (!is_answered(disk, i, offered))
+            return false;
+    }
+    return true;
+}
+
 static void stop_rings(struct vhost_user_disk *disk)
 {
     disk->has_unanswered = false;
@@ -214,22 +232,12 @@ static bool give_rings(struct vhost_user_disk *disk)
 // One that was kept over a rest has requests under way.
 static bool prepare_bounce(struct vhost_user_disk *disk)
 {
-    bool is_needed = !guest_ram_can_be_shared(disk->ram) || output_gate_is_closed(disk->pci.gate);
-    if (disk->bounce != NULL) {
+    bool is_needed = !guest_ram_can_be_shared(disk->ram);
+    if (disk->bounce != NULL)
         vhost_ring_view_memory(disk->ram, &disk->bounce->memory);
-        disk->bounce->is_draining = false;
-    } else if (is_needed) {
+    else if (is_needed)
         disk->bounce = bounce_new(&disk->pci, disk->ram, disk->bounce_news);
-    }
     return disk->bounce != NULL || !is_needed;
-}
-
-bool vhost_user_disk_drain(struct vhost_user_disk *disk)
-{
-    if (disk->bounce == NULL)
-        return true;
-    disk->bounce->is_draining = true;
-    return disk->socket < 0 || disk->waits_for_space || bounce_is_idle(disk->bounce);
 }
 
 void vhost_user_disk_bounce(struct vhost_user_disk *disk)
@@ -254,6 +262,8 @@ static bool on_start(void *context, uint64_t features, const struct virtio_queue
 {
     struct vhost_user_disk *disk = context;
     struct vhost_vring_addr ignored;
+    if (disk->cached != NULL)
+        return block_queues_start(&disk->cached->queues, disk->ram);
     for (unsigned i = 0; i < count; i++) {
         if (queues[i].is_enabled && !vhost_ring_find(disk->ram, &queues[i], &ignored))
             return false;
@@ -261,10 +271,6 @@ static bool on_start(void *context, uint64_t features, const struct virtio_queue
     if (!prepare_bounce(disk))
         return false;
     disk->features = disk->bounce != NULL ? bounce_features(features) : features;
-    // The back end then makes each write durable before it answers. What it keeps in this host's
-    // memory until a flush would be lost to a standby, whose guest remembers the answer.
-    if (output_gate_is_closed(disk->pci.gate))
-        disk->features &= ~BIT(VIRTIO_BLK_F_FLUSH);
     disk->is_started = true;
     if (!give_rings(disk))
         hang_up(disk);
@@ -274,6 +280,10 @@ static bool on_start(void *context, uint64_t features, const struct virtio_queue
 static void on_stop(void *context)
 {
     struct vhost_user_disk *disk = context;
+    if (disk->cached != NULL) {
+        block_queues_stop(&disk->cached->queues);
+        return;
+    }
     stop_rings(disk);
     disk->is_started = false;
     if (disk->bounce != NULL && disk->pci.is_resting)
@@ -281,6 +291,13 @@ static void on_stop(void *context)
     // Nothing is in flight, or the driver wants none of it.
     if (!disk->has_unanswered || !disk->pci.is_resting)
         forget_requests(disk);
+}
+
+static void on_reset(void *context)
+{
+    const struct vhost_user_disk *disk = context;
+    if (disk->cached != NULL)
+        cache_image_clear_queues(disk->cached->queues.image);
 }
 
 // --- life ----------------------------------------------------------------------------------------
@@ -408,7 +425,8 @@ bool vhost_user_disk_init(struct vhost_user_disk *disk, const char *path, bool i
                                      .ram = place->ram,
                                      .bounce_news = epoll_create1(EPOLL_CLOEXEC),
                                      .inflight = -1};
-    disk->work = (struct virtio_work){.context = disk, .start = on_start, .stop = on_stop};
+    disk->work = (struct virtio_work){
+        .context = disk, .start = on_start, .stop = on_stop, .reset = on_reset};
     if (!is_absent && disk->socket < 0)
         return fail(disk, strerror(errno), why);
     if (!is_absent && !negotiate(disk, &offer))
@@ -466,8 +484,25 @@ bool vhost_user_disk_leave(struct vhost_user_disk *disk)
 
 void vhost_user_disk_return(struct vhost_user_disk *disk)
 {
-    if (disk->socket < 0 && !find_again(disk))
+    if (disk->cached != NULL)
+        cached_disk_work(disk->cached);
+    else if (disk->socket < 0 && !find_again(disk))
         hang_up(disk);
+}
+
+// The back end serves one connection at a time.
+bool vhost_user_disk_begin_caching(struct vhost_user_disk *disk, struct cache_image *image)
+{
+    disk->cached = cached_disk_new(&disk->pci, image, disk->path);
+    if (disk->cached != NULL)
+        hang_up(disk);
+    return disk->cached != NULL;
+}
+
+void vhost_user_disk_end_caching(struct vhost_user_disk *disk)
+{
+    cached_disk_free(disk->cached);
+    disk->cached = NULL;
 }
 
 void vhost_user_disk_state(struct vhost_user_disk *disk, struct device_state *state)
@@ -479,6 +514,7 @@ void vhost_user_disk_state(struct vhost_user_disk *disk, struct device_state *st
 void vhost_user_disk_deinit(struct vhost_user_disk *disk)
 {
     virtio_pci_deinit(&disk->pci);
+    vhost_user_disk_end_caching(disk);
     forget_requests(disk);
     close_all(disk);
 }

@@ -18,8 +18,9 @@ struct vhost_user_disk {
     int news;         // of the other process: readable, vhost_user_disk_hear has something to do
     int its_news;     // its end
     const struct guest_ram *ram;
-    struct bounce *bounce; // NULL: the other process has the guest's own memory and queues
-    int bounce_news;       // readable: vhost_user_disk_bounce has something to do
+    struct bounce *bounce;      // NULL: the other process has the guest's own memory and queues
+    int bounce_news;            // readable: vhost_user_disk_bounce has something to do
+    struct cached_disk *cached; // not NULL: that has the connection and the queues
     struct virtio_work work;
     struct virtio_pci pci;
     uint64_t backend_features, protocol_features;
@@ -46,9 +47,12 @@ void vhost_user_disk_resume(struct vhost_user_disk *disk);
 // `news` is readable: the disk may have grown, or found no space, or some again.
 void vhost_user_disk_hear(struct vhost_user_disk *disk);
 void vhost_user_disk_bounce(struct vhost_user_disk *disk);
-// Of a disk with a bounce region: passes no request on until it is started again. True once a rest
-// would not have to wait for the other process.
-bool vhost_user_disk_drain(struct vhost_user_disk *disk);
+// Whether the guest waits for no request just now.
+bool vhost_user_disk_is_idle(const struct vhost_user_disk *disk);
+// Of a disk that rests with no open request: `cached` serves it from now on, or no longer. It has
+// no connection until vhost_user_disk_return. False with errno.
+bool vhost_user_disk_begin_caching(struct vhost_user_disk *disk, struct cache_image *image);
+void vhost_user_disk_end_caching(struct vhost_user_disk *disk);
 // Of a disk that rests: hangs up. False: not all that the guest has asked for is answered or still
 // in its rings, so the machine cannot go on elsewhere.
 bool vhost_user_disk_leave(struct vhost_user_disk *disk);

@@ -29,7 +29,8 @@ bool vhost_ring_find(const struct guest_ram *ram, const struct virtio_queue *que
 
 void vhost_ring_view_memory(const struct guest_ram *ram, struct guest_memory *memory)
 {
-    *memory = (struct guest_memory){.log = ram->log.bits, .log_bytes = ram->log.bytes};
+    *memory = (struct guest_memory){
+        .log = ram->log.bits, .log_bytes = ram->log.bytes, .log_groups = ram->log.groups};
     for (unsigned i = 0; i < ram->region_count; i++) {
         const struct guest_ram_region *region = &ram->regions[i];
         const struct guest_region one = {region->address, (uint64_t)(uintptr_t)region->bytes,

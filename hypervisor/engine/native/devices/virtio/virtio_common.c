@@ -20,6 +20,8 @@ void virtio_common_stop(struct virtio_pci *device)
 void virtio_common_reset(struct virtio_pci *device)
 {
     virtio_common_stop(device);
+    if (device->work->reset != NULL)
+        device->work->reset(device->work->context);
     device->is_barred &= device->is_level_3;
     device->status = 0;
     device->accepted = 0;

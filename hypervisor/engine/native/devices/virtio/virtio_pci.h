@@ -18,6 +18,7 @@
 
 enum { VIRTIO_QUEUES_MAX = 32, VIRTIO_QUEUE_SIZE_MAX = 256, VIRTIO_CONFIG_BYTES_MAX = 256 };
 
+struct cache_image;
 struct device_state;
 struct guest_ram;
 
@@ -27,8 +28,9 @@ struct virtio_place {
     struct pci *pci;
     struct interrupts *interrupts;
     const struct guest_ram *ram;
-    struct output_gate *gate; // may be NULL
-    unsigned slot;            // of the bus; 0: with those that always stay
+    struct output_gate *gate;   // may be NULL
+    struct cache_image *caches; // of the disks, by their slots
+    unsigned slot;              // of the bus; 0: with those that always stay
     // The device has QEMU's subsystem ID, and works only while it is a bus master. Before that
     // level it stops when the guest clears that bit, but a driver need not have set it.
     bool is_level_3;
@@ -54,6 +56,7 @@ struct virtio_work {
     // At a checkpoint: sets each queue's `next` to the first request that is not answered, and
     // continues. NULL: there is nothing to set.
     void (*note_progress)(void *context);
+    void (*reset)(void *context); // the driver wants none of its requests any more; may be NULL
 };
 
 struct virtio_pci {

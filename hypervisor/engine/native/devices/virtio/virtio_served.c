@@ -172,7 +172,8 @@ bool virtio_served_init(struct virtio_served *device, const struct virtio_place 
                         const struct virtio_kind *kind)
 {
     CHECK(kind->queue_count <= VIRTIO_SERVED_QUEUES_MAX);
-    device->work = (struct virtio_work){device, on_start, on_stop, on_configured, on_note_progress};
+    device->work =
+        (struct virtio_work){device, on_start, on_stop, on_configured, on_note_progress, NULL};
     device->ram = place->ram;
     struct virtio_kind whole = *kind;
     whole.features |= BIT(VIRTIO_RING_F_EVENT_IDX) | BIT(VIRTIO_RING_F_INDIRECT_DESC);

@@ -10,11 +10,11 @@ memory_of() {
 
 # guest_writes NODE NAME STEP_PAGES RANGE_PAGES CHANGED_BYTES
 guest_writes() {
-    perl -e 'print pack "Q*", 0x10ad, @ARGV' "${@:3}" | on "$1" dd of="$(memory_of "$1" "$2")" bs=1M seek=31 conv=notrunc status=none
+    perl -e 'print pack "Q*", 0x10ad, @ARGV' "${@:3}" | on "$1" dd of="$(memory_of "$1" "$2")" bs=1M seek=15 conv=notrunc status=none
 }
 
 # guest_counts NODE NAME: its writes and its faults so far.
-guest_counts() { on "$1" od -An -t u8 -j $(((31 << 20) + 32)) -N 16 "$(memory_of "$@")"; }
+guest_counts() { on "$1" od -An -t u8 -j $(((15 << 20) + 32)) -N 16 "$(memory_of "$@")"; }
 
 # start_tolerant NAME MEMORY OPTION...: on n1, with a standby on n2. It is fault tolerant from its start on.
 start_tolerant() {

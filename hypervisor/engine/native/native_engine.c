@@ -48,8 +48,7 @@ static void begin(struct life *life, struct machine_options *machine,
           socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) == 0);
     machine->parts = parts_all;
     life->channel = pair[0];
-    CLEANUP_CLOSE int kept =
-        files->arrival != NULL ? kept_memory_take(files->arrival->lost_standby) : -1;
+    CLEANUP_CLOSE int kept = files->arrival != NULL ? kept_memory_take(files->arrival) : -1;
     machine->files[MACHINE_FILE_MEMORY] = kept >= 0 ? kept : 0;
     life->process = life_begin(machine, files, pair[1]);
     machine->files[MACHINE_FILE_MEMORY] = 0;
@@ -142,7 +141,7 @@ static pid_t depart(const struct life *life, struct departure *departure,
 static bool can_receive(struct arrival *arrival, const struct vm *vm)
 {
     return (arrival->manifest.is_linked && shared_base_is_here(arrival->manifest.id)) ||
-           kept_memory_is_here(arrival->lost_standby) || arrival_has_memory(arrival, vm);
+           kept_memory_sort_out(arrival) || arrival_has_memory(arrival, vm);
 }
 
 static bool receive(struct life *life, struct arrival *arrival, const struct vm *vm)

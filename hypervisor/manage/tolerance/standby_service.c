@@ -19,6 +19,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/members.h"
+#include "hypervisor/link/moving/standby_wire.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/manage/host/host_shutdown.h"
@@ -49,7 +50,9 @@ enum {
 struct charge {
     const char *folder;
     char standby[NODE_TEXT_BYTES]; // the host that had it at the last look; "": none
-    char awaited[NODE_TEXT_BYTES]; // the only one to try, because it may catch up; "": none
+    char awaited[NODE_TEXT_BYTES]; // the host whose standby may catch up. It is tried first
+    uint64_t awaited_until_ms;     // until then,
+    bool tries_no_other;           // and at the beginning alone
     uint64_t losses;               // as the supervisor counts them
     unsigned quick_losses;
     uint64_t avoided; // hosts that have just failed; they are tried again when no other is left
@@ -80,13 +83,15 @@ static bool start_if_wished(const struct charge *charge, const struct vm *vm,
 
 // The link may still be down, or the old standby there may not have ended yet.
 static bool try_awaited(const struct charge *charge, const struct vm *vm,
-                        const struct vm_tolerance *wish, unsigned host, struct text *why)
+                        const struct vm_tolerance *wish, const struct nodes *nodes,
+                        struct text *why)
 {
     const struct standby_search search = {vm, charge->awaited, .is_strict = false};
-    if (standby_host_choose(&search, why) == (int)host)
+    if (link_can_reach(charge->awaited, PROBE_MS, why) &&
+        standby_host_choose(&search, why) == (int)nodes_find_host(nodes, charge->awaited))
         return start_if_wished(charge, vm, wish, charge->awaited, why);
     if (why->length == 0)
-        text_fail(why, CODE_RULE, "that host cannot take a standby now");
+        text_fail(why, CODE_RULE, "%s cannot take a standby now", charge->awaited);
     return false;
 }
 
@@ -96,9 +101,11 @@ static bool try_hosts(struct charge *charge, const struct vm *vm, const struct v
     static struct nodes nodes;
     if (!standby_check_vm(vm, why) || !nodes_read(&nodes, why))
         return false;
-    unsigned awaited = nodes_find_host(&nodes, charge->awaited);
-    if (*charge->awaited != '\0' && awaited != NODES_MAX)
-        return try_awaited(charge, vm, wish, awaited, why);
+    if (clock_now_ms(CLOCK_MONOTONIC) < charge->awaited_until_ms &&
+        try_awaited(charge, vm, wish, &nodes, why))
+        return true;
+    if (charge->tries_no_other)
+        return false;
     for (;;) {
         const struct standby_search search = {vm, wish->host, charge->avoided, .is_strict = false};
         TEXT(problem, WHY_BYTES);
@@ -168,6 +175,7 @@ static void note_standby(struct charge *charge, struct json_object *answer)
     if (charge->due_ms != 0)
         local_tolerance_set_problem(charge->folder, "");
     charge->avoided = charge->failing_ms = charge->pause_ms = charge->due_ms = 0;
+    charge->awaited_until_ms = 0;
     charge->has_warned = false;
 }
 
@@ -220,7 +228,7 @@ static void await_host(struct charge *charge)
 {
     TEXT(why, WHY_BYTES);
     TEXT(problem, WHY_BYTES);
-    if (!link_can_reach(charge->awaited, PROBE_MS, &why) || !attempt(charge, &why))
+    if (!attempt(charge, &why))
         text_add(&problem, "waiting for %s, whose standby needs no full copy: %s", charge->awaited,
                  why.bytes);
     local_tolerance_set_problem(charge->folder, problem.bytes);
@@ -240,13 +248,18 @@ static void look(struct charge *charge)
     }
     if (has_lost)
         note_loss(charge, answer);
-    text_copy(charge->awaited, sizeof(charge->awaited), json_text(answer, "awaited"));
+    charge->tries_no_other = json_text_or(answer, "awaited", NULL) != NULL;
+    if (charge->tries_no_other) {
+        text_copy(charge->awaited, sizeof(charge->awaited), json_text(answer, "awaited"));
+        charge->awaited_until_ms =
+            clock_now_ms(CLOCK_MONOTONIC) + STANDBY_CATCH_UP_MS - STANDBY_RETURN_MS;
+    }
     const char *hindrance = find_hindrance(charge);
     if (hindrance != NULL)
         local_tolerance_set_problem(charge->folder, hindrance);
     else if (!is_due(charge))
         return;
-    else if (*charge->awaited != '\0')
+    else if (charge->tries_no_other)
         await_host(charge);
     else if (attempt(charge, &why))
         local_tolerance_set_problem(charge->folder, "");

@@ -151,13 +151,15 @@ static void only_the_open_requests_are_repeated(void **state)
     virtio_pci_wake(&device);
     ask(VIRTIO_BLK_T_GET_ID, 0, 0, 20);
     queues.is_draining = true;
-    expect_submitted("1:f0+0 ");
+    expect_submitted("");
     assert_int_equal(complete(0), -1);
-    assert_int_equal(complete(1), 1);
+    expect_submitted("0:f0+0 ");
+    assert_int_equal(complete(0), 1);
     assert_false(cache_image_has_open_requests(&image));
     queues.is_draining = false;
     expect_submitted("0:s0+20 ");
     assert_true(guest_driver_start(&driver, FLUSH, 1));
+    complete(0);
     expect_submitted("");
 }
 

@@ -58,7 +58,7 @@ static uint64_t quiet_ms_after(uint64_t commit_ms, bool has_heartbeat)
 {
     struct epoch_pace pace = {.has_heartbeat = has_heartbeat};
     epoch_pace_begin(&pace, 0, 0);
-    epoch_pace_confirm(&pace, commit_ms * ms);
+    epoch_pace_confirm(&pace, commit_ms * ms, 0);
     assert_int_equal(epoch_pace_due_ns(&pace, true), 0);
     return epoch_pace_due_ns(&pace, false) / ms;
 }
@@ -70,6 +70,18 @@ static void a_quiet_epoch_is_as_long_as_its_checkpoint_is_costly(void **state)
     assert_int_equal(quiet_ms_after(100, true), 2000);
     assert_int_equal(quiet_ms_after(5000, true), 20000);
     assert_int_equal(quiet_ms_after(5000, false), 200);
+}
+
+static void a_slow_link_gets_smaller_checkpoints(void **state)
+{
+    const uint64_t gib = 1 << 30, commits_ms[] = {9000, 3999, 500},
+                   limits[] = {gib / 4, gib / 2, gib};
+    struct epoch_pace pace = {.has_heartbeat = true};
+    (void)state;
+    for (size_t i = 0; i < 3; i++) {
+        epoch_pace_confirm(&pace, commits_ms[i] * ms, gib);
+        assert_int_equal(epoch_pace_dirty_limit(&pace, 64 * gib), limits[i]);
+    }
 }
 
 static void output_leaves_at_once_until_pauses_take_a_fifth(void **state)
@@ -356,6 +368,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_last_sealed_epoch_is_confirmed),
         cmocka_unit_test(a_quiet_epoch_is_as_long_as_its_checkpoint_is_costly),
+        cmocka_unit_test(a_slow_link_gets_smaller_checkpoints),
         cmocka_unit_test(output_leaves_at_once_until_pauses_take_a_fifth),
         cmocka_unit_test(only_pages_that_are_written_again_stay_writable),
         cmocka_unit_test(frames_wait_with_their_offloads_and_in_order),

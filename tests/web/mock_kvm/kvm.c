@@ -14,6 +14,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "tests/web/mock_kvm/errands.h"
 #include "tests/web/mock_kvm/guest.h"
 #include "tests/web/mock_kvm/memory.h"
 
@@ -53,7 +54,7 @@ static int run_vcpu(int file)
         bool is_first = file == kernel.first_vcpu;
         if (is_first && !kernel.guest.has_booted && kernel.guest.boot_step == 0)
             memory_fill();
-        if (is_first && (guest_step(&kernel.guest, run) || memory_write(run)))
+        if (is_first && (guest_step(&kernel.guest, run) || memory_write(run) || errands_step(run)))
             return 0;
         if (!__atomic_load_n(&run->immediate_exit, __ATOMIC_SEQ_CST))
             poll(NULL, 0, GUEST_IDLE_MS);

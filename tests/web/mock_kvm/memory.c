@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "tests/web/mock_kvm/guest.h"
 
-enum { SLOTS_MAX = 32, PAGE = 4096, RESERVED_ENTRIES = 64 };
+enum { SLOTS_MAX = 32, PAGE = 4096, RESERVED_ENTRIES = 64, BURST_ENTRIES = 1000 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct {
@@ -105,7 +105,7 @@ void memory_set_vcpu(struct kvm_run *run)
 
 // --- the guest -----------------------------------------------------------------------------------
 
-static void *memory_at(uint64_t address)
+void *memory_at(uint64_t address)
 {
     // NOLINTNEXTLINE(performance-no-int-to-ptr): KVM's interface
     return (uint8_t *)(uintptr_t)kernel.slots[0].userspace_addr + address -
@@ -118,6 +118,14 @@ void memory_fill(void)
     memset(memory_at(kernel.slots[0].guest_phys_addr + FIRST), 'x', BYTES);
 }
 
+// As KVM, it overwrites the oldest entry of a full ring.
+static void push(uint64_t page)
+{
+    struct kvm_dirty_gfn *entry = &kernel.ring[kernel.pushed++ % kernel.ring_size];
+    entry->offset = page;
+    __atomic_store_n(&entry->flags, KVM_DIRTY_GFN_F_DIRTY, __ATOMIC_RELEASE);
+}
+
 // Whether the write is a fault.
 static bool log_write(uint64_t address)
 {
@@ -125,12 +133,17 @@ static bool log_write(uint64_t address)
     if (kernel.writable[0] == NULL || (kernel.writable[0][page / 64] >> page % 64 & 1) != 0)
         return false;
     kernel.writable[0][page / 64] |= UINT64_C(1) << page % 64;
-    if (kernel.ring_size > 0) {
-        struct kvm_dirty_gfn *entry = &kernel.ring[kernel.pushed++ % kernel.ring_size];
-        entry->offset = page;
-        __atomic_store_n(&entry->flags, KVM_DIRTY_GFN_F_DIRTY, __ATOMIC_RELEASE);
-    }
+    if (kernel.ring_size > 0)
+        push(page);
     return true;
+}
+
+void memory_mark(uint64_t address, uint64_t bytes)
+{
+    pthread_mutex_lock(&lock);
+    for (uint64_t at = 0; at < bytes; at += PAGE)
+        log_write(address + at);
+    pthread_mutex_unlock(&lock);
 }
 
 // False: the ring is full.
@@ -144,6 +157,9 @@ static bool write_page(struct memory_load *load)
                    sizeof(*words);
     log_write(MEMORY_LOAD_AT);
     load->fault_count += log_write(address);
+    for (unsigned i = 0; i < BURST_ENTRIES && load->burst_count > 0 && kernel.ring_size > 0; i++)
+        push((address - kernel.slots[0].guest_phys_addr) / PAGE);
+    load->burst_count -= load->burst_count > 0;
     uint64_t value = ++load->written_count % 13 != 0 ? load->written_count : 0;
     for (size_t i = 0; i < count; i++)
         words[i] = value;

@@ -52,43 +52,66 @@ static void mark(const struct marking *marking, const struct kvm_dirty_gfn *entr
     }
 }
 
-// KVM stops a vCPU well before its ring is full. If it fails to, it overwrites entries.
-bool dirty_rings_collect(struct dirty_rings *rings, const struct guest_ram *ram)
+static struct kvm_dirty_gfn *entry_at(const struct dirty_ring *ring, uint32_t count)
+{
+    return &ring->entries[count % DIRTY_RING_ENTRIES];
+}
+
+static uint32_t flags_at(const struct dirty_ring *ring, uint32_t count)
+{
+    return __atomic_load_n(&entry_at(ring, count)->flags, __ATOMIC_ACQUIRE);
+}
+
+static void collect(struct dirty_ring *ring, const struct guest_ram *ram)
 {
     struct marking marking;
     marking.slot_count = kvm_machine_list_slots(ram, marking.slots);
     vhost_ring_view_memory(ram, &marking.memory);
-    for (struct dirty_ring *ring = rings->each; ring < rings->each + rings->count; ring++) {
-        for (;; ring->collected++) {
-            struct kvm_dirty_gfn *entry = &ring->entries[ring->collected % DIRTY_RING_ENTRIES];
-            if (__atomic_load_n(&entry->flags, __ATOMIC_ACQUIRE) != KVM_DIRTY_GFN_F_DIRTY)
-                break;
-            mark(&marking, entry);
-            __atomic_store_n(&entry->flags, KVM_DIRTY_GFN_F_RESET, __ATOMIC_RELEASE);
-        }
-        rings->have_overflowed |= ring->collected - ring->returned >= DIRTY_RING_ENTRIES;
-    }
-    errno = EOVERFLOW;
-    return !rings->have_overflowed;
+    while (!ring->is_adrift && ring->collected - ring->returned < DIRTY_RING_ENTRIES &&
+           flags_at(ring, ring->collected) == KVM_DIRTY_GFN_F_DIRTY)
+        mark(&marking, entry_at(ring, ring->collected++));
 }
 
-static bool is_returned(const struct dirty_ring *ring)
+void dirty_rings_peek(struct dirty_rings *rings, const struct guest_ram *ram)
 {
-    const struct kvm_dirty_gfn *last = &ring->entries[(ring->collected - 1) % DIRTY_RING_ENTRIES];
-    return ring->returned == ring->collected ||
-           __atomic_load_n(&last->flags, __ATOMIC_ACQUIRE) != KVM_DIRTY_GFN_F_RESET;
+    for (unsigned i = 0; i < rings->count; i++)
+        collect(&rings->each[i], ram);
+}
+
+// KVM looks for room only before it enters the guest, and one emulated string instruction can write
+// more entries than it keeps in reserve. It then overwrites the oldest. Its next entry shows by how
+// many, and it must get that many back too, or the ring would stay full for good.
+static void find_place(struct dirty_rings *rings, struct dirty_ring *ring)
+{
+    uint32_t end = ring->returned + DIRTY_RING_ENTRIES;
+    if (flags_at(ring, end - 1) == KVM_DIRTY_GFN_F_DIRTY) {
+        rings->have_lost_pages = ring->is_adrift = true;
+        ring->collected = end;
+    }
+    for (uint32_t count = ring->collected; ring->is_adrift && count != end; count++) {
+        if (flags_at(ring, count) != KVM_DIRTY_GFN_F_DIRTY)
+            continue;
+        ring->collected = count;
+        ring->is_adrift = false;
+    }
 }
 
 // One call serves all rings, but newer kernels cut it short for a signal.
-bool dirty_rings_return(struct dirty_rings *rings, int machine)
+bool dirty_rings_empty(struct dirty_rings *rings, const struct guest_ram *ram, int machine,
+                       unsigned first, unsigned end)
 {
-    for (struct dirty_ring *ring = rings->each; ring < rings->each + rings->count; ring++) {
-        for (bool again = !is_returned(ring); again;
-             again = !is_returned(ring) && !rings->have_overflowed) {
+    for (struct dirty_ring *ring = rings->each + first; ring < rings->each + end; ring++) {
+        find_place(rings, ring);
+        collect(ring, ram);
+        for (; ring->returned != ring->collected; ring->returned++)
+            __atomic_store_n(&entry_at(ring, ring->returned)->flags, KVM_DIRTY_GFN_F_RESET,
+                             __ATOMIC_RELEASE);
+    }
+    for (const struct dirty_ring *ring = rings->each + first; ring < rings->each + end; ring++) {
+        while (flags_at(ring, ring->returned - 1) == KVM_DIRTY_GFN_F_RESET) {
             if (ioctl(machine, KVM_RESET_DIRTY_RINGS, 0) < 0 && errno != EINTR)
                 return false;
         }
-        ring->returned = ring->collected;
     }
     return true;
 }

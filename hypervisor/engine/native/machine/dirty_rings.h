@@ -13,11 +13,13 @@ enum { DIRTY_RING_ENTRIES = 16384 };
 // Zeroed: the VM has bitmaps.
 struct dirty_rings {
     bool are_in_use;
-    bool have_overflowed;
+    bool
+        have_lost_pages; // which KVM lists again only after the log has ended; the caller clears it
     unsigned count;
     struct dirty_ring {
         struct kvm_dirty_gfn *entries;
         uint32_t collected, returned; // counts of entries
+        bool is_adrift;               // after an overflow: KVM continues at an unknown entry
     } each[MACHINE_VCPUS_MAX];
 };
 
@@ -27,9 +29,10 @@ void dirty_rings_enable(struct dirty_rings *rings, int machine);
 bool dirty_rings_add(struct dirty_rings *rings, int vcpu);
 void dirty_rings_deinit(struct dirty_rings *rings);
 
-// Marks the new entries' pages in the log of `ram`, if it has one. False with errno: KVM has lost
-// some, now or earlier.
-bool dirty_rings_collect(struct dirty_rings *rings, const struct guest_ram *ram);
-// KVM gets the collected entries back, and lists their pages again at the next write. Only then may
-// they be copied. False with errno.
-bool dirty_rings_return(struct dirty_rings *rings, int machine);
+// Marks the new entries' pages in the log of `ram`, if it has one. The vCPUs may run, and some
+// entries may be left for later.
+void dirty_rings_peek(struct dirty_rings *rings, const struct guest_ram *ram);
+// The same for all entries of the vCPUs [first, end), which must not run. KVM gets them back, and
+// lists their pages again at the next write. Only then may these be copied. False with errno.
+bool dirty_rings_empty(struct dirty_rings *rings, const struct guest_ram *ram, int machine,
+                       unsigned first, unsigned end);

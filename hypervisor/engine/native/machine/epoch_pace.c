@@ -15,8 +15,10 @@ void epoch_pace_begin(struct epoch_pace *pace, uint64_t now_ns, uint64_t pause_n
     pace->earliest_ns = MIN(earliest_ns, epoch_pace_limit_ns(pace));
 }
 
-void epoch_pace_confirm(struct epoch_pace *pace, uint64_t now_ns)
+void epoch_pace_confirm(struct epoch_pace *pace, uint64_t now_ns, uint64_t dirty_bytes)
 {
+    if (dirty_bytes >= 64 * mib)
+        pace->bytes_per_s = dirty_bytes * 1000 / ((now_ns - pace->began_ns) / ms + 1);
     uint64_t wanted_ns = EPOCH_RUNS_PER_COMMIT * (pace->pause_ns + now_ns - pace->began_ns);
     uint64_t most_ms = pace->has_heartbeat ? EPOCH_QUIET_MS_MAX : EPOCH_QUIET_MS_UNBEATEN;
     pace->quiet_ns = MIN(MAX(wanted_ns, EPOCH_QUIET_MS_MIN * ms), most_ms * ms);
@@ -32,9 +34,9 @@ uint64_t epoch_pace_limit_ns(const struct epoch_pace *pace)
     return pace->began_ns + EPOCH_LIMIT_MS * ms;
 }
 
-uint64_t epoch_pace_dirty_limit(uint64_t memory_bytes)
+uint64_t epoch_pace_dirty_limit(const struct epoch_pace *pace, uint64_t memory_bytes)
 {
-    return MIN(MAX(memory_bytes / 8, 256 * mib), 1024 * mib);
+    return MIN(MAX(MIN(memory_bytes / 8, 2 * pace->bytes_per_s), 256 * mib), 1024 * mib);
 }
 
 bool epoch_pace_affords_hot_pages(uint64_t dirty_bytes, bool has_output)

@@ -22,15 +22,17 @@ enum {
 struct epoch_pace {
     bool has_heartbeat;
     uint64_t began_ns, pause_ns, earliest_ns, quiet_ns;
+    uint64_t bytes_per_s; // of dirty pages, in the last large checkpoint
 };
 
 // The guest continues after a checkpoint; the standby has confirmed that.
 void epoch_pace_begin(struct epoch_pace *pace, uint64_t now_ns, uint64_t pause_ns);
-void epoch_pace_confirm(struct epoch_pace *pace, uint64_t now_ns);
+void epoch_pace_confirm(struct epoch_pace *pace, uint64_t now_ns, uint64_t dirty_bytes);
 uint64_t epoch_pace_due_ns(const struct epoch_pace *pace, bool is_urgent);
 uint64_t epoch_pace_limit_ns(const struct epoch_pace *pace);
 
-// The dirty bytes that make an epoch urgent. That bounds its pause and its buffers.
-uint64_t epoch_pace_dirty_limit(uint64_t memory_bytes);
+// The dirty bytes that make an epoch urgent. That bounds its pause, its buffers, and how long
+// the next output may have to wait for the link.
+uint64_t epoch_pace_dirty_limit(const struct epoch_pace *pace, uint64_t memory_bytes);
 // Hot pages are copied in each pause, whether they were written or not.
 bool epoch_pace_affords_hot_pages(uint64_t dirty_bytes, bool has_output);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/engine/native/machine/harvest.h"
 
+#include <errno.h>
 #include <linux/kvm.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
@@ -59,13 +60,12 @@ static void collect_log(struct harvest *harvest, struct dirty_pages *pages,
     }
 }
 
-bool harvest_collect(struct harvest *harvest, struct dirty_pages *pages, bool is_logged_elsewhere)
+bool harvest_peek(struct harvest *harvest, struct dirty_pages *pages, bool is_logged_elsewhere)
 {
     const struct guest_ram *ram = harvest->ram;
     struct kvm_machine_slot slots[KVM_MACHINE_SLOTS_MAX];
     unsigned count = kvm_machine_list_slots(ram, slots);
-    if (harvest->rings.are_in_use && !dirty_rings_collect(&harvest->rings, ram))
-        return false;
+    dirty_rings_peek(&harvest->rings, ram);
     if (is_logged_elsewhere)
         dirty_pages_mark_log(pages, true);
     for (const struct kvm_machine_slot *slot = slots; slot < slots + count; slot++) {
@@ -78,7 +78,15 @@ bool harvest_collect(struct harvest *harvest, struct dirty_pages *pages, bool is
         add(harvest, pages, ram->video.offset / WORD_COVERS + i, ram->video_written[i]);
         ram->video_written[i] = 0;
     }
-    return true;
+    errno = EOVERFLOW;
+    return !harvest->rings.have_lost_pages;
+}
+
+bool harvest_collect(struct harvest *harvest, struct dirty_pages *pages, bool is_logged_elsewhere)
+{
+    return dirty_rings_empty(&harvest->rings, harvest->ram, harvest->machine, 0,
+                             harvest->rings.count) &&
+           harvest_peek(harvest, pages, is_logged_elsewhere);
 }
 
 // --- protecting ----------------------------------------------------------------------------------
@@ -113,7 +121,7 @@ bool harvest_protect(struct harvest *harvest, const struct dirty_pages *pages, b
 {
     struct kvm_machine_slot slots[KVM_MACHINE_SLOTS_MAX];
     if (harvest->hot == NULL)
-        return dirty_rings_return(&harvest->rings, harvest->machine);
+        return true;
     harvest->epoch++;
     for (unsigned i = kvm_machine_list_slots(harvest->ram, slots); i-- > 0;) {
         if (!protect_slot(harvest, pages, &slots[i], keeps_hot_pages))
@@ -149,4 +157,5 @@ void harvest_end(struct harvest *harvest)
     harvest_end_epochs(harvest);
     free(harvest->of_kvm);
     harvest->of_kvm = NULL;
+    harvest->rings.have_lost_pages = false;
 }

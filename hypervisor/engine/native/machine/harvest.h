@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds the pages that the guest and its devices have written, for dirty_pages.h. A page may be
-// copied once it is collected and then protected.
+// Finds the pages that the guest and its devices have written, for dirty_pages.h.
 //
 // The lock of the machine's devices is held by whoever calls these functions. What returns false
 // sets errno.
@@ -22,14 +21,15 @@ struct harvest {
 };
 
 // `ram` has the log of `pages`. `is_logged_elsewhere`: by the kernel or another process, since the
-// last call, which takes time for all memory.
+// last call, which takes time for all memory. EOVERFLOW: this log has lost pages.
+bool harvest_peek(struct harvest *harvest, struct dirty_pages *pages, bool is_logged_elsewhere);
+// The same, after which the pages may be copied. With rings, no vCPU may run.
 bool harvest_collect(struct harvest *harvest, struct dirty_pages *pages, bool is_logged_elsewhere);
-// What was collected last is logged again at its next write, or stays dirty (hot_pages.h).
+// Must follow that in epochs: the pages are logged again at their next write, or stay dirty.
 bool harvest_protect(struct harvest *harvest, const struct dirty_pages *pages,
                      bool keeps_hot_pages);
 
-// Between these, collecting alone costs the guest no exits, and hot pages can be kept, unless KVM
-// refuses or has rings.
+// Between these, a peek costs the guest no exits, and hot pages can be kept, unless KVM refuses.
 void harvest_begin_epochs(struct harvest *harvest, const struct dirty_pages *pages);
 void harvest_end_epochs(struct harvest *harvest); // again: nothing
 // The log has ended.

@@ -186,12 +186,12 @@ static bool add_devices(struct machine *machine)
 }
 
 // A loss of entries ends the standby or the migration at its next harvest, but not the guest.
-static bool on_dirty_ring_full(void *context)
+static bool on_dirty_ring_full(void *context, unsigned index)
 {
     struct machine *machine = context;
     port_bus_lock(&machine->ports);
-    dirty_rings_collect(&machine->harvest.rings, &machine->ram);
-    bool has_room = dirty_rings_return(&machine->harvest.rings, machine->file);
+    bool has_room =
+        dirty_rings_empty(&machine->harvest.rings, &machine->ram, machine->file, index, index + 1);
     port_bus_unlock(&machine->ports);
     return has_room;
 }
@@ -429,7 +429,10 @@ static void await_release(struct machine *machine)
 static void write_caches_out(struct machine *machine)
 {
     struct typed typed = {.count = 0};
-    while (!machine->epochs.gate.is_closed && machine_caches_have_changes(&machine->caches)) {
+    if (machine->epochs.gate.is_closed || !machine_caches_have_changes(&machine->caches))
+        return;
+    vm_log("the guest has ended; waiting until its cached writes are on the disks");
+    while (machine_caches_have_changes(&machine->caches)) {
         struct pollfd files[FILES];
         struct message order;
         int patience_ms = list_files(machine, false, files);

@@ -14,6 +14,8 @@ struct machine;
 struct machine_caches {
     struct cache_image images[MACHINE_DISKS_MAX]; // by slot
     bool are_in_use;
+    uint64_t drain_until_ms; // of CLOCK_MONOTONIC; 0: they do not drain
+    unsigned failed_drains;
 };
 
 // For both, the devices rest. False with errno.
@@ -23,6 +25,9 @@ bool machine_caches_adopt(struct machine *machine, int file);
 
 // Whether a change is only in a cache.
 bool machine_caches_have_changes(const struct machine_caches *caches);
-// With an open gate, until it returns true. The devices must then rest for machine_caches_end.
+// Why they may stay in use for long; or NULL.
+const char *machine_caches_find_hindrance(const struct machine *machine);
+// With an open gate, now and then until it returns true. The devices must then rest for
+// machine_caches_end.
 bool machine_caches_drain(struct machine *machine);
 void machine_caches_end(struct machine *machine);

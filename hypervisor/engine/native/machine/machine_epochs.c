@@ -129,12 +129,12 @@ static bool end_epoch(struct machine *machine)
 static uint64_t count_dirty_pages(struct machine *machine, uint64_t now_ns)
 {
     struct machine_epochs *epochs = &machine->epochs;
-    uint64_t limit = epoch_pace_dirty_limit(machine->ram.length);
+    uint64_t limit = epoch_pace_dirty_limit(&epochs->pace, machine->ram.length);
     if (machine->ram.length <= limit || epochs->is_full)
         return UINT64_MAX;
     if (now_ns >= epochs->counted_ns + COUNT_EVERY_NS) {
         epochs->counted_ns = now_ns;
-        epochs->is_full = !harvest_collect(&machine->harvest, &machine->move.dirty, false) ||
+        epochs->is_full = !harvest_peek(&machine->harvest, &machine->move.dirty, false) ||
                           dirty_pages_bytes(&machine->move.dirty) >= limit;
     }
     return epochs->counted_ns + COUNT_EVERY_NS;
@@ -252,7 +252,8 @@ static bool confirm(struct machine *machine)
     port_bus_unlock(&machine->ports);
     if (!is_expected)
         return section_stream_fail(mover, "the standby has confirmed the wrong epoch");
-    epoch_pace_confirm(&machine->epochs.pace, clock_now_ns(CLOCK_MONOTONIC));
+    epoch_pace_confirm(&machine->epochs.pace, clock_now_ns(CLOCK_MONOTONIC),
+                       machine->epochs.unconfirmed_count * PAGE);
     machine->epochs.phase = EPOCHS_READY;
     machine->epochs.has_confirmed = true;
     machine->epochs.unconfirmed_count = 0;

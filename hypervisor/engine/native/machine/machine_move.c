@@ -12,6 +12,7 @@
 #include "hypervisor/engine/native/devices/device_state.h"
 #include "hypervisor/engine/native/machine/kvm_machine.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/convergence.h"
 
 enum { THROTTLE_RUNS_MS = 2, MS_NS = 1000000 };
@@ -61,12 +62,6 @@ static void wake(struct machine *machine)
 
 // --- leaving -------------------------------------------------------------------------------------
 
-static bool collect_all(struct machine *machine)
-{
-    return harvest_collect(&machine->harvest, &machine->move.dirty, true) &&
-           harvest_protect(&machine->harvest, &machine->move.dirty, false);
-}
-
 // Devices rest in between: each write of theirs is before the log began, or in it. `pages` may be
 // the present ones, or none.
 static int set_log(struct machine *machine, struct dirty_pages pages)
@@ -76,24 +71,25 @@ static int set_log(struct machine *machine, struct dirty_pages pages)
     rest(machine);
     if (move->is_winding_down)
         machine_caches_end(machine);
-    if (move->missed.standby != 0 && !collect_all(machine))
+    if (move->missed.standby != 0 && !harvest_peek(&machine->harvest, &move->dirty, true))
         missed_pages_end(machine);
     struct dirty_pages before = move->dirty;
     move->dirty = pages;
     machine->ram.log = pages.log;
+    if (pages.words == NULL)
+        harvest_end(&machine->harvest);
     wake(machine);
     port_bus_unlock(&machine->ports);
     if (before.words != pages.words)
         dirty_pages_unmap(&before);
-    if (pages.words == NULL)
-        harvest_end(&machine->harvest);
     return kvm_machine_set_memory(machine->file, &machine->ram);
 }
 
 void machine_move_begin(struct machine *machine, int socket, int dirty_pages)
 {
     struct machine_move *move = &machine->move;
-    if (move->is_winding_down) {
+    const char *hindrance = move->is_winding_down ? machine_caches_find_hindrance(machine) : NULL;
+    if (move->is_winding_down && hindrance == NULL) {
         move->is_postponed = true;
         move->postponed_files[0] = socket;
         move->postponed_files[1] = dirty_pages;
@@ -102,7 +98,10 @@ void machine_move_begin(struct machine *machine, int socket, int dirty_pages)
     move->is_leaving = true;
     text_init(&move->why, move->why_bytes, sizeof(move->why_bytes));
     section_stream_open(&move->mover, socket, "", &move->why);
-    if (!cpu_host_can_pass_state(machine->file, &machine->options->hardware, &move->why)) {
+    if (hindrance != NULL)
+        text_fail(&move->why, CODE_VM_PAUSED, "%s", hindrance);
+    if (hindrance != NULL ||
+        !cpu_host_can_pass_state(machine->file, &machine->options->hardware, &move->why)) {
         close(dirty_pages);
         machine_move_hang_up(machine);
         return;
@@ -118,9 +117,17 @@ void machine_move_begin(struct machine *machine, int socket, int dirty_pages)
 
 static bool harvest(struct machine *machine)
 {
+    bool pauses =
+        machine->harvest.rings.are_in_use && !machine->move.is_frozen && !machine->is_paused;
+    if (pauses)
+        vcpus_pause(&machine->vcpus);
+    if (pauses && !machine_runs(machine))
+        return section_stream_fail(&machine->move.mover, "the guest has just shut down or reset");
     port_bus_lock(&machine->ports);
-    bool is_done = collect_all(machine);
+    bool is_done = harvest_collect(&machine->harvest, &machine->move.dirty, true);
     port_bus_unlock(&machine->ports);
+    if (pauses)
+        vcpus_resume(&machine->vcpus);
     return is_done ? section_say(&machine->move.mover, "harvested")
                    : fail(machine, "cannot read the dirty page log from KVM");
 }
@@ -249,12 +256,12 @@ static void leave_caches(struct machine *machine)
     port_bus_lock(&machine->ports);
     bool are_drained = machine_caches_drain(machine);
     port_bus_unlock(&machine->ports);
-    if (!are_drained)
+    if (are_drained)
+        stay(machine);
+    if (!move->is_postponed)
         return;
-    stay(machine);
-    if (move->is_postponed)
-        machine_move_begin(machine, move->postponed_files[0], move->postponed_files[1]);
     move->is_postponed = false;
+    machine_move_begin(machine, move->postponed_files[0], move->postponed_files[1]);
 }
 
 // That takes a rest, and a request may still wait for the fence of the standby's host. Some guests
@@ -272,7 +279,7 @@ static bool may_end_log(struct machine *machine)
 
 int machine_move_wind_down(struct machine *machine)
 {
-    enum { LOOK_EVERY_MS = 1000 };
+    enum { LOOK_EVERY_MS = 100 };
     const struct machine_move *move = &machine->move;
     if (move->is_winding_down)
         leave_caches(machine);

@@ -69,9 +69,13 @@ static void pull(struct machine *machine, unsigned slot)
     machine_report(machine, REPORT_LEFT, slot, 0);
 }
 
-// A disk leaves only when its cache is written.
+// A disk leaves only when its cache is written. One that is pulled does not wait for space.
 void machine_empty_slots(struct machine *machine)
 {
+    if (machine->is_disk_gone || !machine_caches_have_changes(&machine->caches)) {
+        for (uint32_t *rest = &machine->pulled_slots; *rest != 0; *rest &= *rest - 1)
+            pull(machine, (unsigned)__builtin_ctz(*rest));
+    }
     port_bus_lock(&machine->ports);
     uint32_t left =
         machine_caches_have_changes(&machine->caches) ? 0 : pci_slots_take_left(&machine->slots);
@@ -164,7 +168,8 @@ void machine_follow_order(struct machine *machine)
         plug(machine, &order);
         break;
     case ORDER_PULL:
-        pull(machine, order.index);
+        machine->pulled_slots |= 1U << order.index;
+        machine_empty_slots(machine);
         break;
     default:
         tell_device(machine, &order, files);

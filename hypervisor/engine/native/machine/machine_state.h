@@ -51,6 +51,7 @@ struct machine {
     bool is_sci_high;
     unsigned shared_irqs; // that the SCI and the INTx lines hold high, a bit each
     struct pci_slots slots;
+    uint32_t pulled_slots; // whose devices are yet to be taken away, a bit each
     struct virtio_devices devices;
     struct machine_parts parts;
     struct nic_order next_nic;

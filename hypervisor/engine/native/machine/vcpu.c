@@ -201,7 +201,7 @@ static bool answer(const struct vcpu *vcpu, enum vcpu_end *end)
         return true;
     case KVM_EXIT_DIRTY_RING_FULL:
         *end = VCPU_FAILED;
-        return vcpu->empty_dirty_ring(vcpu->context);
+        return vcpu->empty_dirty_ring(vcpu->context, vcpu->index);
     case KVM_EXIT_HYPERV:
         hyperv_answer(&run->hyperv);
         return true;

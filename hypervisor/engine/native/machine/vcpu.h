@@ -27,7 +27,7 @@ struct vcpu {
     // Called on its thread, once: it does not run any more.
     void (*ended)(void *context, const struct vcpu *vcpu, enum vcpu_end end);
     // On its thread too. False with errno: it cannot continue.
-    bool (*empty_dirty_ring)(void *context);
+    bool (*empty_dirty_ring)(void *context, unsigned index);
     void *context;
     pthread_t thread;
     bool has_rested;

@@ -75,13 +75,21 @@ bool virtio_devices_add_card(struct virtio_devices *devices, unsigned slot,
     return is_added;
 }
 
+static void drop_cache(struct cache_image *image, unsigned slot)
+{
+    if (image->first != image->end)
+        vm_log("the disk in slot %u is removed with %u requests in its write cache", slot,
+               (unsigned)(image->end - image->first));
+    cache_image_close(image);
+}
+
 void virtio_devices_remove(struct virtio_devices *devices, unsigned slot)
 {
     if (!has(devices, slot))
         return;
     if (slot < MACHINE_CARD_SLOT) {
         vhost_user_disk_deinit(&devices->disks[slot - MACHINE_DISK_SLOT]);
-        cache_image_close(&devices->place.caches[slot - MACHINE_DISK_SLOT]);
+        drop_cache(&devices->place.caches[slot - MACHINE_DISK_SLOT], slot);
     } else {
         nic_free(devices->cards[slot - MACHINE_CARD_SLOT]);
         devices->cards[slot - MACHINE_CARD_SLOT] = NULL;
@@ -351,12 +359,17 @@ bool virtio_devices_begin_caching(struct virtio_devices *devices)
     return true;
 }
 
-bool virtio_devices_drain(struct virtio_devices *devices, bool drains)
+bool virtio_devices_can_drain(const struct virtio_devices *devices)
 {
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
         if (cached_of(devices, i) != NULL && !cached_disk_can_drain(cached_of(devices, i)))
-            drains = false;
+            return false;
     }
+    return true;
+}
+
+bool virtio_devices_drain(struct virtio_devices *devices, bool drains)
+{
     bool are_drained = drains;
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
         if (cached_of(devices, i) != NULL && !cached_disk_drain(cached_of(devices, i), drains))

@@ -76,7 +76,8 @@ void virtio_devices_release(struct virtio_devices *devices);
 // They rest. All disks go through cached_disk.h from their next wake on, or none. False with errno.
 bool virtio_devices_begin_caching(struct virtio_devices *devices);
 void virtio_devices_end_caching(struct virtio_devices *devices);
-// As cached_disk_drain, for all or none.
+// As those of cached_disk.h, for all.
+bool virtio_devices_can_drain(const struct virtio_devices *devices);
 bool virtio_devices_drain(struct virtio_devices *devices, bool drains);
 // They rest. Drops the frames that have gathered for the NICs.
 void virtio_devices_discard_input(struct virtio_devices *devices);

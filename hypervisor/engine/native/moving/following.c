@@ -163,6 +163,7 @@ static bool follow(struct following *f)
         f->is_linked = confirm(f);
         if (!apply(f))
             return false;
+        f->heard_ms = clock_now_ms(CLOCK_MONOTONIC);
     }
     return true;
 }
@@ -228,6 +229,6 @@ bool following_run(struct arrival *arrival, struct section_stream *machine, stru
     section_stream_close(&f.state);
     checkpoint_unmap(&f.checkpoint);
     if (is_loaded && may_catch_up(&f))
-        kept_memory_leave(arrival->manifest.id, ram->file);
+        kept_memory_leave(arrival, arrival->manifest.id, ram->file);
     return is_loaded;
 }

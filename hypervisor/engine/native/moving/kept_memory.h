@@ -7,11 +7,12 @@
 // for that, so the old standby has never run, and never will (rule 84).
 #pragma once
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "hypervisor/link/moving/arrival.h"
 
 // `file` stays the caller's. A failure costs only a full copy, and is logged.
-void kept_memory_leave(uint64_t standby, int file);
-bool kept_memory_is_here(uint64_t standby);
-// The memfd, or -1.
-int kept_memory_take(uint64_t standby);
+void kept_memory_leave(const struct arrival *arrival, uint64_t standby, int file);
+// Frees what is kept for the arrival's VM, but for its `lost_standby`. Returns whether that is
+// here.
+bool kept_memory_sort_out(const struct arrival *arrival);
+// The memfd of that, or -1.
+int kept_memory_take(const struct arrival *arrival);

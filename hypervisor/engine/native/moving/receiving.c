@@ -6,6 +6,7 @@
 
 #include "base/host/path_beneath.h"
 #include "hypervisor/engine/native/moving/following.h"
+#include "hypervisor/engine/native/moving/kept_memory.h"
 #include "hypervisor/engine/native/moving/page_streams.h"
 #include "hypervisor/engine/native/moving/saved_msrs.h"
 #include "hypervisor/link/moving/step.h"
@@ -96,8 +97,12 @@ bool arrival_receive(struct arrival *arrival, const struct vm *vm, struct arriva
     struct receiving r = {.arrival = arrival, .vm = vm, .target = target};
     vm_path(vm, VM_SPOOL, r.spool_path);
     section_stream_open(&r.machine, target->socket, "", &arrival->why);
+    bool has_memory = welcome(&r) && take_memory(&r);
+    // It has got only pages that the primary still counts as missed.
+    if (!has_memory && target->ram.is_kept)
+        kept_memory_leave(arrival, arrival->lost_standby, target->ram.file);
     bool is_there =
-        welcome(&r) && take_memory(&r) &&
+        has_memory &&
         (arrival->is_standby ? following_run(arrival, &r.machine, &target->ram) : take_state(&r));
     section_stream_close(&r.spool);
     section_stream_close(&r.machine);

@@ -136,12 +136,17 @@ static bool take_one(struct block_queues *queues, unsigned index)
     return true;
 }
 
-bool block_queues_take(struct block_queues *queues)
+// A write from before a reset must not land after a later one.
+bool block_queues_can_take(const struct block_queues *queues)
+{
+    return queues->busy != UINT32_MAX && queues->orphaned == 0;
+}
+
+void block_queues_take(struct block_queues *queues)
 {
     unsigned count = queues->device->queue_count;
-    for (unsigned empty = 0; empty < count && queues->busy != UINT32_MAX;)
+    for (unsigned empty = 0; empty < count && block_queues_can_take(queues);)
         empty = take_one(queues, queues->next_queue++ % count) ? 0 : empty + 1;
-    return queues->busy == UINT32_MAX;
 }
 
 // False: it is not its turn.
@@ -165,6 +170,7 @@ void block_queues_publish(struct block_queues *queues)
 {
     for (uint32_t rest = queues->finished; rest != 0;)
         rest = give(queues, (unsigned)__builtin_ctz(rest)) ? queues->finished : rest & (rest - 1);
+    queues->overdue &= queues->busy;
     for (unsigned i = 0; i < CACHE_QUEUES; i++) {
         if ((queues->started >> i & 1) != 0 && virtio_ring_publish(&queues->each[i].ring))
             eventfd_write(queues->device->queues[i].call, 1);

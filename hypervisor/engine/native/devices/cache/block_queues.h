@@ -34,6 +34,7 @@ struct block_queues {
     struct guest_memory memory;
     uint32_t started;                  // queues, a bit each
     uint32_t busy, finished, orphaned; // tags, a bit each
+    uint32_t overdue;                  // the caller may set it; a tag leaves when it is free
     unsigned next_queue;
     bool is_ordered;
     struct block_queue {
@@ -48,8 +49,9 @@ bool block_queues_start(struct block_queues *queues, const struct guest_ram *ram
 // Does not wait. The next start repeats the open requests, unless the image has forgotten them.
 void block_queues_stop(struct block_queues *queues);
 
-// Submits what the guest asks for. True: it has run out of tags, and no kick may follow.
-bool block_queues_take(struct block_queues *queues);
+// Submits what the guest asks for, while it can. No kick follows for what is left.
+void block_queues_take(struct block_queues *queues);
+bool block_queues_can_take(const struct block_queues *queues);
 void block_queues_complete(struct block_queues *queues, unsigned tag, bool is_good);
 // Shows the guest what is complete. Must follow both before the lock is released.
 void block_queues_publish(struct block_queues *queues);

@@ -87,10 +87,11 @@ void cached_disk_work(struct cached_disk *disk)
     struct epoll_event ignored[2 * CACHE_QUEUES];
     epoll_wait(disk->queues.news, ignored, 2 * CACHE_QUEUES, 0);
     hear_back_end(disk);
-    bool may_have_more = block_queues_take(&disk->queues);
+    block_queues_take(&disk->queues);
+    bool may_have_more = !block_queues_can_take(&disk->queues);
     write_cache_work(&disk->cache);
     block_queues_publish(&disk->queues);
-    if (may_have_more && disk->queues.busy != UINT32_MAX)
+    if (may_have_more && block_queues_can_take(&disk->queues))
         vhost_user_driver_wake(&disk->driver);
 }
 
@@ -103,13 +104,16 @@ static bool has_open_requests(const struct cached_disk *disk)
 
 bool cached_disk_can_drain(const struct cached_disk *disk)
 {
-    return disk->queues.started != 0 || !has_open_requests(disk);
+    return (disk->queues.overdue & disk->queues.busy) == 0 &&
+           (disk->queues.started != 0 || !has_open_requests(disk));
 }
 
 bool cached_disk_drain(struct cached_disk *disk, bool drains)
 {
-    if (disk->queues.is_draining && !drains)
+    if (disk->queues.is_draining && !drains) {
+        disk->queues.overdue = disk->queues.busy;
         vhost_user_driver_wake(&disk->driver);
+    }
     disk->queues.is_draining = drains;
     return drains && disk->queues.busy == 0 && !has_open_requests(disk);
 }

@@ -26,7 +26,7 @@ void cached_disk_free(struct cached_disk *disk); // NULL: nothing
 // When `queues.news` is readable or the gate lets more through; now and then without a connection.
 void cached_disk_work(struct cached_disk *disk);
 // Whether draining would come to an end. It does not if the guest has stopped the device with open
-// requests, and may continue it.
+// requests, and may continue it; or while a request is open that the last attempt has waited for.
 bool cached_disk_can_drain(const struct cached_disk *disk);
 // Stops taking new requests, or takes them again. True: none is open.
 bool cached_disk_drain(struct cached_disk *disk, bool drains);

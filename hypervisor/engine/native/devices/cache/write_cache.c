@@ -23,6 +23,18 @@ static bool overlap(const struct block_request *a, const struct block_request *b
     return MAX(a->offset, b->offset) < MIN(a->offset + a->bytes, b->offset + b->bytes);
 }
 
+// The first entry from `number` on that overlaps the request, or the image's end.
+static uint64_t find_overlap(const struct cache_image *image, uint64_t number,
+                             const struct block_request *request)
+{
+    for (; number < image->end; number++) {
+        const struct cache_entry entry = cache_image_get(image, number);
+        if (overlap(&entry.request, request))
+            break;
+    }
+    return number;
+}
+
 static bool is_empty(const struct write_cache *cache)
 {
     return cache->wires.image->first == cache->wires.image->end;
@@ -49,14 +61,9 @@ static uint64_t first_unfinished(const struct write_cache *cache)
 // The storage may read the old data, and answer only after the new data has become durable.
 static void keep_entries_for(struct write_cache *cache, unsigned tag)
 {
-    for (uint64_t number = first_unfinished(cache); number < cache->wires.image->end; number++) {
-        const struct cache_entry entry = cache_image_get(cache->wires.image, number);
-        if (!overlap(&entry.request, &cache->requests[tag]))
-            continue;
-        cache->entries[tag] = number;
-        cache->reading |= 1U << tag;
-        return;
-    }
+    const struct cache_image *image = cache->wires.image;
+    cache->entries[tag] = find_overlap(image, first_unfinished(cache), &cache->requests[tag]);
+    cache->reading |= (uint32_t)(cache->entries[tag] < image->end) << tag;
 }
 
 static void overlay(struct write_cache *cache, unsigned tag)
@@ -83,10 +90,14 @@ static void overlay(struct write_cache *cache, unsigned tag)
 
 // --- into the image ------------------------------------------------------------------------------
 
+// A cached write may wait for space, which a discard could make.
 static bool may_pass(const struct write_cache *cache, const struct block_request *request)
 {
-    return !output_gate_is_closed(cache->wires.gate) && is_empty(cache) &&
-           (request->operation != BLOCK_FLUSH || !cache->wires.image->has_lost_write);
+    const struct cache_image *image = cache->wires.image;
+    if (output_gate_is_closed(cache->wires.gate))
+        return false;
+    return is_change(request) ? find_overlap(image, image->first, request) == image->end
+                              : is_empty(cache) && !image->has_lost_write;
 }
 
 // Ends the epoch, unless all entries are in a checkpoint already.

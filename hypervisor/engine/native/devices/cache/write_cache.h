@@ -7,7 +7,7 @@
 //
 // Changes that overlap are executed in their order, and a read sees the cached ones. If the image
 // is not replicated, a write completes only when it is dropped. A completed write that then fails
-// makes the next flush fail. With an open gate, requests pass as soon as the image is empty.
+// makes the next flush fail. With an open gate, a request passes once no entry concerns it.
 //
 // The lock of the machine's devices is held by whoever calls these functions.
 #pragma once

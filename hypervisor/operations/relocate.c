@@ -108,11 +108,20 @@ static bool is_used_by_program(const struct moving *moving, const struct vm_disk
     return (disk->index < 0 || !moving->is_running) && disk_is_written(disk->path);
 }
 
+// Root is about to copy it into the VM's directory.
+static bool may_use_pending(void *context, const struct vm_use *use)
+{
+    const struct moving *moving = context;
+    return !use->is_pending ||
+           vm_access_check(moving->vm, use->file, moving->why) != VM_ACCESS_DENIED;
+}
+
 static bool check_own(const struct moving *moving)
 {
     const struct vm *vm = moving->vm;
     const struct vm_disks *disks = &moving->disks;
     if (!vm_uses_check_unshared(vm, moving->why) || !vm_access_check_all(vm, moving->why) ||
+        !vm_uses_list(vm, may_use_pending, (void *)moving) ||
         !rename_check_reachable(vm, moving->why))
         return false;
     for (size_t i = 0; i < disks->count; i++) {

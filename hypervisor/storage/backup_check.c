@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/backup_stage.h"
@@ -142,7 +143,8 @@ static bool is_public(const char *path)
     return true;
 }
 
-static const char *find_missing(const struct vm *vm)
+// The result may be in `pending`.
+static const char *find_missing(const struct vm *vm, char pending[VM_PATH_BYTES])
 {
     const struct boot_options *boot = &vm->machine.boot;
     const char *const boot_files[] = {boot->kernel, boot->initrd, boot->firmware,
@@ -155,6 +157,11 @@ static const char *find_missing(const struct vm *vm)
         if (boot_files[i] != NULL && !is_unpacked(vm, boot_files[i]) && !is_public(boot_files[i]))
             return boot_files[i];
     }
+    for (const char *const *member = vm_file_members; *member != NULL; member++) {
+        if (vm_pending_find_file(vm, *member, pending) && !is_unpacked(vm, pending) &&
+            !is_public(pending))
+            return pending;
+    }
     return NULL;
 }
 
@@ -165,7 +172,8 @@ bool backup_check_unpacked(const char *directory, enum backup_place place, struc
     struct vm vm;
     if (!vm_load_file(&vm, directory, description, why))
         return false;
-    const char *missing = find_missing(&vm);
+    char pending[VM_PATH_BYTES];
+    const char *missing = find_missing(&vm, pending);
     bool is_complete = missing == NULL;
     if (!is_complete && place != BACKUP_UNPACKED)
         text_fail(why, CODE_DISK_OUTSIDE,
@@ -178,7 +186,8 @@ bool backup_check_unpacked(const char *directory, enum backup_place place, struc
                   "%s %s/%s` makes a VM that uses this path",
                   missing, vm.directory, vm.directory, description);
     // The unpacked description is root's, so it would have the devices without a grant.
-    if (is_complete && vm.machine.hardware.passed_count > 0) {
+    if (is_complete && (vm.machine.hardware.passed_count > 0 ||
+                        json_object_object_get(vm.pending, "passthrough") != NULL)) {
         is_complete = false;
         text_fail(
             why, CODE_ACCESS,

@@ -60,17 +60,27 @@ static bool make_private(const struct vm *clone, const char *name, struct text *
     return false;
 }
 
+static bool check_boot_file(const struct vm *original, const struct vm *clone, const char *file,
+                            struct text *why)
+{
+    char path[VM_PATH_BYTES];
+    return find_original(original, clone, file, path, why) && vm_access_grant(clone, file, why) &&
+           vm_access_check(clone, file, why) != VM_ACCESS_DENIED;
+}
+
 static bool check_boot_files(const struct vm *original, const struct vm *clone, struct text *why)
 {
     const struct boot_options *boot = &clone->machine.boot;
     const char *const boot_files[] = {boot->kernel, boot->initrd, boot->firmware,
                                       clone->machine.cdroms[0].file, clone->machine.cdroms[1].file};
-    char path[VM_PATH_BYTES];
+    char pending[VM_PATH_BYTES];
     for (size_t i = 0; i < sizeof(boot_files) / sizeof(boot_files[0]); i++) {
-        if (boot_files[i] != NULL &&
-            (!find_original(original, clone, boot_files[i], path, why) ||
-             !vm_access_grant(clone, boot_files[i], why) ||
-             vm_access_check(clone, boot_files[i], why) == VM_ACCESS_DENIED))
+        if (boot_files[i] != NULL && !check_boot_file(original, clone, boot_files[i], why))
+            return false;
+    }
+    for (const char *const *member = vm_file_members; *member != NULL; member++) {
+        if (vm_pending_find_file(clone, *member, pending) &&
+            !check_boot_file(original, clone, pending, why))
             return false;
     }
     return true;

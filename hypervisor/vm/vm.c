@@ -711,6 +711,19 @@ void vm_pending_drop(struct vm *vm, const char *member)
     vm_pending_replace(vm, pending);
 }
 
+const char *const vm_file_members[] = {"kernel", "initrd",       "firmware",
+                                       "cdrom",  "second_cdrom", NULL};
+
+bool vm_pending_find_file(const struct vm *vm, const char *member, char path[VM_PATH_BYTES])
+{
+    const char *name = text_of(json_object_object_get(vm->pending, member)) ?: "";
+    if (*name == '/')
+        text_copy(path, VM_PATH_BYTES, name);
+    else if (*name != '\0')
+        vm_path(vm, name, path);
+    return *name != '\0';
+}
+
 // --- its files -----------------------------------------------------------------------------------
 
 void vm_path(const struct vm *vm, const char *name, char path[VM_PATH_BYTES])

@@ -191,6 +191,10 @@ enum { VM_PATH_BYTES = PATH_MAX + 2 * NAME_MAX + 16 };
 
 // A file of its directory, or of one of its snapshots.
 void vm_path(const struct vm *vm, const char *name, char path[VM_PATH_BYTES]);
+// The settings that name a file, up to NULL.
+extern const char *const vm_file_members[];
+// The file that a pending change of one of them names. False: there is none.
+bool vm_pending_find_file(const struct vm *vm, const char *member, char path[VM_PATH_BYTES]);
 // What follows its directory in a path; NULL: that does not stand there.
 const char *vm_inside(const struct vm *vm, const char *path);
 // path_beneath_open below its directory, which is how all of its files are opened: a descriptor, or

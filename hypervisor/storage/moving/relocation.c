@@ -43,6 +43,18 @@ static const char *name_after(const struct vm *vm, struct json_object *names, co
     return name != NULL || path == NULL ? name : vm_inside(vm, path);
 }
 
+// Those inside the directory have relative names already.
+static void rename_pending(struct vm *vm, struct json_object *names)
+{
+    for (const char *const *member = vm_file_members; *member != NULL; member++) {
+        char path[VM_PATH_BYTES];
+        const char *name =
+            vm_pending_find_file(vm, *member, path) ? json_string(names, path) : NULL;
+        if (name != NULL)
+            vm_pending_set(vm, *member, json_object_new_string(name));
+    }
+}
+
 static void set_directory(struct vm *vm, const char *directory)
 {
     text_copy(vm->directory, sizeof(vm->directory), directory);
@@ -61,6 +73,7 @@ static void rebase(struct vm *vm, const char *directory, struct json_object *nam
         vm_forget(vm, *places.each[i]);
         *places.each[i] = vm_keep(vm, path.bytes);
     }
+    rename_pending(vm, names);
     set_directory(vm, directory);
     if (vm->machine.name != NULL)
         vm->machine.name = vm->name;
@@ -143,6 +156,9 @@ bool relocation_commit(struct vm *vm, const struct vm_transfer *transfer,
     run_record_set_protected(staged, run_record_is_protected(vm));
     if (runner != NULL)
         run_record_begin(staged, runner);
+    json_object_get(staged->pending);
+    rename_pending(staged, transfer->names);
+    CLEANUP_JSON struct json_object *pending = staged->pending;
     if (!vm_save(staged, transfer->stage, why) || !vm_transfer_commit(transfer, why)) {
         close(staged->lock);
         return false;

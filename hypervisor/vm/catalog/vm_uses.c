@@ -106,6 +106,18 @@ static bool list_disk(const struct listing *listing, const char *disk)
     return continues;
 }
 
+static bool list_pending(const struct listing *listing, const struct vm *vm)
+{
+    char path[VM_PATH_BYTES];
+    struct vm_use use = {.vm = listing->vm, .file = path, .is_pending = true};
+    for (const char *const *member = vm_file_members; *member != NULL; member++) {
+        use.kind = strstr(*member, "cdrom") != NULL ? VM_USE_CD : VM_USE_BOOT_FILE;
+        if (vm_pending_find_file(vm, *member, path) && !listing->visit(listing->context, &use))
+            return false;
+    }
+    return true;
+}
+
 bool vm_uses_list(const struct vm *vm, vm_use_visitor *visit, void *context)
 {
     const struct listing listing = {vm->directory, visit, context};
@@ -117,7 +129,7 @@ bool vm_uses_list(const struct vm *vm, vm_use_visitor *visit, void *context)
            list_file(&listing, boot->initrd, VM_USE_BOOT_FILE) &&
            list_file(&listing, boot->firmware, VM_USE_BOOT_FILE) &&
            list_file(&listing, vm->machine.cdroms[0].file, VM_USE_CD) &&
-           list_file(&listing, vm->machine.cdroms[1].file, VM_USE_CD);
+           list_file(&listing, vm->machine.cdroms[1].file, VM_USE_CD) && list_pending(&listing, vm);
 }
 
 // --- all VMs -------------------------------------------------------------------------------------
@@ -294,7 +306,9 @@ static bool refuse(void *context, const struct vm_use *use)
         return true;
     checking->is_used = true;
     text_fail(checking->why, CODE_FILE_IN_USE, "%s: the VM %s uses this file as %s", use->file,
-              strrchr(use->vm, '/') + 1, advice[use->kind]);
+              strrchr(use->vm, '/') + 1,
+              use->is_pending ? "a pending change; withdraw that with `lunvm set --cancel-pending`"
+                              : advice[use->kind]);
     return false;
 }
 
@@ -331,6 +345,8 @@ static bool may_start_with(void *why, const struct vm_use *use)
     const struct vm_uses_query query = {.path = real, .volumes = &volume, .counts = is_parent};
     struct checking checking = {.query = &query, .why = why};
     TEXT(ignored, 1);
+    if (use->is_pending) // a change does not keep a VM down
+        return true;
     if (real != NULL && strstr(real, "/" MACHINE_SNAPSHOTS "/replica-") != NULL) {
         text_fail(why, CODE_FILE_IN_USE,
                   "%s: replication will delete this file; give the VM a clone of it", real);

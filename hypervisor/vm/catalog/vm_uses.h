@@ -3,7 +3,8 @@
 // 75).
 //
 // A VM uses its description, disks, boot files and CD, and every parent of a differencing disk,
-// whether it runs or not. A VM whose description cannot be loaded uses only that.
+// whether it runs or not, and the files of its pending changes. A VM whose description cannot be
+// loaded uses only that.
 #pragma once
 
 #include <stdbool.h>
@@ -27,6 +28,7 @@ struct vm_use {
     const char *vm; // its directory
     const char *file;
     enum vm_use_kind kind;
+    bool is_pending;   // from the next boot on
     const char *below; // what follows the query's path in the file's; "": it is that file
 };
 

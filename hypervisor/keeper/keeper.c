@@ -44,6 +44,8 @@ static void tick(int none, short what, void *context)
     bool has_duties = keeper->ejecting != 0 || keeper->released != 0 ||
                       keeper->description.is_due || keeper->description.has_waiters;
     keeper_lock_tick(keeper);
+    if (keeper->has_stale_settings && keeper_description_is_ours(keeper))
+        keeper_settings_catch_up(keeper);
     keeper_devices_tick(keeper);
     keeper_description_tick(keeper);
     // The lock is sure only when lunfsd is back.

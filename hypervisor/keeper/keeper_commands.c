@@ -433,6 +433,9 @@ static int find_refusal(const struct keeper *keeper, const char *command, const 
         "stop",           "cont",      "system_reset", "system_powerdown", "send-key",
         "balloon",        "ft-stop",   "set-action",   "nvram-flush",      "ft-failover",
         "migrate_cancel", "fs-freeze", "fs-thaw",      "reboot",           NULL};
+    // A standby reads these from vm.json when it takes over.
+    static const char *const settings[] = {"set-settings", "set-disk-shares", "set-host-shutdown",
+                                           NULL};
     static const char *const while_loading[] = {"query-status", "query-commands", "query-resources",
                                                 "query-ft",     "migrate_cancel", NULL};
     bool is_loading = keeper_move_is_receiving(&keeper->move) || keeper->life.engine == NULL;
@@ -452,8 +455,12 @@ static int find_refusal(const struct keeper *keeper, const char *command, const 
     *why =
         "the VM is fault tolerant, and its standby could not follow this; run `lunvm ft disable` "
         "first";
-    if (keeper->primary.state != PRIMARY_OFF && !is_among(command, with_standby))
+    if (keeper->primary.state != PRIMARY_OFF && !is_among(command, with_standby) &&
+        (!is_among(command, settings) || keeper->primary.state == PRIMARY_DECIDING))
         return -CODE_HAS_STANDBY;
+    *why = "the VM's standby has taken over, and cannot read its vm.json yet; try again";
+    if (keeper->has_stale_settings && !is_among(command, with_standby))
+        return -CODE_BUSY;
     *why = "a migration, save or snapshot of the VM is in progress; wait for it, or run `lunvm "
            "cancel`";
     if (keeper_move_is_under_way(&keeper->move) && !is_among(command, in_move))

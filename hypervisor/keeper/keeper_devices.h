@@ -40,6 +40,9 @@ int keeper_set_network(struct keeper *keeper, struct json_object *arguments, con
 int keeper_settings_set(struct keeper *keeper, struct json_object *arguments, const char **why);
 int keeper_shares_set(struct keeper *keeper, struct json_object *arguments, const char **why);
 void keeper_limits_begin(struct keeper *keeper); // when a life's guest is there
+// After a standby has taken over: adopts the live settings and the pending changes that its primary
+// has stored since it began. False while vm.json cannot be read.
+bool keeper_settings_catch_up(struct keeper *keeper);
 // keeper_vcpus.c. {"count": N}
 int keeper_vcpus_set(struct keeper *keeper, struct json_object *arguments, const char **why);
 void keeper_vcpus_hear(struct keeper *keeper, uint64_t count); // REPORT_VCPUS

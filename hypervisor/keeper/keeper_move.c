@@ -323,6 +323,8 @@ void keeper_move_hear_state(struct keeper *keeper)
     arrival_say(arrival, "runs");
     vm_lock_again(keeper->vm, &keeper->runner);
     arrival_say(arrival, "settled");
+    keeper->has_stale_settings = arrival->is_standby;
+    keeper_settings_catch_up(keeper);
     keeper_devices_resume_ejecting(keeper, arrival->manifest.ejecting_slots);
     end_arrival(keeper, CODE_NONE, NULL);
 }

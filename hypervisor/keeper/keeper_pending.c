@@ -39,7 +39,7 @@ static void note_problem(struct keeper *keeper, const char *problem)
 // All that was prepared for the last life is about to be ended, and must not lose anything by that.
 bool keeper_pending_is_due(struct keeper *keeper)
 {
-    if (!vm_pending_is_due(keeper->vm))
+    if (!keeper_settings_catch_up(keeper) || !vm_pending_is_due(keeper->vm))
         return false;
     if (!keeper_description_is_ours(keeper) || keeper->description.is_due) {
         vm_log(

@@ -99,9 +99,35 @@ static bool change_to(struct keeper *keeper, const struct vm *changed, struct te
     return true;
 }
 
-static bool check_added(const struct vm *vm, const struct vm *changed, struct text *why)
+bool keeper_settings_catch_up(struct keeper *keeper)
 {
+    static struct vm stored, before; // the latter owns nothing
+    struct vm *vm = keeper->vm;
+    TEXT(why, PATH_MAX + 200);
+    if (!keeper->has_stale_settings)
+        return true;
+    if (!vm_load(&stored, vm->directory, &why))
+        return false;
+    before = *vm;
+    stored.memory.added_bytes = vm->memory.added_bytes;
+    if (stored.origin.is_user_writable) // perhaps only since the standby has read it
+        vm->origin = stored.origin;
+    take_settings(vm, &stored);
+    vm_unload(&stored);
+    keeper->has_stale_settings = false;
+    if (!enforce(keeper, &before, &why))
+        vm_log_failure(&why);
+    return true;
+}
+
+static bool check_added(const struct keeper *keeper, const struct vm *changed, struct text *why)
+{
+    const struct vm *vm = keeper->vm;
     uint64_t bytes = changed->memory.added_bytes;
+    if (bytes != vm->memory.added_bytes && keeper->primary.state != PRIMARY_OFF) {
+        text_fail(why, CODE_HAS_STANDBY, "a VM with a standby gets memory only at a boot");
+        return false;
+    }
     if (bytes == vm->memory.added_bytes ||
         (bytes > vm->memory.added_bytes && bytes <= machine_spare_memory(&vm->machine)))
         return true;
@@ -128,8 +154,7 @@ static int change(struct keeper *keeper, struct json_object *changes, struct jso
         vm_pending_replace(&changed, copy);
         *changed.pending_problem = '\0';
     }
-    bool is_done =
-        check_added(keeper->vm, &changed, &problem) && change_to(keeper, &changed, &problem);
+    bool is_done = check_added(keeper, &changed, &problem) && change_to(keeper, &changed, &problem);
     vm_unload(&changed);
     return is_done ? 0 : -code_or(&problem, CODE_CHANGE);
 }

@@ -93,6 +93,7 @@ struct keeper {
     int guest_patience_s;
     char why[PATH_MAX + 300]; // the answer to the last wish for a device
     bool has_generation;      // the VM generation ID has been checked or renewed
+    bool has_stale_settings;  // see keeper_settings_catch_up
     bool lacks_limit;         // this host could not apply one
     bool is_stopped;          // somebody has asked for a pause; `state` follows a moment later
     bool is_held;             // paused by us, until its disks are back

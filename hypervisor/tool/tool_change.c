@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/vm_presence.h"
+#include "hypervisor/manage/tolerance/standby.h"
 #include "hypervisor/operations/change.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
@@ -289,6 +290,22 @@ static bool postpone(struct vm *next, const struct vm *vm, const struct tool_opt
            postpone_firmware(next, options, why) && take_boot_files(next, vm, options, why);
 }
 
+// The next boot must not end the fault tolerance unnoticed.
+static bool suits_standby(const struct vm *vm, const struct vm *next,
+                          const struct tool_options *options, struct text *why)
+{
+    TEXT(obstacle, WHY_BYTES);
+    if ((keeps_drive(vm, options, 0) || keeps_drive(vm, options, 1)) &&
+        !standby_check_none(vm, "change a CD", why))
+        return false;
+    if (count_given(options->call, is_setting) == 0 || standby_check_vm(next, &obstacle))
+        return true;
+    text_fail(why, CODE_HAS_STANDBY,
+              "%s could have no standby after its next boot: %s; run `lunvm ft disable` first",
+              vm->name, obstacle.bytes);
+    return false;
+}
+
 // `changed` becomes `vm` with what applies at once, and with the rest pending.
 static int work_out(struct vm *changed, const struct vm *vm, bool is_running,
                     const struct tool_options *options, const struct tool_cloud_init *cloud_init)
@@ -298,10 +315,13 @@ static int work_out(struct vm *changed, const struct vm *vm, bool is_running,
     if (!withdraw(changed, options->call, &why) || !load_next(&next, changed, &why))
         return tool_fail_why(CODE_CHANGE, &why);
     const struct hardware before = next.machine.hardware;
+    TEXT(ignored, 1);
+    bool has_standby = is_running && !standby_check_none(vm, "change", &ignored);
+    bool may_add_memory = is_running && !has_standby && tool_is_given(options, "memory");
     int status = alter(&next, options);
-    if (status == TOOL_EXIT_OK &&
-        (!postpone(&next, vm, options, cloud_init, &why) ||
-         !vm_pending_aim_at(changed, &next, is_running && tool_is_given(options, "memory"), &why)))
+    if (status == TOOL_EXIT_OK && ((has_standby && !suits_standby(vm, &next, options, &why)) ||
+                                   !postpone(&next, vm, options, cloud_init, &why) ||
+                                   !vm_pending_aim_at(changed, &next, may_add_memory, &why)))
         status = tool_fail_why(CODE_CHANGE, &why);
     if (status == TOOL_EXIT_OK) {
         tool_engine_say_change(&next, &before, true);

@@ -7,7 +7,7 @@ import { FormDialog, type Submission } from "../../ui/dialog";
 import { TextField } from "../../ui/fields";
 import { Card, Facts } from "../../ui/layout";
 import { Fresh, useRevision } from "../../ui/revision";
-import { nameOf, routeOf, unlessAlone, useCurrent } from "./state";
+import { nameOf, routeOf, useCurrent } from "./state";
 
 const LIMITS = [
     ["cpu_limit", "CPU time", "In CPUs of the host, such as 1.5.", " CPUs"],
@@ -44,12 +44,7 @@ export function Limits({ vm }: { vm: Vm }) {
         <Fresh<Vm> route={routeOf(vm)} needs={vm.directory} dialog={(now) => <LimitsDialog vm={now ?? vm} />} />
     );
     return (
-        <Card
-            title="Limits"
-            actions={
-                <Button label="Edit limits" role="operator" unless={unlessAlone(vm)} run={() => store.show(editing)} />
-            }
-        >
+        <Card title="Limits" actions={<Button label="Edit limits" role="operator" run={() => store.show(editing)} />}>
             <div class="two-facts">
                 <Facts
                     rows={LIMITS.map(([name, label, , unit]) => [label, vm[name] ? `${vm[name]}${unit}` : "None"])}

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct text;
 struct vm;
@@ -12,3 +13,5 @@ struct vm;
 // vm_unload. False with one sentence in `why`.
 bool revert_check_running(const struct vm *vm, const char *snapshot, struct vm *then,
                           struct text *why);
+// Changes when the VM's description, a disk or a boot file is replaced.
+uint32_t revert_stamp_files(const struct vm *vm);

@@ -16,6 +16,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/saved_state.h"
 #include "hypervisor/link/vm_presence.h"
+#include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/host_request.h"
 #include "hypervisor/operations/freeze.h"
 #include "hypervisor/operations/hold.h"
@@ -264,6 +265,19 @@ static int revert_stopped(struct vm *vm, const struct tool_options *options)
     return TOOL_EXIT_OK;
 }
 
+// For a VM that ran before a revert which has failed; `failure` follows its name. A command of its
+// own, because a failed start leaves the description and the locks of this one in use.
+static int boot_after(struct vm *vm, const char *failure)
+{
+    TEXT(why, WHY_BYTES);
+    cleanup_close_descriptor(&vm->lock);
+    cleanup_close_descriptor(&vm->here);
+    if (command_run(CHILD_ARGUMENTS(CHILD_SELF, "start", vm->directory), NULL, NULL, &why))
+        return tool_fail(CODE_SNAPSHOT, "%s %s, and has booted again", vm->name, failure);
+    return tool_fail(CODE_SNAPSHOT, "%s %s, and was not booted again: %s", vm->name, failure,
+                     why.bytes);
+}
+
 static int start_reverted(struct vm *vm, const struct tool_options *options, bool has_run)
 {
     if (!snapshot_has(vm, options->second, SNAPSHOT_STATE))
@@ -272,11 +286,31 @@ static int start_reverted(struct vm *vm, const struct tool_options *options, boo
                    : tool_fail(CODE_START, "%s was reverted, but has not started again", vm->name);
     if (tool_protected_start(vm, options, continue_snapshot, false) == TOOL_EXIT_OK)
         return TOOL_EXIT_OK;
+    if (has_run)
+        return boot_after(vm, "was reverted without its memory");
     return tool_fail(
         CODE_SNAPSHOT,
         "%s: the disks were reverted, but the guest did not continue; remove the cause "
         "and revert again, or boot it with `lunvm start`",
         vm->name);
+}
+
+// Neither Ctrl-C nor a lost terminal ends the command while the VM is off.
+static int stop_and_revert(struct vm *vm, const struct tool_options *options)
+{
+    struct stop_request stop;
+    stop_request_init(&stop);
+    int status = tool_protected_stop(vm, options, tool_power_off);
+    if (status != TOOL_EXIT_OK)
+        return status;
+    uint32_t stamp = revert_stamp_files(vm);
+    if (revert_stopped(vm, options) == TOOL_EXIT_OK)
+        return start_reverted(vm, options, true);
+    if (vm->lock >= 0 && revert_stamp_files(vm) == stamp)
+        return boot_after(vm, "was powered off but not reverted");
+    return tool_fail(CODE_SNAPSHOT,
+                     "%s was powered off, and may be partly reverted; revert it again",
+                     options->target);
 }
 
 static int revert_running_here(struct vm *vm, const struct tool_options *options)
@@ -289,13 +323,7 @@ static int revert_running_here(struct vm *vm, const struct tool_options *options
     vm_unload(&then);
     if (status == TOOL_EXIT_OK && options->bytes_per_s != 0)
         status = check_bandwidth(vm, options->second);
-    if (status == TOOL_EXIT_OK)
-        status = tool_protected_stop(vm, options, tool_power_off);
-    if (status != TOOL_EXIT_OK)
-        return status;
-    if (revert_stopped(vm, options) != TOOL_EXIT_OK)
-        return tool_fail(CODE_SNAPSHOT, "%s was powered off, and stays off", vm->name);
-    return start_reverted(vm, options, true);
+    return status == TOOL_EXIT_OK ? stop_and_revert(vm, options) : status;
 }
 
 // Only the VM's host can tell whether it could run the snapshot, so that one does all the work.

@@ -95,6 +95,13 @@ bool memory_pool_set(uint64_t bytes, struct text *why)
     return fits(0, or_default(bytes), why) && write_number(lock, POOL, bytes, why);
 }
 
+bool memory_pool_check_swap(const struct vm *running, const struct vm *next, struct text *why)
+{
+    uint64_t has = vm_reserved_bytes(running), needs = vm_reserved_bytes(next);
+    CLEANUP_CLOSE int lock = lock_pool();
+    return needs <= has || fits(needs - has, memory_pool_bytes(), why);
+}
+
 // What its last run had does not count.
 bool memory_pool_admit(const struct vm *vm, struct text *why)
 {

@@ -376,8 +376,7 @@ static int change_devices(struct vm *changed, const struct tool_options *options
     return status;
 }
 
-static int store_running(const struct vm *vm, struct vm *changed,
-                         const struct tool_options *options)
+static int store_running(const struct vm *vm, const struct vm *changed)
 {
     TEXT(warning, WHY_BYTES);
     TEXT(why, WHY_BYTES);
@@ -385,10 +384,9 @@ static int store_running(const struct vm *vm, struct vm *changed,
         return tool_fail_why(CODE_CHANGE, &why);
     if (warning.length > 0)
         tool_warn("warning: %s: %s", vm->name, warning.bytes);
-    int status = change_devices(changed, options);
     if (changed->memory.added_bytes != vm->memory.added_bytes)
         report_memory(changed);
-    return status;
+    return TOOL_EXIT_OK;
 }
 
 static int store_resting(struct vm *changed, const struct tool_options *options)
@@ -425,10 +423,19 @@ static int set_pending(const struct vm *vm, bool is_running, const struct tool_o
     TEXT(why, WHY_BYTES);
     if (!vm_derive(&changed, vm, vm_describe(vm), &why))
         return tool_fail_why(CODE_CHANGE, &why);
+    const struct boot_options *boot = &options->machine.boot;
+    bool has_files = boot->kernel != NULL || boot->initrd != NULL || boot->firmware != NULL ||
+                     cloud_init->changes_data;
+    if (has_files)
+        vm_pending_handle_copies(vm, PENDING_COPIES_KEEP);
     int status = work_out(&changed, vm, is_running, options, cloud_init);
     if (status == TOOL_EXIT_OK)
-        status =
-            is_running ? store_running(vm, &changed, options) : store_resting(&changed, options);
+        status = is_running ? store_running(vm, &changed) : store_resting(&changed, options);
+    if (has_files)
+        vm_pending_handle_copies(vm, status == TOOL_EXIT_OK ? PENDING_COPIES_DROP
+                                                            : PENDING_COPIES_RESTORE);
+    if (status == TOOL_EXIT_OK && is_running)
+        status = change_devices(&changed, options);
     vm_unload(&changed);
     finish(vm, status);
     return status;

@@ -2,8 +2,12 @@
 #include "hypervisor/vm/files/vm_pending.h"
 
 #include <ctype.h>
+#include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/vm/files/vm_changes.h"
@@ -216,4 +220,24 @@ void vm_pending_remove_files(const struct vm *vm)
         vm_remove_file(vm, VM_PENDING_UEFI_CODE);
     if (!json_flag(json_object_object_get(vm->pending, PENDING_CLOUD_INIT), "user_data"))
         vm_remove_file(vm, VM_PENDING_USER_DATA);
+}
+
+static void handle_copy(int folder, const char *name, enum pending_copies step)
+{
+    TEXT(copy, NAME_BYTES);
+    text_add(&copy, ".%s.former", name);
+    if (step == PENDING_COPIES_RESTORE)
+        renameat(folder, copy.bytes, folder, name);
+    unlinkat(folder, copy.bytes, 0);
+    if (step == PENDING_COPIES_KEEP)
+        (void)!linkat(folder, name, folder, copy.bytes, 0); // most are absent
+}
+
+void vm_pending_handle_copies(const struct vm *vm, enum pending_copies step)
+{
+    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
+    for (size_t i = 0; i < sizeof(boot_files) / sizeof(boot_files[0]); i++)
+        handle_copy(folder, vm_pending_name_file(vm, boot_files[i].first), step);
+    handle_copy(folder, VM_PENDING_UEFI_CODE, step);
+    handle_copy(folder, VM_PENDING_USER_DATA, step);
 }

@@ -44,3 +44,7 @@ bool vm_pending_withdraw(struct vm *vm, const char *name);
 const char *vm_pending_name_file(const struct vm *vm, const char *member);
 // Removes those of these files that the VM neither uses nor will use.
 void vm_pending_remove_files(const struct vm *vm);
+// A command replaces these files before its change is stored. Hard links keep the former ones
+// meanwhile, in case it is refused.
+enum pending_copies { PENDING_COPIES_KEEP, PENDING_COPIES_RESTORE, PENDING_COPIES_DROP };
+void vm_pending_handle_copies(const struct vm *vm, enum pending_copies step);

@@ -218,7 +218,10 @@ static int reboot_guest(struct vm *vm, const struct tool_options *options)
     TEXT(why, WHY_BYTES);
     if (!parse_timeout(cli_value(options->call, "timeout"), &timeout_ms, &why))
         return tool_refuse("%s", why.bytes);
-    return reboot_run(vm, timeout_ms, &why) ? TOOL_EXIT_OK : tool_fail_why(CODE_FAILED, &why);
+    if (!reboot_run(vm, timeout_ms, &why))
+        return tool_fail_why(CODE_FAILED, &why);
+    tool_pending_warn(vm);
+    return TOOL_EXIT_OK;
 }
 
 static int run_reboot(const struct cli_call *call)

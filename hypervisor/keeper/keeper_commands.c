@@ -202,6 +202,9 @@ static int reboot_by_button(struct keeper *keeper, struct json_object *arguments
 {
     struct json_object *given = json_object_object_get(arguments, "timeout_ms");
     int64_t ms = json_object_is_type(given, json_type_int) ? json_object_get_int64(given) : 0;
+    *why = "the VM is being shut down";
+    if (keeper_outcome_is_stopping(keeper))
+        return -CODE_BUSY;
     *why = "expected the argument timeout_ms, a positive number";
     int error = ms > 0 ? give_button(keeper, why) : -EINVAL;
     if (error == 0)

@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/link/control_call.h"
 #include "hypervisor/vm/events/vm_event.h"
 
 #define NS_PER_S        UINT64_C(1000000000)
@@ -50,6 +51,14 @@ void keeper_outcome_request_stop(struct keeper *keeper)
     outcome->requested.at_ns = clock_now_ns(CLOCK_MONOTONIC);
     outcome->announced.by = RUN_BY_UNKNOWN;
     outcome->reboots_until_ms = 0;
+}
+
+// Whoever waits for a shutdown presses the button again and again.
+bool keeper_outcome_is_stopping(const struct keeper *keeper)
+{
+    enum { NS_PER_MS = 1000000, LATE_MS = 5000 };
+    return is_recent(&keeper->outcome.requested,
+                     (uint64_t)(CONTROL_PRESS_AGAIN_MS + LATE_MS) * NS_PER_MS);
 }
 
 int keeper_outcome_judge(struct keeper *keeper, int status)

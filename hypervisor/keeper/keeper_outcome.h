@@ -42,5 +42,6 @@ int keeper_set_stop_cause(struct keeper *keeper, struct json_object *arguments, 
 bool keeper_is_stop_cause(struct json_object *arguments); // they are valid
 // Such a command has come. It overrides a reboot.
 void keeper_outcome_request_stop(struct keeper *keeper);
+bool keeper_outcome_is_stopping(const struct keeper *keeper); // its sender may still be waiting
 // How a VM process has ended (struct engine): a power-off for a reboot counts as a reset.
 int keeper_outcome_judge(struct keeper *keeper, int status);

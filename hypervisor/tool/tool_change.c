@@ -354,7 +354,8 @@ static void report_memory(const struct vm *changed)
     text_add_size(&size, lacking);
     if (lacking != 0)
         tool_warn("warning: the guest of %s has not taken %s of the added memory yet. It needs the "
-                  "driver for virtio-mem; otherwise it gets the memory at its next boot",
+                  "driver for virtio-mem, and may leave up to 2 GiB below --memory-max unused. It "
+                  "gets all of the memory at its next boot",
                   changed->name, size.bytes);
 }
 

@@ -175,6 +175,9 @@ await browserCase("settings, disks, NICs and the CD-ROM drive", async (user) => 
     await user.click("Edit settings");
     await user.submit("Save", { Memory: "384M" });
     await expectVm("parts", { pending: undefined, memory_added_bytes: 128 << 20 });
+    await user.click("Edit settings");
+    await user.submit("Save", { "RAM reservation": "64M", "RAM limit": "320M", "RAM shares": "2000" });
+    await expectVm("parts", { memory_reserved_bytes: 64 << 20, memory_limit_bytes: 320 << 20, memory_shares: 2000 });
     await user.click("Edit limits");
     await user.submit("Save", { "Disk requests": "300", "Disk rate": "50m" });
     await user.see("50 MiB/s", user.card("Limits"));

@@ -196,6 +196,9 @@ export interface Vm extends VmState {
     on_disk_loss?: string;
     on_host_shutdown?: string;
     memory_max_bytes?: number;
+    memory_reserved_bytes?: number;
+    memory_limit_bytes?: number;
+    memory_shares?: number;
     /** What waits for the next boot: members of this, with null for the default, and actions. */
     pending?: Record<string, unknown>;
     pending_problem?: string;

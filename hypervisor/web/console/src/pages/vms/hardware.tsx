@@ -40,6 +40,11 @@ const SHARES = [
     ["1000", "Normal"],
     ["2000", "High"],
 ] as const;
+const SIZES = [
+    ["memory_max", "memory_max_bytes", "Growth limit", "Memory up to this size is added while the guest runs."],
+    ["reserve", "memory_reserved_bytes", "RAM reservation", "The host never takes this much back."],
+    ["limit", "memory_limit_bytes", "RAM limit", "The host takes back what exceeds this."],
+] as const;
 const CPUS = [["default", "Default of the volume"], "host", "x86-64-v2", "x86-64-v3", "x86-64-v4"] as const;
 
 // `lunvm show` leaves out what has its default value.
@@ -61,8 +66,8 @@ function SettingsDialog({ vm: given }: { vm: Vm }) {
     async function submit({ changes, task }: Submission) {
         const options = Object.entries(changes).map(([name, value]) => {
             if (typeof value === "boolean") return [name, value ? "on" : "off"] as const;
-            if (name === "memory_max" && value === "") return [name, "none"] as const;
-            return [name, name.startsWith("vcpus") ? Number(value) : value] as const;
+            if (SIZES.some(([field]) => field === name) && value === "") return [name, "none"] as const;
+            return [name, name.startsWith("vcpus") || name === "shares" ? Number(value) : value] as const;
         });
         if (options.length > 0)
             await task("PATCH", routeOf(vm), { ...Object.fromEntries(options), allow_pending: true, if_revision });
@@ -74,12 +79,23 @@ function SettingsDialog({ vm: given }: { vm: Vm }) {
             )}
             <TextField name="vcpus" label="vCPUs" value={String(vm.vcpus)} isNumber isRequired />
             <TextField name="memory" label="Memory" value={sizeInput(vm.memory_bytes ?? 0)} isRequired />
+            {SIZES.map(([name, member, label, hint]) => (
+                <TextField
+                    key={name}
+                    name={name}
+                    label={label}
+                    value={vm[member] ? sizeInput(vm[member]) : undefined}
+                    placeholder="None"
+                    hint={hint}
+                />
+            ))}
             <TextField
-                name="memory_max"
-                label="Growth limit"
-                value={vm.memory_max_bytes ? sizeInput(vm.memory_max_bytes) : undefined}
-                placeholder="None"
-                hint="Memory up to this size is added while the guest runs."
+                name="shares"
+                label="RAM shares"
+                value={vm.memory_shares?.toString()}
+                placeholder="One for each MiB"
+                hint="Its weight when the host is short of memory."
+                isNumber
             />
             <SelectField
                 name="engine"

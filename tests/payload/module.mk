@@ -5,7 +5,7 @@ PAYLOADS        := $(BUILD)/tests/payload.rom $(BUILD)/tests/payload-slow.rom
 
 tests test-helpers: $(PAYLOADS)
 # In a busy emulated host, a tick each millisecond leaves the guest no time for anything else.
-$(BUILD)/tests/payload-slow.rom: PAYLOAD_FLAGS := -DTICK_MS=50
+$(BUILD)/tests/payload-slow.rom: PAYLOAD_FLAGS := -DPAYLOAD_TICK_MS=50
 $(PAYLOADS): $(PAYLOAD_SOURCES) tests/payload/payload.h tests/payload/rom.ld
 	@mkdir -p $(@D)
 	@echo "  CC      $@"

@@ -19,6 +19,7 @@
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/files/vm_pending.h"
 #include "hypervisor/vm/hardware/pci_places.h"
+#include "hypervisor/vm/vm_drives.h"
 #include "hypervisor/vm/vm_parts.h"
 
 #define BLANKS " \t\r\n"
@@ -474,6 +475,7 @@ void tool_cloud_init_keep_last(struct vm *vm)
     uint8_t *slots = vm->machine.disk_slots + index, slot = slots[0];
     slots[0] = slots[1];
     slots[1] = slot;
+    vm_swap_disk_buses(vm, (unsigned)index);
 }
 
 void tool_cloud_init_print(const struct vm *vm)

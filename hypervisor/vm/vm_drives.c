@@ -346,7 +346,16 @@ uint64_t vm_medium_identify(const struct vm *vm, unsigned drive)
     return (uint64_t)strlen(name) << 32 | crc32c(0, name, strlen(name));
 }
 
-static void edit_pending_buses(struct vm *vm, unsigned index, bool is_added)
+static void swap_buses(struct hardware *hardware, unsigned index)
+{
+    uint8_t *buses = hardware->disk_buses + index, first = buses[0];
+    buses[0] = buses[1];
+    buses[1] = first;
+}
+
+enum bus_edit { BUS_ADDED, BUS_REMOVED, BUS_SWAPPED };
+
+static void edit_pending_buses(struct vm *vm, unsigned index, enum bus_edit edit)
 {
     struct hardware buses = {.level = 0};
     struct json_object *value;
@@ -355,22 +364,30 @@ static void edit_pending_buses(struct vm *vm, unsigned index, bool is_added)
     if (!json_object_object_get_ex(vm->pending, "disk_bus", &value) ||
         (value != NULL && !vm_parse_disk_bus(&buses, json_object_get_string(value), &ignored)))
         return;
-    if (is_added)
+    if (edit == BUS_ADDED)
         vm_set_disk_bus(&buses, index, hardware_disk_bus(&vm->machine.hardware, index));
-    else
+    else if (edit == BUS_REMOVED)
         vm_remove_disk_bus(&buses, index);
+    else
+        swap_buses(&buses, index);
     vm_format_disk_bus(&buses, &list);
     vm_pending_set(vm, "disk_bus", list.length > 0 ? json_object_new_string(list.bytes) : NULL);
 }
 
 void vm_pending_add_bus(struct vm *vm, unsigned index)
 {
-    edit_pending_buses(vm, index, true);
+    edit_pending_buses(vm, index, BUS_ADDED);
 }
 
 void vm_pending_remove_bus(struct vm *vm, unsigned index)
 {
-    edit_pending_buses(vm, index, false);
+    edit_pending_buses(vm, index, BUS_REMOVED);
+}
+
+void vm_swap_disk_buses(struct vm *vm, unsigned index)
+{
+    swap_buses(&vm->machine.hardware, index);
+    edit_pending_buses(vm, index, BUS_SWAPPED);
 }
 
 bool vm_parse_disk_shares(struct hardware *hardware, const char *value, struct text *why)

@@ -34,6 +34,8 @@ void vm_remove_disk_bus(struct hardware *hardware, unsigned index);
 // with its bus, the other when it is removed.
 void vm_pending_add_bus(struct vm *vm, unsigned index);
 void vm_pending_remove_bus(struct vm *vm, unsigned index);
+// When the disk `index` changes places with the next: each keeps its bus, and its pending one.
+void vm_swap_disk_buses(struct vm *vm, unsigned index);
 
 // Whether a drive can take this file.
 bool vm_medium_check(const char *path, struct text *why);

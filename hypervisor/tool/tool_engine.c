@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/tool/tool_engine.h"
 
+#include <elf.h>
 #include <fcntl.h>
 #include <libgen.h>
 #include <string.h>
@@ -197,11 +198,35 @@ bool tool_engine_is_emulated(const struct vm *vm)
     return json_flag(status, "emulated");
 }
 
-void tool_engine_warn_if_emulated(const struct vm *vm)
+static void warn_of_emulation(const struct vm *vm)
+{
+    const struct hardware *hardware = &vm->machine.hardware;
+    tool_warn("warning: %s was booted on a host without KVM, so its vCPUs are emulated "
+              "and it runs many times slower%s%s; enable virtualization in that host's firmware",
+              vm->name, hardware->has_hyperv ? "; --hyperv has no effect" : "",
+              hardware->has_pmu ? "; --pmu has no effect" : "");
+}
+
+// QEMU loads the initrd of an ELF kernel 160 KiB below the top of the low memory. With a TPM's log,
+// SeaBIOS has put the ACPI tables there. The loader of a bzImage asks the BIOS first.
+static bool may_lose_acpi(const struct machine_options *machine)
+{
+    char magic[SELFMAG];
+    if (machine->hardware.engine != HARDWARE_ENGINE_QEMU || !machine->hardware.has_tpm ||
+        machine->boot.kernel == NULL || machine->boot.initrd == NULL)
+        return false;
+    CLEANUP_CLOSE int kernel = path_named_open(machine->boot.kernel, O_RDONLY, 0);
+    return kernel >= 0 && read(kernel, magic, SELFMAG) == SELFMAG &&
+           memcmp(magic, ELFMAG, SELFMAG) == 0;
+}
+
+void tool_engine_warn_after_start(const struct vm *vm)
 {
     if (tool_engine_is_emulated(vm))
-        tool_warn("warning: %s was booted on a host without KVM, so its vCPUs are emulated "
-                  "and it runs many times slower; enable virtualization in that host's firmware",
+        warn_of_emulation(vm);
+    if (may_lose_acpi(&vm->machine))
+        tool_warn("warning: the guest of %s may find neither ACPI nor its TPM, because QEMU loads "
+                  "the initrd of an ELF kernel over their tables; give --kernel a bzImage",
                   vm->name);
 }
 

@@ -269,7 +269,7 @@ int tool_protected_start(struct vm *vm, const struct tool_options *options, tool
         return tool_fail_why(CODE_START, &why);
     int status = start_somewhere(vm, options, launch, may_choose);
     if (status == TOOL_EXIT_OK)
-        tool_engine_warn_if_emulated(vm);
+        tool_engine_warn_after_start(vm);
     return status;
 }
 

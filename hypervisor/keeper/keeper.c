@@ -51,6 +51,7 @@ static void tick(int none, short what, void *context)
     // The lock is sure only when lunfsd is back.
     if (disk_exports_has_leftovers(&keeper->exports) && keeper_description_is_ours(keeper))
         disk_exports_end_leftovers(&keeper->exports);
+    keeper_cdrom_tick(keeper);
     keeper_deputy_tick(keeper);
     keeper->is_quiet = keeper_pulse_tick(keeper) && !has_duties;
 }

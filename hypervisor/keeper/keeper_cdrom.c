@@ -106,6 +106,32 @@ static unsigned other_socket(const struct keeper *keeper, unsigned number)
     return (keeper->vm->machine.cdroms[number].socket + 1) % MACHINE_CDROM_SOCKETS;
 }
 
+static void end_leftover(struct keeper *keeper, unsigned number)
+{
+    const char *socket = keeper->cdrom.sockets[number][other_socket(keeper, number)];
+    if (keeper->cdrom.has_leftover[number])
+        keeper->cdrom.has_leftover[number] =
+            !disk_exports_ensure_ended(keeper->vm->directory, socket);
+}
+
+static bool free_other_socket(struct keeper *keeper, unsigned number, struct text *why)
+{
+    end_leftover(keeper, number);
+    if (keeper->cdrom.has_leftover[number])
+        text_fail(why, CODE_BUSY,
+                  "lunfsd has not released the previous CD image yet; try again shortly");
+    return !keeper->cdrom.has_leftover[number];
+}
+
+void keeper_cdrom_tick(struct keeper *keeper)
+{
+    for (unsigned number = 0; number < MACHINE_CDROMS_MAX; number++) {
+        if (keeper->cdrom.has_leftover[number] && !keeper->cdrom.is_changing &&
+            keeper_description_is_ours(keeper))
+            end_leftover(keeper, number);
+    }
+}
+
 // `file` is exported at the other socket, or is NULL. After a failure nothing has changed.
 static bool record(struct keeper *keeper, unsigned number, const char *file, struct text *why)
 {
@@ -116,8 +142,10 @@ static bool record(struct keeper *keeper, unsigned number, const char *file, str
     if (!vm_save(vm, vm->directory, why)) {
         vm_forget(vm, drive->file);
         drive->file = before;
+        keeper->cdrom.has_leftover[number] = file != NULL;
         return false;
     }
+    keeper->cdrom.has_leftover[number] = before != NULL;
     vm_forget(vm, before);
     drive->medium = vm_medium_identify(vm, number);
     drive->socket = other_socket(keeper, number);
@@ -128,7 +156,7 @@ static void finish_change(struct keeper *keeper)
 {
     unsigned number = keeper->cdrom.changed;
     keeper->cdrom.is_changing = false;
-    end_export(keeper, number, other_socket(keeper, number));
+    end_leftover(keeper, number);
     control_socket_settle(keeper->control, REPORT_MEDIUM);
 }
 
@@ -165,11 +193,11 @@ static void end_boot(struct keeper *keeper, unsigned number)
     if (!is_ejected || keeper->vm->machine.cdroms[number].file == NULL || keeper->move.has_left ||
         keeper_move_is_under_way(&keeper->move))
         return;
-    if (!record(keeper, number, NULL, &why)) {
+    if (!free_other_socket(keeper, number, &why) || !record(keeper, number, NULL, &why)) {
         vm_log("the CD that the guest has ejected stays in the drive: %s", why.bytes);
         return;
     }
-    end_export(keeper, number, other_socket(keeper, number));
+    end_leftover(keeper, number);
     vm_log("the guest has ejected its CD; the drive is empty from now on");
 }
 
@@ -227,12 +255,14 @@ static int change(struct keeper *keeper, unsigned number, const char *file, cons
     struct text text;
     text_init(&text, keeper->why, sizeof(keeper->why));
     *why = keeper->why;
+    if (!free_other_socket(keeper, number, &text))
+        return -text.code;
     if (file != NULL &&
         (!vm_medium_check(file, &text) || !vm_access_grant(keeper->vm, file, &text) ||
          !export_medium(keeper, number, file, other_socket(keeper, number), &text)))
         return -code_or(&text, CODE_EXPORT);
     if (!record(keeper, number, file, &text)) {
-        end_export(keeper, number, other_socket(keeper, number));
+        end_leftover(keeper, number);
         return -code_or(&text, CODE_CHANGE);
     }
     *why = "the VM process does not respond; the change takes effect when the VM is reset";

@@ -67,9 +67,12 @@ static struct json_object *find_export(const char *file, const char *socket, boo
 
 // A missing socket proves nothing: lunfsd removes it for a restart or a rejoin, and keeps the
 // export.
-static bool is_ended(const char *file, const char *socket)
+bool disk_exports_ensure_ended(const char *file, const char *socket)
 {
     bool is_answered;
+    TEXT(ignored, 1); // there may be no such export, and otherwise the caller tries again
+    if (end_export(file, socket, &ignored))
+        return true;
     CLEANUP_JSON struct json_object *row = find_export(file, socket, &is_answered);
     return is_answered && row == NULL;
 }
@@ -78,10 +81,9 @@ void disk_exports_end_leftovers(struct disk_exports *exports)
 {
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++) {
         const char *file = exports->leftovers[i], *socket = exports->sockets[i];
-        TEXT(ignored, 1);                            // the first failure was logged
         if (file != NULL && access(file, F_OK) != 0) // it may have been renamed with the VM
             file = exports->vm->directory;
-        if (file != NULL && (end_export(file, socket, &ignored) || is_ended(file, socket)))
+        if (file != NULL && disk_exports_ensure_ended(file, socket))
             set_leftover(exports, socket, NULL);
     }
 }

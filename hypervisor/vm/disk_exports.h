@@ -48,6 +48,8 @@ bool disk_exports_prove_idle(struct vm *vm, struct text *why);
 // Before vm->disks[index] is taken from there.
 void disk_exports_remove(struct disk_exports *exports, unsigned index);
 bool disk_exports_has_leftovers(const struct disk_exports *exports);
+// Ends any export at `socket` on the volume of `file`. False if lunfsd may still have it.
+bool disk_exports_ensure_ended(const char *file, const char *socket);
 // Tries again to end the exports of disks that were removed.
 void disk_exports_end_leftovers(struct disk_exports *exports);
 // For a machine's next life: the socket of each slot. Unless the slots are recorded, its disks have

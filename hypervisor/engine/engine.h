@@ -185,7 +185,7 @@ struct engine {
     // call this, and may order a pause, a resume or the power button.
     uint8_t (*peek_state)(const struct life *life);
     // Of what waitpid has said, and after the last report: 0 the guest has switched itself off,
-    // LIFE_RESET, else it went wrong.
+    // LIFE_RESET, else it went wrong. A second thread may ask earlier, and may then get a failure.
     int (*status)(const struct life *life, int waited);
     // Whether this guest runs without KVM. Only if the engine `emulates`.
     bool (*is_emulated)(const struct life *life);

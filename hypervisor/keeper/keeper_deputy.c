@@ -9,6 +9,7 @@
 #include <sys/param.h>
 #include <sys/pidfd.h>
 #include <sys/timerfd.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -75,6 +76,9 @@ void keeper_deputy_publish(struct keeper *keeper)
     view->is_running = keeper->state == KEEPER_RUNS && !keeper->is_cut;
     view->is_paused = keeper->state == KEEPER_PAUSED && !keeper->is_cut;
     view->is_over = keeper->is_over;
+    view->is_cut = keeper->is_cut;
+    view->begins = keeper->begins;
+    view->reboots_until_ms = keeper->outcome.reboots_until_ms;
     pthread_mutex_unlock(&deputy->lock);
 }
 
@@ -126,13 +130,31 @@ static bool has_ended(const struct keeper_view *view)
     return view->process != 0 && poll(&(struct pollfd){view->process_file, POLLIN, 0}, 1, 0) > 0;
 }
 
+// With the lock: whether the VM process has ended in a way after which the main thread boots the
+// guest again. It is left for that thread to reap.
+static bool awaits_boot(const struct keeper_deputy *deputy)
+{
+    const struct keeper_view *view = &deputy->view;
+    siginfo_t end = {.si_code = 0};
+    if (deputy->has_reset || !has_ended(view))
+        return deputy->has_reset;
+    if (view->is_cut)
+        return view->begins;
+    if (waitid(P_PIDFD, (id_t)view->process_file, &end, WEXITED | WNOHANG | WNOWAIT) != 0 ||
+        end.si_code != CLD_EXITED)
+        return false;
+    int status = view->life.engine->status(&view->life, W_EXITCODE(end.si_status, 0));
+    return status == LIFE_RESET || (status == 0 && !deputy->has_pressed_button &&
+                                    clock_now_ms(CLOCK_MONOTONIC) < view->reboots_until_ms);
+}
+
 // The main thread is quick to begin the next life after a reset, unless it waits.
 static bool is_off(struct keeper *keeper)
 {
     struct keeper_deputy *deputy = &keeper->deputy;
     pthread_mutex_lock(&deputy->lock);
     bool is_over = deputy->view.is_over;
-    bool is_gone = has_ended(&deputy->view) && !deputy->has_reset;
+    bool is_gone = has_ended(&deputy->view) && !awaits_boot(deputy);
     pthread_mutex_unlock(&deputy->lock);
     return deputy->has_quit || is_over || (is_gone && count_overdue_s(keeper) > 0);
 }
@@ -151,7 +173,7 @@ static struct json_object *recall_status(struct keeper *keeper)
     if (view.takes_orders && !view.is_held)
         set_status(status, view.is_paused ? "paused" : "running");
     pthread_mutex_lock(&keeper->deputy.lock);
-    bool has_reset = keeper->deputy.has_reset && !keeper->deputy.has_quit;
+    bool has_reset = awaits_boot(&keeper->deputy) && !keeper->deputy.has_quit;
     pthread_mutex_unlock(&keeper->deputy.lock);
     if (has_reset) {
         set_status(status, "prelaunch");

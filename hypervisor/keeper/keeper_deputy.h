@@ -32,6 +32,8 @@ struct keeper_view {
     bool has_guest;             // that is this host's to run
     bool is_running, is_paused; // that guest; neither while it starts or ends
     bool is_over;               // no life follows
+    bool is_cut, begins;        // as in struct keeper
+    uint64_t reboots_until_ms;  // as in struct keeper_outcome
     uint64_t tick_ms;           // CLOCK_MONOTONIC
 };
 

@@ -425,31 +425,44 @@ static void take_commands(int bell, short what, void *context)
 
 // --- other nodes ---------------------------------------------------------------------------------
 
-static void join_group(struct keeper *keeper)
+// Never on the deputy's thread, or while that rests.
+static void *join_group(void *context)
 {
-    struct keeper_deputy *deputy = &keeper->deputy;
+    struct keeper *keeper = context;
     const struct keeper_view view = keeper_deputy_get_view(keeper);
-    keeper->far =
-        far_lines_new(side_loop_get_base(deputy->loop), keeper->runner.group, view.folder);
-    if (keeper->far != NULL)
-        far_lines_report_loss(keeper->far, deputy->rejoin);
+    return far_lines_new(keeper->runner.group, view.folder);
+}
+
+static void serve_lines(struct keeper *keeper, struct far_lines *lines)
+{
+    keeper->far = lines;
+    if (lines != NULL)
+        far_lines_serve(lines, side_loop_get_base(keeper->deputy.loop), keeper->deputy.rejoin);
 }
 
 // They reach it again when corosync, which was ended, is back.
 static void rejoin(int none, short what, void *context)
 {
     struct keeper *keeper = context;
+    struct keeper_deputy *deputy = &keeper->deputy;
+    const struct timeval soon = {.tv_usec = AGAIN_US}, later = {.tv_sec = REJOIN_S};
+    void *lines = NULL;
     (void)none, (void)what;
     far_lines_free(keeper->far);
-    join_group(keeper);
-    if (keeper->far == NULL)
-        CHECK(evtimer_add(keeper->deputy.rejoin, &(struct timeval){.tv_sec = REJOIN_S}) == 0);
+    if (deputy->is_joining)
+        deputy->is_joining = pthread_tryjoin_np(deputy->joiner, &lines) != 0;
+    else
+        deputy->is_joining = pthread_create(&deputy->joiner, NULL, join_group, keeper) == 0;
+    serve_lines(keeper, lines);
+    if (lines == NULL)
+        CHECK(evtimer_add(deputy->rejoin, deputy->is_joining ? &soon : &later) == 0);
 }
 
 void keeper_deputy_meet_nodes(struct keeper *keeper)
 {
+    struct far_lines *lines = join_group(keeper);
     side_loop_enter(keeper->deputy.loop);
-    join_group(keeper);
+    serve_lines(keeper, lines);
     side_loop_leave(keeper->deputy.loop);
 }
 

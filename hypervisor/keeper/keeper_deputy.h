@@ -42,6 +42,8 @@ struct keeper_deputy {
     int bell;     // an eventfd: the main thread has commands to take
     int watchdog; // a timerfd, which each tick of the main thread postpones
     struct event *again, *rejoin;
+    pthread_t joiner; // waits for corosync while `is_joining`
+    bool is_joining;
     atomic_bool has_quit; // the deputy has answered `quit`
     pthread_mutex_t lock; // of what follows
     struct keeper_view view;

@@ -36,6 +36,7 @@ struct keeper_screen {
     _Atomic unsigned viewer_count;
     struct screen_chord held; // by send-key
     struct event *hold_timer, *release_timer;
+    char node[NODE_TEXT_BYTES]; // this host in corosync, which a query must not wait for; or empty
 };
 
 static const char *socket_name(bool is_vnc)
@@ -156,9 +157,7 @@ static void on_connection(int socket, short what, void *context)
 
 int keeper_screen_query(struct keeper *keeper, struct json_object **result, const char **why)
 {
-    struct nodes nodes;
     TEXT(path, VM_RUN_PATH_BYTES + 10);
-    TEXT(ignored, 1);
     (void)why;
     *result = json_object_new_object();
     json_add_flag(*result, "enabled", keeper->screen != NULL);
@@ -169,8 +168,8 @@ int keeper_screen_query(struct keeper *keeper, struct json_object **result, cons
     json_add_text(*result, "family", "unix");
     json_add_text(*result, "host", path.bytes);
     json_add_text(*result, "auth", "none");
-    if (nodes_read(&nodes, &ignored))
-        json_add_text(*result, "node", nodes.each[nodes.own].name);
+    if (*keeper->screen->node != '\0')
+        json_add_text(*result, "node", keeper->screen->node);
     return 0;
 }
 
@@ -257,6 +256,14 @@ static bool listen_at(struct keeper *keeper, bool is_vnc)
     return true;
 }
 
+static void find_node(struct keeper_screen *screen)
+{
+    struct nodes nodes;
+    TEXT(ignored, 1); // a single host needs no corosync
+    if (nodes_read(&nodes, &ignored))
+        text_copy(screen->node, sizeof(screen->node), nodes.each[nodes.own].name);
+}
+
 bool keeper_screen_open(struct keeper *keeper)
 {
     struct machine_options *machine = &keeper->vm->machine;
@@ -264,6 +271,7 @@ bool keeper_screen_open(struct keeper *keeper)
     if (machine->hardware.display == HARDWARE_DISPLAY_NONE)
         return true;
     struct keeper_screen *screen = keeper->screen = memory_new(sizeof(*screen));
+    find_node(screen);
     screen->loop = keeper->deputy.loop;
     screen->hold_timer = evtimer_new(side_loop_get_base(screen->loop), release_held, screen);
     screen->release_timer = evtimer_new(side_loop_get_base(screen->loop), release_all, screen);

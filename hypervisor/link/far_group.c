@@ -2,13 +2,17 @@
 #include "hypervisor/link/far_group.h"
 
 #include <errno.h>
+#include <poll.h>
+#include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/memory.h"
 
-enum { TRIES = 5000, REST_US = 2000 };
+enum { TRIES = 5000, REST_US = 2000, LEAVE_S = 2 };
 
 static bool joins(const struct far_group *group, const char *name)
 {
@@ -44,9 +48,26 @@ void *far_group_context(cpg_handle_t handle)
     return context;
 }
 
+static void *finalize(void *handle)
+{
+    cpg_finalize(*(cpg_handle_t *)handle);
+    free(handle);
+    return NULL;
+}
+
+// The library waits for corosync's answer without a limit.
 void far_group_leave(struct far_group *group)
 {
-    cpg_finalize(group->handle);
+    cpg_handle_t *handle = memory_new(sizeof(*handle));
+    struct timespec limit;
+    pthread_t thread;
+    *handle = group->handle;
+    timespec_get(&limit, TIME_UTC);
+    limit.tv_sec += LEAVE_S;
+    if (pthread_create(&thread, NULL, finalize, handle) != 0)
+        finalize(handle);
+    else if (pthread_timedjoin_np(thread, NULL, &limit) != 0)
+        pthread_detach(thread);
 }
 
 bool far_group_dispatch(const struct far_group *group)
@@ -58,11 +79,14 @@ bool far_group_dispatch(const struct far_group *group)
     return result == CS_ERR_TRY_AGAIN;
 }
 
+// libqb announces each message with a byte on the socket, and spins while that is full.
 static cs_error_t send_once(const struct far_group *group, const struct far_message *message,
                             const void *bytes, size_t count)
 {
     struct iovec parts[] = {{(void *)message, sizeof(*message)}, {(void *)bytes, count}};
-    cs_error_t result = cpg_mcast_joined(group->handle, CPG_TYPE_AGREED, parts, 2);
+    bool is_full = poll(&(struct pollfd){group->file, POLLOUT, 0}, 1, 0) == 0;
+    cs_error_t result =
+        is_full ? CS_ERR_TRY_AGAIN : cpg_mcast_joined(group->handle, CPG_TYPE_AGREED, parts, 2);
     if (result == CS_ERR_TRY_AGAIN)
         usleep(REST_US);
     return result;
@@ -77,6 +101,16 @@ bool far_group_send(const struct far_group *group, const struct far_message *mes
     return result == CS_OK;
 }
 
+static int to_error(cs_error_t result)
+{
+    return result == CS_OK ? 0 : result == CS_ERR_TRY_AGAIN ? -EAGAIN : -ENOTCONN;
+}
+
+int far_group_offer(const struct far_group *group, const struct far_message *message)
+{
+    return to_error(send_once(group, message, NULL, 0));
+}
+
 ssize_t far_group_pass_on(const struct far_group *group, const struct far_message *message,
                           int socket)
 {
@@ -86,7 +120,7 @@ ssize_t far_group_pass_on(const struct far_group *group, const struct far_messag
         return count == 0 ? 0 : -errno;
     cs_error_t result = send_once(group, message, bytes, (size_t)count);
     if (result != CS_OK)
-        return result == CS_ERR_TRY_AGAIN ? -EAGAIN : -ENOTCONN;
+        return to_error(result);
     return recv(socket, bytes, (size_t)count, MSG_DONTWAIT);
 }
 

@@ -17,6 +17,7 @@ bool far_group_join(struct far_group *group, const char *name, cpg_callbacks_t *
                     void *context);
 // What far_group_join was given, for its callbacks.
 void *far_group_context(cpg_handle_t handle);
+// Waits for corosync for two seconds at most.
 void far_group_leave(struct far_group *group);
 // False: corosync is gone.
 bool far_group_dispatch(const struct far_group *group);
@@ -24,6 +25,8 @@ bool far_group_dispatch(const struct far_group *group);
 // gone, or took nothing.
 bool far_group_send(const struct far_group *group, const struct far_message *message,
                     const void *bytes, size_t count);
+// The same for a bare message, without waiting: 0, -EAGAIN or -ENOTCONN.
+int far_group_offer(const struct far_group *group, const struct far_message *message);
 // Passes on what can be read from `socket`, after `message`. As recv: how much it was; -EAGAIN also
 // while corosync takes nothing: it rests for a moment then, and the bytes stay in the socket.
 ssize_t far_group_pass_on(const struct far_group *group, const struct far_message *message,

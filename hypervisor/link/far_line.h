@@ -33,9 +33,12 @@ struct far_message {
 struct far_lines;
 
 // Lines end at the sockets in `folder`. NULL: there is no corosync, and no other node that asks.
-struct far_lines *far_lines_new(struct event_base *base, const char *group, const char *folder);
-// `loss` is made active when corosync has gone. The lines are of no use from then on.
-void far_lines_report_loss(struct far_lines *lines, struct event *loss);
+// It waits for as long as corosync hangs, and any thread may call it.
+struct far_lines *far_lines_new(const char *group, const char *folder);
+// Its callbacks never wait for corosync. `loss`, which may be NULL, is made active when corosync
+// has gone. The lines are of no use from then on.
+void far_lines_serve(struct far_lines *lines, struct event_base *base, struct event *loss);
+// After far_lines_serve.
 void far_lines_free(struct far_lines *lines); // NULL is ignored
 
 // --- the other side ------------------------------------------------------------------------------

@@ -15,7 +15,7 @@
 #include "base/text.h"
 #include "hypervisor/link/far_group.h"
 
-enum { TYPED_BYTES_MAX = 1 << 20 };
+enum { TYPED_BYTES_MAX = 1 << 20, AGAIN_US = 10000 };
 
 struct line {
     struct far_lines *lines;
@@ -29,7 +29,8 @@ struct line {
 struct far_lines {
     struct far_group group;
     struct event_base *base;
-    struct event *news, *loss;
+    struct event *news, *loss, *again;
+    struct evbuffer *owed; // the bare messages that corosync has not taken yet
     char folder[108];
     struct line each[FAR_LINES_MAX];
 };
@@ -55,10 +56,23 @@ static void drop(struct line *line)
     line->local = -1;
 }
 
+static void send_owed(int none, short what, void *context)
+{
+    struct far_lines *lines = context;
+    struct far_message message;
+    (void)none, (void)what;
+    while (evbuffer_copyout(lines->owed, &message, sizeof(message)) > 0 &&
+           far_group_offer(&lines->group, &message) != -EAGAIN)
+        evbuffer_drain(lines->owed, sizeof(message));
+    if (evbuffer_get_length(lines->owed) > 0)
+        CHECK(evtimer_add(lines->again, &(struct timeval){.tv_usec = AGAIN_US}) == 0);
+}
+
 static void answer(struct far_lines *lines, enum far_kind kind, uint32_t node, uint32_t pid)
 {
     const struct far_message message = {kind, node, pid};
-    far_group_send(&lines->group, &message, NULL, 0);
+    CHECK(evbuffer_add(lines->owed, &message, sizeof(message)) == 0);
+    send_owed(-1, 0, lines);
 }
 
 static ssize_t pass_on(const struct line *line)
@@ -192,11 +206,10 @@ static void on_news(int file, short what, void *context)
         event_active(lines->loss, EV_TIMEOUT, 0);
 }
 
-struct far_lines *far_lines_new(struct event_base *base, const char *group, const char *folder)
+struct far_lines *far_lines_new(const char *group, const char *folder)
 {
     cpg_callbacks_t callbacks = {.cpg_deliver_fn = on_message, .cpg_confchg_fn = on_members};
     struct far_lines *lines = memory_new(sizeof(*lines));
-    lines->base = base;
     text_copy(lines->folder, sizeof(lines->folder), folder);
     for (unsigned i = 0; i < FAR_LINES_MAX; i++)
         lines->each[i].local = -1;
@@ -204,14 +217,18 @@ struct far_lines *far_lines_new(struct event_base *base, const char *group, cons
         free(lines);
         return NULL;
     }
-    lines->news = event_new(base, lines->group.file, EV_READ | EV_PERSIST, on_news, lines);
-    CHECK(lines->news != NULL && event_add(lines->news, NULL) == 0);
     return lines;
 }
 
-void far_lines_report_loss(struct far_lines *lines, struct event *loss)
+void far_lines_serve(struct far_lines *lines, struct event_base *base, struct event *loss)
 {
+    lines->base = base;
     lines->loss = loss;
+    lines->owed = evbuffer_new();
+    lines->again = evtimer_new(base, send_owed, lines);
+    lines->news = event_new(base, lines->group.file, EV_READ | EV_PERSIST, on_news, lines);
+    CHECK(lines->owed != NULL && lines->again != NULL && lines->news != NULL &&
+          event_add(lines->news, NULL) == 0);
 }
 
 void far_lines_free(struct far_lines *lines)
@@ -227,6 +244,8 @@ void far_lines_free(struct far_lines *lines)
         hang_up(line);
     }
     event_free(lines->news);
+    event_free(lines->again);
+    evbuffer_free(lines->owed); // the other ends see this process leave the group
     far_group_leave(&lines->group);
     free(lines);
 }

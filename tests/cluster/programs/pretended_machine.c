@@ -76,9 +76,10 @@ int main(int argc, char **argv)
     const struct control_socket_config config = {base, path, handle, NULL, NULL, NULL};
     CHECK(console_line_open(&line, base, console) == 0);
     CHECK(control_socket_open(&config, &control) == 0);
-    struct far_lines *far = far_lines_new(base, runner.group, folder);
+    struct far_lines *far = far_lines_new(runner.group, folder);
     struct event *typed = event_new(base, line.its_end, EV_READ | EV_PERSIST, say_back, NULL);
     CHECK(far != NULL && event_add(typed, NULL) == 0);
+    far_lines_serve(far, base, NULL);
     puts("runs");
     fflush(stdout);
     event_base_dispatch(base);

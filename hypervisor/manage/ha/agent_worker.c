@@ -183,13 +183,21 @@ static bool is_long(const struct agent *agent)
     return clock_now_ms(CLOCK_MONOTONIC) >= agent->job->long_from_ms;
 }
 
+// Only a monitor applies the policy for a lost LUN, and none runs before the start has ended.
+static bool has_lost_volume(struct agent *agent)
+{
+    struct mount_health health;
+    agent_read_health(agent, &health);
+    return health.state != MOUNT_RUNNING && health.state != MOUNT_WAITING;
+}
+
 // A process of its own, because a busy Pacemaker may take longer to answer than the action has
 // left.
-_Noreturn static void look_out(const struct agent *agent)
+_Noreturn static void look_out(struct agent *agent, bool is_start)
 {
     for (struct cib cib = {.root = NULL};;) {
         uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
-        if (is_long(agent) && is_in_the_way(&cib))
+        if (is_long(agent) && (is_in_the_way(&cib) || (is_start && has_lost_volume(agent))))
             _exit(EXIT_SUCCESS);
         uint64_t rest_ms =
             MIN(REST_FACTOR * (clock_now_ms(CLOCK_MONOTONIC) - begun_ms), REST_MS_MAX);
@@ -206,7 +214,7 @@ static bool is_out_of_time(const struct agent *agent)
 
 // True if the worker is to be left alone. That also spares a long wait the action's time-out, which
 // knows nothing of the volume's settings, and after which a stop would get this host fenced.
-static bool await_worker(const struct agent *agent, struct child *worker)
+static bool await_worker(struct agent *agent, struct child *worker, bool is_start)
 {
     const struct child_options options = {.input = CHILD_NOTHING,
                                           .output = CHILD_NOTHING,
@@ -220,7 +228,7 @@ static bool await_worker(const struct agent *agent, struct child *worker)
             continue;
         child_release(&lookout);
         if (child_fork(&lookout, &options) == 0 && lookout.pid == 0)
-            look_out(agent);
+            look_out(agent, is_start);
     }
     return false;
 }
@@ -249,7 +257,7 @@ int agent_run_in_worker(struct agent *agent, int (*run)(struct agent *agent), bo
         return run(agent); // late is better than never
     if (worker.pid == 0)
         work(agent, run, is_start);
-    if (!await_worker(agent, &worker))
+    if (!await_worker(agent, &worker, is_start))
         return take_result(&worker);
     if (is_start)
         hold_followers(agent, true, clock_now_s(CLOCK_REALTIME) + HOLD_BACK_S);

@@ -24,8 +24,9 @@
 
 enum {
     RETRY_US = 200000,
-    JOIN_MS = 10000,   // a rejoin after the death of the daemon's worker takes less
-    REFUSED_MS = 5000, // a migration may be refused while another one ends
+    JOIN_MS = 10000,    // a rejoin after the death of the daemon's worker takes less
+    REFUSED_MS = 5000,  // a migration may be refused while another one ends
+    ADMITTED_MS = 3000, // a start that has waited for longer asks Pacemaker again
     // Beyond the time that the volumes' settings allow for a fence:
     TAKE_OVER_SPARE_MS = 30000, // for the recovery, and for a standby to get the disks
     VOLUME_SPARE_MS = 240000,   // for the volume to answer
@@ -147,8 +148,50 @@ static bool await_standby(struct agent *agent, struct sighting *seen, struct tex
     return false;
 }
 
+static bool is_told_to_stop(const struct agent *agent)
+{
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    TEXT(ignored, 1); // the order to start stands
+    if (agent->job == NULL || !cib_read_excerpt(&cib, agent->id, NULL, &ignored))
+        return false;
+    const struct xml *resource = resources_find_vm(&cib, agent->key);
+    return resource != NULL && resources_are_planned(&cib) && resources_is_stopped(&cib, resource);
+}
+
+static bool leave_off_if_stopped(const struct agent *agent, const struct sighting *seen)
+{
+    return !seen->is_running &&
+           (seen->record.by == RUN_BY_GUEST || seen->record.by == RUN_BY_USER) &&
+           agent_leave_off(agent, run_actor_names[seen->record.by]);
+}
+
+// Since the start was admitted (rule 82). `was_running`: the start has seen the VM run.
+static bool is_called_off(const struct agent *agent, const struct sighting *seen, bool was_running)
+{
+    return (was_running && leave_off_if_stopped(agent, seen)) ||
+           (clock_now_ms(CLOCK_MONOTONIC) - agent->begun_ms >= ADMITTED_MS &&
+            is_told_to_stop(agent));
+}
+
+static void unmark(struct cib *cib, void *context)
+{
+    struct agent *agent = context;
+    struct xml *resource = resources_find_vm(cib, agent->key);
+    if (resource != NULL && agent_find_instance(agent))
+        cib_set(cib, resource, CIB_META, RESOURCE_OFF, NULL);
+}
+
+// A marked stop would take the run that HA has just begun for a user's, and cancel itself.
+static void submit_to_stop(struct agent *agent)
+{
+    TEXT(why, AGENT_WHY_BYTES);
+    if (is_told_to_stop(agent) && !ha_update(unmark, agent, &why))
+        vm_event(agent->directory, agent->vm_id, EVENT_WARNING, "ha.warning",
+                 "may keep running although it was stopped during its start: %s", why.bytes);
+}
+
 // A VM that still runs elsewhere is never stopped there. It comes by live migration, or not at all.
-static bool bring_here(struct agent *agent, struct text *why)
+static bool bring_here(struct agent *agent, bool was_running, struct text *why)
 {
     static struct nodes nodes;
     struct sighting seen;
@@ -158,6 +201,9 @@ static bool bring_here(struct agent *agent, struct text *why)
     for (bool has_booted = false, has_said = false;; usleep(RETRY_US)) {
         look_patiently(agent, &seen);
         if (agent_find_instance(agent) && seen.is_here)
+            return true;
+        was_running |= seen.is_running;
+        if (!seen.is_running && is_called_off(agent, &seen, was_running))
             return true;
         // The LUN can be slow after a fence, which resets it.
         bool is_final =
@@ -178,6 +224,7 @@ static bool bring_here(struct agent *agent, struct text *why)
         has_booted = !seen.is_running;
         if (has_booted && boot(agent, &seen, &end, why)) {
             record_boot(agent, &seen);
+            submit_to_stop(agent);
             return true;
         }
         if (!has_booted && nodes_read(&nodes, why) &&
@@ -268,8 +315,7 @@ static bool stays_off(const struct agent *agent)
 {
     struct sighting seen;
     look_patiently(agent, &seen);
-    return !seen.is_running && (seen.record.by == RUN_BY_GUEST || seen.record.by == RUN_BY_USER) &&
-           agent_leave_off(agent, run_actor_names[seen.record.by]);
+    return leave_off_if_stopped(agent, &seen);
 }
 
 struct delay {
@@ -327,7 +373,7 @@ static int start(struct agent *agent)
         begin_run(agent);
         return OCF_SUCCESS;
     }
-    if (!is_off && !bring_here(agent, &why))
+    if (!is_off && !bring_here(agent, seen.is_running, &why))
         return refuse_start(agent, why.bytes);
     if (admission.is_marked)
         ha_update_home(agent->key, admission.host, &why);

@@ -168,9 +168,10 @@ int agent_stop(struct agent *agent)
         agent_begin_wait(agent);
     if (is_here)
         shut_down(agent, intent);
-    else if (intent == ASKED)
+    if (intent == ASKED)
         agent_look(agent, AGENT_ANSWER_MS, &seen);
-    if (intent == ASKED && !seen.is_running)
+    // The instance may have been an incoming migration. Then the stop on its source is yet to come.
+    if (intent == ASKED && (!seen.is_running || (is_here && seen.is_here)))
         ha_update(mark_off, agent, &ignored);
     return OCF_SUCCESS;
 }

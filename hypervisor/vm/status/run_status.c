@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -21,8 +22,10 @@ void run_status_write(int folder, struct json_object *status)
     json_add_number(status, "at_s", clock_now_s(CLOCK_MONOTONIC));
     const char *text = json_object_to_json_string_ext(status, JSON_C_TO_STRING_PLAIN);
     CLEANUP_CLOSE int file = openat(folder, VM_RUN_STATUS, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-    if (file >= 0 && snprintf(record, sizeof(record), "%-*s", RECORD_BYTES, text) == RECORD_BYTES)
-        (void)!write(file, record, RECORD_BYTES);
+    if (file < 0 || snprintf(record, sizeof(record), "%-*s", RECORD_BYTES, text) != RECORD_BYTES)
+        return;
+    record[strlen(text)] = '\n'; // a shell reads up to there, with a system call for each byte
+    (void)!write(file, record, RECORD_BYTES);
 }
 
 struct json_object *run_status_read(const char *folder)

@@ -22,6 +22,8 @@ enum {
     LOOK_EVERY_MS = 100,
     REST_FACTOR = 3,
     REST_MS_MAX = 5000,
+    SLOW_LOOK_MS = 500,
+    RESTS_MAX = 5,
     US_PER_MS = 1000,
     WHY_BYTES = 400,
     NAME_BYTES = 256
@@ -452,7 +454,19 @@ static bool has_caught_up(const struct xml *monitor, const char *id, const char 
            xml_find(attributes, "attribute", "name", mark.bytes) == NULL;
 }
 
-// Each look runs Pacemaker's scheduler over all resources, and competes with the work awaited.
+// Each look runs Pacemaker's scheduler over all resources, and competes with the work awaited. So
+// after a slow one, the rest continues while Pacemaker still records actions.
+static void rest_after_look(uint64_t look_ms)
+{
+    uint64_t rest_ms = MAX(MIN(REST_FACTOR * look_ms, REST_MS_MAX), LOOK_EVERY_MS);
+    unsigned rests = look_ms >= SLOW_LOOK_MS ? RESTS_MAX : 1;
+    for (bool is_busy = true; is_busy; rests--) {
+        CLEANUP_CIB struct cib before = {.root = rests > 1 ? cib_read_version() : NULL};
+        usleep((useconds_t)(rest_ms * US_PER_MS));
+        is_busy = before.root != NULL && !cib_is_current(&before);
+    }
+}
+
 size_t protection_await_all(const struct protection_place *places, size_t count, struct text *why)
 {
     size_t fewest = count + 1;
@@ -480,8 +494,7 @@ size_t protection_await_all(const struct protection_place *places, size_t count,
                       "Pacemaker has not caught up within a minute; see `lunvm ha status`");
         if (late_count == 0 || now_ms >= deadline_ms)
             return late;
-        uint64_t rest_ms = MIN(REST_FACTOR * (now_ms - begun_ms), REST_MS_MAX);
-        usleep((useconds_t)(MAX(rest_ms, LOOK_EVERY_MS) * US_PER_MS));
+        rest_after_look(now_ms - begun_ms);
     }
 }
 

@@ -14,6 +14,7 @@
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/agent.h"
+#include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/manage/ha/ha_warnings.h"
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/store/locks.h"
@@ -127,7 +128,12 @@ static bool check_hosts(const struct inventory *inventory, const struct cib *cib
 
 // --- enable --------------------------------------------------------------------------------------
 
-enum { BATCH_VMS = 50, BATCH_REST_S = 8 };
+enum {
+    BATCH_VMS_MAX = 50,
+    BATCH_VMS_MIN = 5,
+    BATCH_WORK = 7500, // its VMs times those protected, because each probe costs time for all
+    BATCH_REST_S = 8,
+};
 
 // Indices of the inventory's VMs.
 struct batch {
@@ -162,13 +168,20 @@ static void protect_one(struct protection *protection, struct inventory *invento
         vm_unload(&vm);
 }
 
+static size_t choose_batch_size(const struct cib *cib)
+{
+    size_t count = 1;
+    for (const struct xml *vm = NULL; (vm = resources_next_vm(cib, vm)) != NULL;)
+        count++;
+    return MAX(MIN(BATCH_WORK / count, BATCH_VMS_MAX), BATCH_VMS_MIN);
+}
+
 // Advances the batch's end.
 static void protect_batch(struct protection *protection, struct inventory *inventory,
                           struct batch *batch)
 {
-    for (size_t added = 0;
-         batch->end < inventory->model.vm_count && (batch->is_trial || added < BATCH_VMS);
-         batch->end++) {
+    size_t size = batch->is_trial ? SIZE_MAX : choose_batch_size(&protection->cib);
+    for (size_t added = 0; batch->end < inventory->model.vm_count && added < size; batch->end++) {
         size_t i = batch->end;
         // Templates and other VMs that are off get their resource when they first start.
         if (inventory->resources[i] != NULL || inventory->model.vms[i].host == MODEL_NOWHERE ||
@@ -257,6 +270,24 @@ static bool await_running(const struct inventory *inventory, struct cib *cib, st
     return late == model->vm_count;
 }
 
+// Without its plan, each host's watcher would send that as another change. The first batch can have
+// none, because Pacemaker has yet to find the volumes.
+static bool commit_batch(struct protection *protection, struct inventory *inventory,
+                         struct batch *batch, struct text *why)
+{
+    struct cib *cib = &protection->cib;
+    if (batch->first > 0) {
+        protection_close(protection);
+        if (!cib_read(cib, why) || !ha_check_enabled(cib, why))
+            return false;
+        inventory_follow(inventory, cib);
+    }
+    protect_batch(protection, inventory, batch);
+    inventory_publish(inventory, cib);
+    return (batch->first > 0 && cib_is_current(cib) && ha_update_at_once(cib)) ||
+           cib_commit(cib, why);
+}
+
 // pacemakerd kills a daemon that has been too busy to answer at five checks in a row, 7 s apart
 // (check_next_subdaemon). The probes of all VMs at once can do that, so there are batches and
 // rests.
@@ -266,19 +297,15 @@ static int protect_all(struct protection *protection, struct inventory *inventor
     TEXT(why, HA_WHY_BYTES);
     for (struct batch batch = {.first = 0};; batch.first = batch.end) {
         uint64_t begun_s = clock_now_s(CLOCK_MONOTONIC);
-        protect_batch(protection, inventory, &batch);
-        inventory_publish(inventory, cib);
-        if (!cib_commit(cib, &why))
+        if (!commit_batch(protection, inventory, &batch, &why))
             return tool_fail(code_or(&why, CODE_HA), "%s; %s", why.bytes,
                              batch.first == 0 ? "nothing was changed"
                                               : "run this again to protect the remaining VMs");
         *count += mark_all(&inventory->directories, inventory->resources, batch);
         if (!await_running(inventory, cib, batch))
             return TOOL_EXIT_FAILURE;
-        if (!protection_commit(cib, &why))
-            return tool_fail_why(CODE_HA, &why);
         if (batch.end == inventory->model.vm_count)
-            return TOOL_EXIT_OK;
+            return protection_commit(cib, &why) ? TOOL_EXIT_OK : tool_fail_why(CODE_HA, &why);
         sleep((unsigned)MIN(clock_now_s(CLOCK_MONOTONIC) - begun_s, BATCH_REST_S));
     }
 }

@@ -45,6 +45,8 @@ def answer(request):
             subprocess.run(at_freeze, check=True)
         state = "frozen"
         return {"return": 2}
+    if command != "guest-fsfreeze-thaw":
+        return {"return": {}}
     state = "frozen" if behavior == "sticks" else "thawed"
     if behavior in ("lapses", "sticks"):
         return {"error": {"class": "GenericError", "desc": "writes were not held"}}

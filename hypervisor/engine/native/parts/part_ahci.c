@@ -253,11 +253,11 @@ static void destroy(void *device)
     free(part);
 }
 
-// The disks of a VM that arrives are not served yet, and its state says what they are. A
-// CD-ROM drive has no `image`.
-static bool add_drive(struct part *part, const char *socket, struct cache_image *image)
+// The disks of a VM that arrives are not served yet, and its state says what they are. `place`
+// is that of a disk's slot; -1 for the CD-ROM drive.
+static bool add_drive(struct part *part, const char *socket, int place)
 {
-    bool is_cdrom = image == NULL;
+    bool is_cdrom = place < 0;
     struct drive *drive = &part->drives[part->drive_count];
     struct vhost_user_driver *driver = &drive->driver;
     bool connects = socket != NULL && part->machine->options->arrives == NULL;
@@ -282,6 +282,7 @@ static bool add_drive(struct part *part, const char *socket, struct cache_image 
         ata.has_small_sectors = part->machine->options->hardware.has_small_sectors;
     }
     const struct block_storage behind = vhost_user_driver_storage(driver);
+    struct cache_image *image = is_cdrom ? NULL : &part->machine->caches.images[place];
     const struct write_cache_wires cached = {
         behind, &part->machine->epochs.gate, image, on_complete, on_cache_wake, drive};
     const struct block_storage storage =
@@ -296,12 +297,12 @@ static bool add_drives(struct part *part, const struct machine_options *options)
     for (unsigned i = 0; i < options->disk_count; i++) {
         unsigned place = machine_disk_slot(options, i) - MACHINE_DISK_SLOT;
         if (hardware_is_ahci_disk(&options->hardware, i) &&
-            !add_drive(part, options->disks[place], &part->machine->caches.images[place]))
+            !add_drive(part, options->disks[place], (int)place))
             return false;
     }
     part->medium = cdrom->medium;
     return !cdrom->is_present ||
-           add_drive(part, cdrom->medium != 0 ? cdrom->sockets[cdrom->socket] : NULL, NULL);
+           add_drive(part, cdrom->medium != 0 ? cdrom->sockets[cdrom->socket] : NULL, -1);
 }
 
 static void *create(struct machine *machine)

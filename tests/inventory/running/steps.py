@@ -5,10 +5,12 @@ A command that succeeds has had its effect. One that fails or is killed may have
 """
 import collections
 import contextlib
+import json
 import os
 import time
+from pathlib import Path
 
-from cluster import NODES, ROOT, Process
+from cluster import NODES, ROOT, Process, seen_by
 from model import Fault
 from running import guests, mishaps, orders
 from running.hosts import Hosts
@@ -18,6 +20,15 @@ SETTLE_S = int(os.environ.get("SETTLE_S", 180))
 BOOT_S = 2  # tests/ha/guest/tenant.h
 # A paused guest cannot release a device, so the detach would outlast its step.
 CLASHES = {"pause": ["detach_disk", "detach_nic"], "detach_disk": ["pause"], "detach_nic": ["pause"]}
+
+
+def remove_old_disks(host):
+    """move-storage keeps an old file that is outside the VM's directory."""
+    volume = Path(seen_by(host, orders.MOUNT))
+    used = {disk for file in volume.glob("vms/*/vm.json") for disk in json.loads(file.read_text())["disks"]}
+    for file in volume.glob("disks*/[!.]*"):
+        if f"{orders.MOUNT}/{file.relative_to(volume)}" not in used:
+            file.unlink()
 
 
 class Run:
@@ -182,6 +193,8 @@ class Run:
         for name in {order.name for order, _ in self.ended if order.snapshot}:
             for snapshot in Process(host, f"lunvm snapshot list {name} --json").answer():  # a killed command's too
                 self.demand(f"lunvm snapshot delete {name} {snapshot['name']}")
+        if any(order.verb == "move_storage" for order, _ in self.ended):
+            remove_old_disks(host)
 
     @contextlib.contextmanager
     def step(self, kind):

@@ -227,6 +227,7 @@ static void *create(struct machine *machine)
 static void destroy(void *device)
 {
     struct screen *screen = device;
+    pci_remove(&screen->machine->pci, &screen->vga.pci);
     screen_frame_unmap(screen->frame);
     free(screen);
 }

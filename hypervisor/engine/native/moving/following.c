@@ -93,8 +93,8 @@ static bool take_section(struct following *f, const struct page_store *store)
         return section_say(f->from, "beat");
     if (section_is(f->from, "twins"))
         return take_twins(f);
-    return section_is(f->from, "busy") || (section_require(f->from, "changes") &&
-                                           page_changes_unpack(f->from, read_in_place, store));
+    return section_require(f->from, "changes") &&
+           page_changes_unpack(f->from, read_in_place, store);
 }
 
 static bool receive(struct following *f, bool (*put)(void *, uint64_t, const void *))

@@ -17,7 +17,7 @@ struct twin_wire {
 
 enum {
     TWINS_MAX = SECTION_BYTES_MAX / sizeof(struct twin_wire), // of a checkpoint
-    CHANGES_BUSY_PAGES = 2048, // after so many, a side that works says "busy"
+    CHANGES_BUSY_PAGES = 512, // after so many, a side shows that it works
 };
 
 struct change_sender {

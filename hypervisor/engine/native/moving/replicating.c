@@ -21,6 +21,7 @@
 
 enum {
     PAGE = GUEST_RAM_PAGE_BYTES,
+    OPEN_BEATS_MAX = 8,
     CHECKPOINT_PATIENCE_MS = EPOCH_QUIET_MS_MAX + DEPARTURE_TIMEOUT_MS_MAX
 };
 
@@ -34,8 +35,38 @@ struct replicating {
     struct twin_wire *twins; // of this checkpoint
     size_t twin_count;
     bool has_heartbeat;
+    unsigned open_beats;
     uint64_t heard_ms; // from the standby
 };
+
+static bool hear(struct replicating *r, const char *name)
+{
+    struct section_stream *to = &r->mover->to;
+    do {
+        if (!section_get(to))
+            return false;
+        r->heard_ms = clock_now_ms(CLOCK_MONOTONIC);
+        r->mover->departure->epochs.heartbeats++;
+    } while (section_is(to, "busy"));
+    return section_require(to, name);
+}
+
+// Until at most so many beats are unanswered.
+static bool hear_beats(struct replicating *r, unsigned open_max)
+{
+    for (; r->open_beats > open_max; r->open_beats--) {
+        if (!hear(r, "beat"))
+            return false;
+    }
+    return true;
+}
+
+static bool beat(struct replicating *r, unsigned open_max)
+{
+    r->open_beats++;
+    return change_sender_flush(&r->sender) && section_say(&r->mover->to, "beat") &&
+           hear_beats(r, open_max);
+}
 
 static bool send_page(struct replicating *r, uint64_t page, const uint8_t *bytes,
                       const uint8_t *theirs)
@@ -74,14 +105,15 @@ static bool send_copy(struct replicating *r, uint64_t page, const uint8_t *bytes
     return is_sent;
 }
 
-// Comparing pages that have not changed sends nothing.
+// The beats show each side that the other works. Unchanged pages send nothing, and small changes of
+// more pages than the standby takes within the timeout would fit into the sockets' buffers.
 static bool send_copies(struct replicating *r, uint64_t count)
 {
     struct section_stream *to = &r->mover->to;
     r->twin_count = 0;
     for (uint64_t i = 0; i < count; i++) {
         if (!send_copy(r, r->checkpoint.numbers[i], checkpoint_copy(&r->checkpoint, i)) ||
-            ((i + 1) % CHANGES_BUSY_PAGES == 0 && r->has_heartbeat && !section_say(to, "busy")))
+            ((i + 1) % CHANGES_BUSY_PAGES == 0 && r->has_heartbeat && !beat(r, OPEN_BEATS_MAX)))
             return false;
     }
     r->sender.sent_bytes += r->twin_count * sizeof(*r->twins);
@@ -100,23 +132,6 @@ static bool send_state(struct replicating *r, uint64_t bytes)
     return change_sender_flush(&r->sender);
 }
 
-static bool hear(struct replicating *r, const char *name)
-{
-    struct section_stream *to = &r->mover->to;
-    do {
-        if (!section_get(to))
-            return false;
-        r->heard_ms = clock_now_ms(CLOCK_MONOTONIC);
-        r->mover->departure->epochs.heartbeats++;
-    } while (section_is(to, "busy"));
-    return section_require(to, name);
-}
-
-static bool beat(struct replicating *r)
-{
-    return section_say(&r->mover->to, "beat") && hear(r, "beat");
-}
-
 static bool await_checkpoint(struct replicating *r)
 {
     struct section_stream *machine = &r->mover->machine;
@@ -126,7 +141,7 @@ static bool await_checkpoint(struct replicating *r)
         if (clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms)
             return section_stream_fail(machine, "the VM process has made no checkpoint for %d s",
                                        CHECKPOINT_PATIENCE_MS / 1000);
-        if (!beat(r))
+        if (!beat(r, 0))
             return false;
     }
     return section_get(machine);
@@ -144,13 +159,13 @@ static bool send_epoch(struct replicating *r)
         return false;
     checkpoint_trim(&r->checkpoint, count);
     mover->departure->may_have_gone = true;
-    if (!section_pass(&mover->machine, &mover->to) || !hear(r, "safe") ||
+    if (!section_pass(&mover->machine, &mover->to) || !hear_beats(r, 0) || !hear(r, "safe") ||
         !section_pass(&mover->to, &mover->machine))
         return false;
     mover->departure->epochs.dirty_bytes += count * PAGE;
     epoch_figures_add(&mover->departure->epochs, le64_get(wire.pause_ns),
                       clock_now_ns(CLOCK_MONOTONIC) - begun_ns);
-    return count < CHANGES_BUSY_PAGES || !r->has_heartbeat || beat(r);
+    return count < CHANGES_BUSY_PAGES || !r->has_heartbeat || beat(r, 0);
 }
 
 // If the standby has the memory of the last one, the pre-copy begins with what that has missed.

@@ -3,9 +3,8 @@
 // process when the standby has it.
 //
 //   "changes" ... "twins", "epoch" ─►   ◄─ "safe"      pages are numbered as in checkpoint.h
-//   "beat" ─►   ◄─ "beat"                              in a long epoch, and after a large
-//   checkpoint "busy", either way                                 is skipped; it only ends a
-//   silence
+//   "beat" ─►   ◄─ "beat"                              in a long epoch, and with a large checkpoint
+//               ◄─ "busy"                              while it applies a large one
 //
 // Version 1 of standby_wire.h has only "changes", "epoch" and "safe".
 #pragma once

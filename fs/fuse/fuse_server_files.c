@@ -193,6 +193,7 @@ static int run_read(struct fuse_request *request)
     struct open_file *file = request->handle->file;
     uint64_t offset = request->in.data.offset;
     size_t length = request->in.data.length;
+    request->is_page_read = request->in.data.is_page;
     ssize_t result =
         request->in.data.is_page
             ? operation_fill(server->volume, file, request->node, offset, request->buffer, length)

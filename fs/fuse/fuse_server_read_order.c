@@ -8,7 +8,11 @@
 //   READ 0+64K   ────────────── from the LUN ──────► 10000 bytes: ignored, the rest is zeroed
 //   READ 64K+64K ─► 0 bytes: size = 64K              read(2) returns 65536 bytes
 //
-// So a page read that gets no data is answered after the reads in front of it.
+// So a page read that gets no data is answered after the reads in front of it. An invalidation
+// changes that version too, so it is sent after the answers:
+//
+//   READ 64K+64K ─► gets the lock, finds no data ──────────────► 0 bytes: ignored, all is zeroed
+//                   the other node stores its times ─► INVAL_INODE
 #include "fs/fuse/fuse_server_request.h"
 
 #include "base/runtime/environment.h"
@@ -43,4 +47,23 @@ void fuse_request_wait_for_earlier_reads(struct fuse_request *request)
     fuse_request_drain(server);
     while (has_read_in_front(request) && !must_give_up(request))
         environment_sleep(server->volume->environment, poll_period_ns);
+}
+
+static bool is_recall_delayed(const struct fuse_server *server, fuse_ino_t node)
+{
+    const struct fuse_request *request;
+    LIST_FOREACH (request, &server->alive, alive) {
+        if (request->delays_recall && request->node == node)
+            return true;
+    }
+    return false;
+}
+
+void fuse_server_wait_for_page_reads(struct fuse_server *server, fuse_ino_t node)
+{
+    struct fuse_request *request;
+    LIST_FOREACH (request, &server->alive, alive)
+        request->delays_recall |= request->is_page_read && request->node == node;
+    while (is_recall_delayed(server, node))
+        wait_queue_wait(server->volume->scheduler, &server->recall_waiters);
 }

@@ -196,6 +196,8 @@ static void request_free(struct fuse_request *request)
 {
     struct fuse_server *server = request->server;
     LIST_REMOVE(request, alive);
+    if (request->delays_recall)
+        wait_queue_wake_all(server->volume->scheduler, &server->recall_waiters);
     io_buffers_give(server->buffers, request->buffer, request->buffer_bytes);
     free(request);
     if (atomic_fetch_sub_explicit(&server->alive_count, 1, memory_order_relaxed) == 1)

@@ -106,6 +106,8 @@ struct fuse_request {
     bool changes_file;           // through `handle`
     bool is_page_write;          // the kernel writes back a mapping
     bool may_be_old_page;        // the kernel may have queued it before it dropped the old pages
+    bool is_page_read;           // and has asked for its lock
+    bool delays_recall;          // an invalidation waits for its answer
     bool is_at_gate;
     bool was_patrolled; // it has been here for a while
     bool is_killed;     // nobody waits for the answer any more
@@ -344,6 +346,8 @@ void fuse_request_wake_gate(struct fuse_server *server);
 // Core, in the coroutine of a page read that found no data and holds no lock: waits until the page
 // reads of lower offsets in that file are answered.
 void fuse_request_wait_for_earlier_reads(struct fuse_request *request);
+// Core, in a coroutine: waits until the page reads of `node` that have begun by now are answered.
+void fuse_server_wait_for_page_reads(struct fuse_server *server, fuse_ino_t node);
 // Core, in the coroutine of a request that holds no lock: operation_reclaim_since, after the files
 // that were closed before the request are released.
 bool fuse_request_reclaim(struct fuse_request *request, uint64_t mark);

@@ -112,7 +112,8 @@ static int rename_over_placeholder(int folder, const char *temporary, const char
     return renameat(folder, temporary, folder, name) == 0 ? 0 : take_back(folder, name, -errno);
 }
 
-// NFS has hard links but no RENAME_NOREPLACE; some FUSE file systems have neither.
+// NFS has hard links but no RENAME_NOREPLACE; some FUSE file systems have neither, and `rclone
+// mount` says so with EIO.
 static int rename_to_new(int folder, const char *temporary, const char *name)
 {
     if (renameat2(folder, temporary, folder, name, RENAME_NOREPLACE) == 0)
@@ -120,7 +121,9 @@ static int rename_to_new(int folder, const char *temporary, const char *name)
     if (!is_unsupported(errno))
         return -errno;
     if (linkat(folder, temporary, folder, name, 0) != 0)
-        return is_unsupported(errno) ? rename_over_placeholder(folder, temporary, name) : -errno;
+        return is_unsupported(errno) || errno == EIO
+                   ? rename_over_placeholder(folder, temporary, name)
+                   : -errno;
     unlinkat(folder, temporary, 0);
     return 0;
 }

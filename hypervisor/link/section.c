@@ -40,6 +40,7 @@ void section_stream_open(struct section_stream *stream, int file, const char *na
                                       .file = file,
                                       .read = read_file,
                                       .write = write_file,
+                                      .version = SECTION_VERSION,
                                       .bytes = room + HEAD_BYTES};
 }
 
@@ -118,7 +119,7 @@ static bool put(struct section_stream *stream, const struct section_head_wire *h
 bool section_put(struct section_stream *stream, const char *name, const void *bytes, size_t length)
 {
     struct section_head_wire head = {
-        .version = le32_make(SECTION_VERSION),
+        .version = le32_make(stream->version),
         .length = le32_make((uint32_t)length),
         .checksum = le32_make(crc32c(0, bytes, length)),
     };
@@ -184,17 +185,23 @@ static int code_of_error(const struct section_stream *stream)
     return code_of_number(le32_get(code), CODE_NONE);
 }
 
+bool section_head_is_valid(const struct section_head_wire *head)
+{
+    return head->name[SECTION_NAME_BYTES - 1] == '\0' &&
+           le32_get(head->length) <= SECTION_BYTES_MAX &&
+           le32_get(head->head_checksum) == checksum_of(head);
+}
+
 bool section_get(struct section_stream *stream)
 {
     struct section_head_wire head;
     if (!read_all(stream, &head, sizeof(head), "after"))
         return false;
-    if (le32_get(head.head_checksum) != checksum_of(&head) ||
-        head.name[SECTION_NAME_BYTES - 1] != '\0' || le32_get(head.length) > SECTION_BYTES_MAX)
+    if (!section_head_is_valid(&head))
         return refuse(stream, "the data is damaged", "after");
     stream->head = head;
     stream->length = le32_get(head.length);
-    if (le32_get(head.version) > SECTION_VERSION) {
+    if (le32_get(head.version) > stream->version) {
         text_set_code(stream->why, CODE_OTHER_RELEASE);
         return refuse(stream, "written by a newer lunvm (upgrade lunvm on this host)", "in");
     }

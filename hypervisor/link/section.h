@@ -39,6 +39,7 @@ struct section_stream {
     ssize_t (*read)(struct section_stream *stream, void *bytes, size_t length);
     ssize_t (*write)(struct section_stream *stream, const void *bytes, size_t length);
     void *context;
+    uint32_t version; // of the sections that are put, and the latest that is got
     // The section that was got last, until the next call. A 0 stands behind its bytes.
     struct section_head_wire head;
     uint8_t *bytes;
@@ -64,6 +65,7 @@ bool section_put_number(struct section_stream *stream, const char *name, uint64_
 // Tells the other end what `why` says, if it listens.
 void section_put_error(struct section_stream *stream);
 
+bool section_head_is_valid(const struct section_head_wire *head);
 bool section_get(struct section_stream *stream);
 bool section_is(const struct section_stream *stream, const char *name);
 bool section_require(struct section_stream *stream, const char *name); // the same, with a `why`

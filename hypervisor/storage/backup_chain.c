@@ -7,11 +7,11 @@
 #include "base/host/clock.h"
 #include "base/host/descriptors.h"
 #include "base/host/progress.h"
-#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
-
-enum { DESCRIPTION_BYTES_MAX = 1 << 20 };
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/storage/backup_salvage.h"
+#include "hypervisor/storage/backup_stage.h"
 
 // --- the order -----------------------------------------------------------------------------------
 
@@ -52,6 +52,8 @@ bool backup_chain_open(struct backup_chain *chain, char *const *paths, size_t co
     descriptors_reserve((int)count);
     while (is_good && chain->count < count) {
         is_good = backup_input_open(&chain->inputs[chain->count], paths[chain->count], why);
+        if (!is_good && why->code == CODE_STREAM)
+            chain->damaged = paths[chain->count];
         chain->inputs[chain->count++].ignores_birth = ignores_birth;
     }
     for (size_t i = 0; is_good && i < count; i++)
@@ -66,6 +68,8 @@ void backup_chain_close(struct backup_chain *chain)
     free(chain->inputs);
 }
 
+// --- reading -------------------------------------------------------------------------------------
+
 // Backups that were joined with cat would otherwise pass, with all but the first unread.
 static bool is_at_end(struct section_stream *from)
 {
@@ -75,91 +79,77 @@ static bool is_at_end(struct section_stream *from)
                                      "as a file of its own");
 }
 
-bool backup_chain_restore(struct backup_chain *chain, const char *directory)
+// Up to the next section that is not of this file, which the stream has then.
+static bool restore_file(struct backup_input *input, struct backup_target *target,
+                         struct progress *progress)
 {
-    bool is_good = true;
-    for (size_t i = 0; is_good && i < chain->count; i++) {
-        struct backup_input *input = &chain->inputs[i];
-        is_good = backup_unpack(input, directory,
-                                i + 1 < chain->count ? BACKUP_RESTORE_STEP : BACKUP_RESTORE_LAST) &&
-                  is_at_end(&input->stream);
-        section_stream_close(&input->stream); // its buffer is large
-    }
-    return is_good;
-}
-
-// --- verifying -----------------------------------------------------------------------------------
-
-struct verifying {
-    struct backup_input *input;
-    struct json_object *names; // a member for each file
-    char *description;
-    struct progress progress;
-};
-
-static bool verify_file(struct verifying *v)
-{
-    struct section_stream *from = &v->input->stream;
     struct backup_file file;
     struct backup_change change;
-    if (!backup_input_file(v->input, &file))
+    if (!backup_input_file(input, &file) || !backup_target_begin_file(target, &file))
         return false;
-    bool is_description = strcmp(file.name, VM_DESCRIPTION) == 0;
-    if (is_description && file.size > DESCRIPTION_BYTES_MAX)
-        return section_stream_fail(from, "its " VM_DESCRIPTION " is too large");
-    json_object_object_add(v->names, file.name, NULL);
-    while (backup_input_change(v->input, &file, &change)) {
-        if (is_description && change.data != NULL)
-            memcpy(v->description + change.offset, change.data, change.length);
-        progress_update(&v->progress, clock_now_ns(CLOCK_MONOTONIC), v->input->done_bytes,
-                        v->input->total_bytes);
+    while (backup_input_change(input, &file, &change)) {
+        if (!backup_target_change(target, &change))
+            return false;
+        progress_update(progress, clock_now_ns(CLOCK_MONOTONIC), input->done_bytes,
+                        input->total_bytes);
     }
-    return from->why->length == 0;
+    return input->stream.why->length == 0;
 }
 
-// Also an incremental backup names every file, and has the whole description.
-static bool verify_description(struct verifying *v)
-{
-    struct section_stream *from = &v->input->stream;
-    struct json_object *description = json_tokener_parse(v->description);
-    struct json_object *disks = json_object_object_get(description, "disks");
-    bool is_good = json_object_is_type(description, json_type_object) ||
-                   section_stream_fail(from, "it has no valid " VM_DESCRIPTION);
-    size_t count = json_length(disks);
-    for (size_t i = 0; is_good && i < count; i++) {
-        const char *name = json_object_get_string(json_object_array_get_idx(disks, i));
-        while (name != NULL && strncmp(name, "./", 2) == 0)
-            name += 2;
-        is_good = (name != NULL && json_object_object_get_ex(v->names, name, NULL)) ||
-                  section_stream_fail(from, "it does not contain the disk %s",
-                                      name != NULL ? name : "null");
-    }
-    json_object_put(description);
-    return is_good;
-}
-
-static bool verify(struct backup_input *input)
+bool backup_input_restore(struct backup_input *input, struct backup_target *target)
 {
     struct section_stream *from = &input->stream;
-    CLEANUP_FREE char *description = memory_new(DESCRIPTION_BYTES_MAX + 1);
-    struct verifying v = {
-        .input = input, .names = json_object_new_object(), .description = description};
-    progress_init(&v.progress);
-    progress_begin(&v.progress, "verifying", "B");
+    struct progress progress;
+    progress_init(&progress);
+    progress_begin(&progress, target->directory != NULL ? "unpacking" : "verifying", "B");
     bool is_good = section_get(from);
     while (is_good && section_is(from, "file"))
-        is_good = verify_file(&v);
-    is_good = is_good && section_require(from, "end") && verify_description(&v) && is_at_end(from);
-    progress_clear(&v.progress);
-    json_object_put(v.names);
-    section_stream_close(from);
+        is_good = restore_file(input, target, &progress);
+    is_good = is_good && section_require(from, "end") && is_at_end(from) &&
+              backup_target_end_backup(target, true);
+    progress_clear(&progress);
+    section_stream_close(from); // its buffer is large
     return is_good;
 }
 
-bool backup_chain_verify(struct backup_chain *chain)
+bool backup_input_is_damaged(const struct backup_target *target)
 {
-    bool is_good = true;
-    for (size_t i = 0; is_good && i < chain->count; i++)
-        is_good = verify(&chain->inputs[i]);
-    return is_good;
+    return !target->has_failed && target->why->code != CODE_OTHER_RELEASE;
+}
+
+// The VM is whole without the link.
+void backup_chain_mark(const struct backup_target *target, const char *snapshot)
+{
+    if (target->directory != NULL && !target->salvages &&
+        symlinkat(snapshot, target->folder, BACKUP_HOLDS) == 0)
+        fsync(target->folder);
+}
+
+static bool read_one(struct backup_chain *chain, struct backup_input *input,
+                     struct backup_target *target)
+{
+    bool is_damaged = false, is_done;
+    if (!target->salvages) {
+        is_done = backup_input_restore(input, target);
+        is_damaged = !is_done && backup_input_is_damaged(target);
+    } else if (input->total_bytes == 0) {
+        is_done = section_stream_fail(&input->stream, "a salvage needs a file, not a pipe");
+    } else {
+        is_done = backup_salvage(input->stream.file, target, &is_damaged);
+    }
+    if (is_damaged && chain->damaged == NULL)
+        chain->damaged = input->stream.name;
+    return is_done;
+}
+
+bool backup_chain_restore(struct backup_chain *chain, struct backup_target *target)
+{
+    for (size_t i = 0; i < chain->count; i++) {
+        if (!read_one(chain, &chain->inputs[i], target))
+            return false;
+    }
+    if (!backup_target_finish(target))
+        return false;
+    backup_chain_mark(target, chain->inputs[chain->count - 1].snapshot);
+    return true;
 }

@@ -3,11 +3,12 @@
 // `why` of backup_chain_open.
 #pragma once
 
-#include "hypervisor/storage/backup.h"
+#include "hypervisor/storage/backup_target.h"
 
 struct backup_chain {
     struct backup_input *inputs; // the full backup first, then each increment after its base
     size_t count;
+    const char *damaged; // the path of a file that was found to be, or NULL
 };
 
 // Opens the files, which may be given in any order; "-" is standard input. Reads only their first
@@ -16,9 +17,11 @@ bool backup_chain_open(struct backup_chain *chain, char *const *paths, size_t co
                        bool ignores_birth, struct text *why);
 void backup_chain_close(struct backup_chain *chain);
 
-// Either of these reads the files to their ends.
-
-// Checks every checksum and range, and that each backup has the disks that its description names.
-bool backup_chain_verify(struct backup_chain *chain);
-// Creates `directory` with the newest state. The caller removes it after a failure or a signal.
-bool backup_chain_restore(struct backup_chain *chain, const char *directory);
+// Reads the files to their ends, checks every checksum and range, and finishes the target.
+bool backup_chain_restore(struct backup_chain *chain, struct backup_target *target);
+// The same for one file, without finishing the target.
+bool backup_input_restore(struct backup_input *input, struct backup_target *target);
+// After that has failed: whether the file is to blame.
+bool backup_input_is_damaged(const struct backup_target *target);
+// Lets `lunvm unpack` apply the increment that follows `snapshot` to a finished target.
+void backup_chain_mark(const struct backup_target *target, const char *snapshot);

@@ -8,7 +8,9 @@
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
+#include "base/host/draft.h"
 #include "base/host/path_beneath.h"
+#include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
@@ -23,6 +25,14 @@ bool backup_includes(const char *name)
            strcmp(name, VM_STATE) != 0;
 }
 
+const char *backup_name_inside(const struct vm *vm, const char *path)
+{
+    const char *name = vm_inside(vm, path) ?: "";
+    while (strncmp(name, "./", 2) == 0)
+        name += 2;
+    return name;
+}
+
 // --- a snapshot ----------------------------------------------------------------------------------
 
 // Finds parents only among the files that the backup includes.
@@ -31,6 +41,7 @@ struct included_opener {
     struct vhd_posix_opener posix;
     const struct vm *vm;
     const char *snapshot;
+    const struct paths *excluded;
     bool has_looked_for_parent;
 };
 
@@ -42,7 +53,8 @@ static int open_included(struct vhd_opener *self, const struct vhd_file *from, c
     opener->has_looked_for_parent |= from != NULL;
     while (strncmp(name, "./", 2) == 0)
         name += 2;
-    if (!backup_includes(name) || !snapshot_has(opener->vm, opener->snapshot, name))
+    if (!backup_includes(name) || paths_have(opener->excluded, name) ||
+        !snapshot_has(opener->vm, opener->snapshot, name))
         return -ENOENT;
     snapshot_path(opener->vm, opener->snapshot, name, path);
     return opener->posix.opener.open(&opener->posix.opener, NULL, path, is_writable, file);
@@ -50,9 +62,10 @@ static int open_included(struct vhd_opener *self, const struct vhd_file *from, c
 
 // An image that is damaged in itself is backed up as it is.
 static bool has_parents(const struct vm *vm, const char *snapshot, const char *name,
-                        struct text *why)
+                        const struct paths *excluded, struct text *why)
 {
-    struct included_opener opener = {.opener = {open_included}, .vm = vm, .snapshot = snapshot};
+    struct included_opener opener = {
+        .opener = {open_included}, .vm = vm, .snapshot = snapshot, .excluded = excluded};
     struct vhd_image *image = NULL;
     enum vhd_format format = vhd_format_of_name(name);
     if (format != VHD_FORMAT_VHD && format != VHD_FORMAT_VHDX)
@@ -71,13 +84,11 @@ static bool has_parents(const struct vm *vm, const char *snapshot, const char *n
 }
 
 static bool includes_disk(const struct vm *described, const char *snapshot, const char *disk,
-                          struct text *why)
+                          const struct paths *excluded, struct text *why)
 {
-    const char *name = vm_inside(described, disk);
-    while (strncmp(name, "./", 2) == 0)
-        name += 2;
+    const char *name = backup_name_inside(described, disk);
     if (backup_includes(name))
-        return has_parents(described, snapshot, name, why);
+        return has_parents(described, snapshot, name, excluded, why);
     text_fail(why, CODE_DISK_OUTSIDE,
               "the backup would lack the disk %s: hidden files and subdirectories are left out",
               disk);
@@ -100,31 +111,24 @@ static bool names_disks_relatively(const struct vm *described, struct text *why)
     return true;
 }
 
-bool backup_check_snapshot(const struct vm *vm, const char *snapshot, struct text *why)
+bool backup_check_snapshot(const struct vm *described, const char *snapshot,
+                           const struct paths *excluded, struct text *why)
 {
-    struct vm described;
-    if (!snapshot_load(&described, vm, snapshot, why))
-        return false;
-    bool is_complete = names_disks_relatively(&described, why);
-    for (unsigned i = 0; i < described.disk_count && is_complete; i++)
-        is_complete = includes_disk(&described, snapshot, described.disks[i], why);
-    vm_unload(&described);
+    bool is_complete = names_disks_relatively(described, why);
+    for (unsigned i = 0; i < described->disk_count && is_complete; i++)
+        is_complete = includes_disk(described, snapshot, described->disks[i], excluded, why);
     return is_complete;
 }
 
-// --- an unpacked backup --------------------------------------------------------------------------
+// --- a backup that is read -----------------------------------------------------------------------
 
-static bool is_unpacked(const struct vm *vm, const char *path)
+int backup_find_missing_disk(const struct vm *vm, const struct paths *names)
 {
-    const char *name = vm_inside(vm, path);
-    TEXT(staged, VM_PATH_BYTES);
-    if (name == NULL)
-        return false;
-    text_add(&staged, BACKUP_STAGE "/%s", name);
-    CLEANUP_CLOSE int file = vm_open(vm, name, O_PATH, 0);
-    if (file == -ENOENT)
-        file = vm_open(vm, staged.bytes, O_PATH, 0);
-    return file >= 0;
+    for (unsigned i = 0; i < vm->disk_count; i++) {
+        if (!paths_have(names, backup_name_inside(vm, vm->disks[i])))
+            return (int)i;
+    }
+    return -1;
 }
 
 // A missing file is none that could be disclosed.
@@ -143,58 +147,98 @@ static bool is_public(const char *path)
     return true;
 }
 
-// The result may be in `pending`.
-static const char *find_missing(const struct vm *vm, char pending[VM_PATH_BYTES])
+// A link or a subdirectory of the VM is in no backup.
+static bool must_drop(const struct vm *vm, const char *path, const struct paths *names,
+                      struct paths *warnings)
 {
-    const struct boot_options *boot = &vm->machine.boot;
-    const char *const boot_files[] = {boot->kernel, boot->initrd, boot->firmware,
-                                      vm->machine.cdroms[0].file, vm->machine.cdroms[1].file};
-    for (unsigned i = 0; i < vm->disk_count; i++) {
-        if (!is_unpacked(vm, vm->disks[i]))
-            return vm->disks[i];
-    }
-    for (size_t i = 0; i < sizeof(boot_files) / sizeof(boot_files[0]); i++) {
-        if (boot_files[i] != NULL && !is_unpacked(vm, boot_files[i]) && !is_public(boot_files[i]))
-            return boot_files[i];
-    }
-    for (const char *const *member = vm_file_members; *member != NULL; member++) {
-        if (vm_pending_find_file(vm, *member, pending) && !is_unpacked(vm, pending) &&
-            !is_public(pending))
-            return pending;
-    }
-    return NULL;
+    TEXT(warning, VM_PATH_BYTES + NAME_MAX);
+    if (path == NULL)
+        return false;
+    const char *name = backup_name_inside(vm, path);
+    bool is_outside = *name == '\0' || strncmp(name, "../", 3) == 0;
+    if (is_outside ? is_public(path) : paths_have(names, name))
+        return false;
+    text_add(&warning,
+             "the restored VM lacks %s, which is not in the backup%s; `lunvm set` adds it again",
+             *name != '\0' ? name : path, is_outside ? " and which not every user may read" : "");
+    paths_add(warnings, warning.bytes);
+    return true;
 }
 
-bool backup_check_unpacked(const char *directory, enum backup_place place, struct text *why)
+static void drop_passthrough(struct vm *vm, struct paths *warnings)
+{
+    TEXT(warning, PATH_MAX);
+    const char *pending = json_text(vm->pending, "passthrough");
+    if (vm->machine.hardware.passed_count == 0 && *pending == '\0')
+        return;
+    text_add(&warning,
+             "the restored VM lacks its pass-through devices (%s), which a backup cannot grant; "
+             "`lunvm set --passthrough` adds them again",
+             *pending != '\0' ? pending : json_text(vm->json, "passthrough"));
+    paths_add(warnings, warning.bytes);
+    vm->machine.hardware.passed_count = 0;
+    vm_pending_drop(vm, "passthrough");
+}
+
+// A description needs its kernel or firmware, so it gets a name in the directory for those.
+bool backup_drop_devices(struct vm *vm, const struct paths *names, struct paths *warnings)
+{
+    struct boot_options *boot = &vm->machine.boot;
+    const struct {
+        const char **path, *instead;
+    } files[] = {{&boot->kernel, "missing-kernel"},
+                 {&boot->firmware, "missing-firmware"},
+                 {&boot->initrd, NULL},
+                 {&vm->machine.cdroms[0].file, NULL},
+                 {&vm->machine.cdroms[1].file, NULL}};
+    char pending[VM_PATH_BYTES];
+    size_t earlier = warnings->count;
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        if (must_drop(vm, *files[i].path, names, warnings))
+            *files[i].path = files[i].instead != NULL ? vm_keep_path(vm, files[i].instead) : NULL;
+    }
+    for (const char *const *member = vm_file_members; *member != NULL; member++) {
+        if (vm_pending_find_file(vm, *member, pending) && must_drop(vm, pending, names, warnings))
+            vm_pending_drop(vm, *member);
+    }
+    drop_passthrough(vm, warnings);
+    return warnings->count > earlier;
+}
+
+// The file is not vm.json yet, so it need not be replaced atomically.
+static bool rewrite(const struct vm *vm, const char *name, struct text *why)
+{
+    CLEANUP_JSON struct json_object *description = vm_describe(vm);
+    const char *text = json_object_to_json_string_ext(description, BACKUP_JSON_STYLE);
+    CLEANUP_CLOSE int file = vm_open(vm, name, O_WRONLY, 0);
+    if (file >= 0 && ftruncate(file, 0) == 0 && draft_write(file, text, strlen(text)) == 0 &&
+        fsync(file) == 0)
+        return true;
+    text_fail(why, code_of_errno(errno), "%s: %s", vm->directory, path_beneath_error_text(-errno));
+    return false;
+}
+
+bool backup_check_unpacked(const char *directory, bool is_staged, const struct paths *names,
+                           struct paths *warnings, struct text *why)
 {
     const char *description =
-        place == BACKUP_STAGED ? BACKUP_STAGE "/" BACKUP_NEXT_DESCRIPTION : BACKUP_NEXT_DESCRIPTION;
+        is_staged ? BACKUP_STAGE "/" BACKUP_NEXT_DESCRIPTION : BACKUP_NEXT_DESCRIPTION;
     struct vm vm;
     if (!vm_load_file(&vm, directory, description, why))
         return false;
-    char pending[VM_PATH_BYTES];
-    const char *missing = find_missing(&vm, pending);
-    bool is_complete = missing == NULL;
-    if (!is_complete && place != BACKUP_UNPACKED)
+    int missing = backup_find_missing_disk(&vm, names);
+    if (missing >= 0 && is_staged)
         text_fail(why, CODE_DISK_OUTSIDE,
                   "the backup does not contain %s, so nothing was changed; `lunvm unpack "
                   "--in-place` unpacks its other files",
-                  missing);
-    else if (!is_complete)
+                  vm.disks[missing]);
+    else if (missing >= 0)
         text_fail(why, CODE_DISK_OUTSIDE,
                   "the backup does not contain %s; its other files are unpacked, and `lunvm define "
                   "%s %s/%s` makes a VM that uses this path",
-                  missing, vm.directory, vm.directory, description);
-    // The unpacked description is root's, so it would have the devices without a grant.
-    if (is_complete && (vm.machine.hardware.passed_count > 0 ||
-                        json_object_object_get(vm.pending, "passthrough") != NULL)) {
-        is_complete = false;
-        text_fail(
-            why, CODE_ACCESS,
-            "the VM in the backup has pass-through devices, which a backup cannot grant; `lunvm "
-            "unpack --in-place` unpacks its files, and `lunvm define %s %s/%s` then makes the VM",
-            vm.directory, vm.directory, BACKUP_NEXT_DESCRIPTION);
-    }
+                  vm.disks[missing], vm.directory, vm.directory, description);
+    bool is_done = missing < 0 &&
+                   (!backup_drop_devices(&vm, names, warnings) || rewrite(&vm, description, why));
     vm_unload(&vm);
-    return is_complete;
+    return is_done;
 }

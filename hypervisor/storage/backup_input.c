@@ -5,9 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include <zstd.h>
 
 #include "base/check.h"
 #include "base/host/path_beneath.h"
+#include "base/json.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "fs/protocol/file_identity.h"
 #include "hypervisor/errors/codes.h"
@@ -38,6 +41,7 @@ bool backup_input_open(struct backup_input *input, const char *path, struct text
         return false;
     }
     section_stream_open(from, file, is_file ? path : "the backup", why);
+    from->version = BACKUP_COMPRESSED_VERSION;
     if (fstat(file, &found) == 0 && S_ISREG(found.st_mode))
         input->total_bytes = (uint64_t)found.st_size;
     if (is_compressed(file))
@@ -53,6 +57,9 @@ bool backup_input_open(struct backup_input *input, const char *path, struct text
     length += 1 + strlen(snapshot + length + 1);
     input->alias = strdup(length < from->length ? snapshot + length + 1 : "");
     CHECK(input->snapshot != NULL && input->since != NULL && input->alias != NULL);
+    length += 1 + strlen(input->alias);
+    if (length < from->length)
+        input->about = json_tokener_parse(snapshot + length + 1);
     return true;
 }
 
@@ -78,6 +85,8 @@ void backup_input_close(struct backup_input *input)
     free(input->snapshot);
     free(input->since);
     free(input->alias);
+    free(input->expanded);
+    json_object_put(input->about);
 }
 
 static uint64_t number_at(const struct section_stream *from, size_t index)
@@ -104,13 +113,45 @@ bool backup_input_change(struct backup_input *input, const struct backup_file *f
     if (!section_get(from))
         return false;
     input->done_bytes += sizeof(from->head) + from->length;
-    if (section_is(from, "data") && from->length >= sizeof(le64_t))
+    return backup_input_decode(input, file, change);
+}
+
+static bool expand(struct backup_input *input, struct backup_change *change)
+{
+    if (input->expanded == NULL)
+        input->expanded = memory_new(BACKUP_DATA_BYTES_MAX);
+    change->length =
+        ZSTD_decompress(input->expanded, BACKUP_DATA_BYTES_MAX, change->data, change->length);
+    change->data = input->expanded;
+    return !ZSTD_isError(change->length) ||
+           section_stream_refuse(&input->stream, CODE_STREAM, "its compressed data is damaged");
+}
+
+bool backup_input_decode(struct backup_input *input, const struct backup_file *file,
+                         struct backup_change *change)
+{
+    struct section_stream *from = &input->stream;
+    if ((section_is(from, "data") || section_is(from, "zstd")) && from->length >= sizeof(le64_t))
         *change = (struct backup_change){number_at(from, 0), from->length - sizeof(le64_t),
                                          from->bytes + sizeof(le64_t)};
     else if (section_is(from, "zeroes") && from->length >= 2 * sizeof(le64_t))
         *change = (struct backup_change){number_at(from, 0), number_at(from, 1), NULL};
     else
         return false;
+    if (section_is(from, "zstd") && !expand(input, change))
+        return false;
     return (change->offset <= file->size && change->length <= file->size - change->offset) ||
            section_stream_fail(from, "it has a change beyond the end of %s", file->name);
+}
+
+// Not every file system punches holes: one that is there is enough.
+bool backup_change_apply(const struct backup_change *change, int file)
+{
+    off_t offset = (off_t)change->offset;
+    if (change->data == NULL)
+        return (lseek(file, offset, SEEK_DATA) < 0 && errno == ENXIO) ||
+               fallocate(file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset,
+                         (off_t)change->length) == 0;
+    errno = ENOSPC; // of a short write
+    return pwrite(file, change->data, change->length, offset) == (ssize_t)change->length;
 }

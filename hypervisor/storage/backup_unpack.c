@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Two links in the directory say which snapshot it has, and which one it is getting in place. While
 // it has the second it has no description, so nobody starts it.
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -48,11 +47,6 @@ static bool fail(const struct unpacking *u)
                     : "");
 }
 
-static bool is_restoring(const struct unpacking *u)
-{
-    return u->mode == BACKUP_RESTORE_STEP || u->mode == BACKUP_RESTORE_LAST;
-}
-
 static void abandon(void *context)
 {
     struct unpacking *u = context;
@@ -88,7 +82,7 @@ static void report(struct unpacking *u)
 
 static bool open_locked(struct unpacking *u)
 {
-    if (*u->input->since != '\0' && !is_restoring(u)) {
+    if (*u->input->since != '\0') {
         if (!backup_stage_open(&u->stage, u->directory, u->from->why))
             return false;
         u->folder = fcntl(u->stage.folder, F_DUPFD_CLOEXEC, 0);
@@ -98,9 +92,9 @@ static bool open_locked(struct unpacking *u)
     u->folder = found >= 0 ? path_beneath_open(found, ".", O_RDONLY | O_DIRECTORY, 0) : -1;
     if (u->folder < 0 || flock(u->folder, LOCK_EX) != 0)
         return fail(u);
-    // The flock holds on this node only. A restore has the name's lock already.
+    // The flock holds on this node only.
     TEXT(of_lock, PATH_MAX + 100);
-    return is_restoring(u) || name_lock_acquire(&u->stage.lock, u->directory, &of_lock) ||
+    return name_lock_acquire(&u->stage.lock, u->directory, &of_lock) ||
            u->stage.lock.file != -EAGAIN ||
            section_stream_refuse(u->from, CODE_BUSY, "%s", of_lock.bytes);
 }
@@ -130,26 +124,13 @@ static bool begin(struct unpacking *u)
                                     : backup_input_advice(u->input, held));
     // What was begun in place has no whole state left to protect.
     u->is_staged = *since != '\0' && u->mode == BACKUP_ATOMIC && !goes_on;
-    if (!is_restoring(u))
-        prepare_for_signals(u, *since != '\0');
+    prepare_for_signals(u, *since != '\0');
     if (u->is_staged)
         return backup_stage_begin(&u->stage) || fail(u);
     return ((goes_on || symlinkat(next, u->folder, VM_UNPACKING) == 0) &&
             (unlinkat(u->folder, VM_DESCRIPTION, 0) == 0 || errno == ENOENT) &&
             fsync(u->folder) == 0) ||
            fail(u);
-}
-
-// False with errno. Not every file system punches holes: one that is there is enough.
-static bool take_change(const struct backup_change *change, int file)
-{
-    off_t offset = (off_t)change->offset;
-    if (change->data == NULL)
-        return (lseek(file, offset, SEEK_DATA) < 0 && errno == ENXIO) ||
-               fallocate(file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset,
-                         (off_t)change->length) == 0;
-    errno = ENOSPC; // of a short write
-    return pwrite(file, change->data, change->length, offset) == (ssize_t)change->length;
 }
 
 static bool has_size(const struct unpacking *u, const char *name, uint64_t size)
@@ -180,7 +161,7 @@ static bool take_file(struct unpacking *u)
     if (target < 0 || ftruncate(target, (off_t)file.size) != 0)
         return fail(u);
     for (; has_change; has_change = backup_input_change(u->input, &file, &change)) {
-        if (!take_change(&change, target))
+        if (!backup_change_apply(&change, target))
             return fail(u);
         report(u);
     }
@@ -198,31 +179,9 @@ static bool commit(struct unpacking *u)
                : fail(u);
 }
 
-// An increment names every file of its snapshot, so the others were deleted since the base. Only a
-// restore has a directory that nobody else has put files into. False with errno.
-static bool remove_deleted(const struct unpacking *u)
+static bool end(struct unpacking *u, struct paths *warnings)
 {
-    struct dirent **entries = NULL;
-    int count = scandirat(u->folder, ".", &entries, NULL, NULL);
-    bool is_done = count >= 0;
-    for (int i = 0; i < count; i++) {
-        const char *name = entries[i]->d_name;
-        if (is_done && *name != '.' && backup_includes(name) && !paths_have(&u->names, name))
-            is_done = unlinkat(u->folder, name, 0) == 0;
-        free(entries[i]);
-    }
-    free((void *)entries);
-    return is_done;
-}
-
-static bool end(struct unpacking *u)
-{
-    if (is_restoring(u) && *u->input->since != '\0' && !remove_deleted(u))
-        return fail(u);
-    enum backup_place place = u->is_staged      ? BACKUP_STAGED
-                              : is_restoring(u) ? BACKUP_TEMPORARY
-                                                : BACKUP_UNPACKED;
-    if (u->mode != BACKUP_RESTORE_STEP && !backup_check_unpacked(u->directory, place, u->from->why))
+    if (!backup_check_unpacked(u->directory, u->is_staged, &u->names, warnings, u->from->why))
         return false;
     if (u->is_staged)
         return commit(u);
@@ -232,7 +191,8 @@ static bool end(struct unpacking *u)
            fail(u);
 }
 
-bool backup_unpack(struct backup_input *input, const char *directory, enum backup_mode mode)
+bool backup_unpack(struct backup_input *input, const char *directory, enum backup_mode mode,
+                   struct paths *warnings)
 {
     struct section_stream *from = &input->stream;
     struct unpacking u = {.input = input,
@@ -246,10 +206,9 @@ bool backup_unpack(struct backup_input *input, const char *directory, enum backu
     bool is_good = begin(&u) && section_get(from);
     while (is_good && section_is(from, "file"))
         is_good = take_file(&u);
-    is_good = is_good && section_require(from, "end") && end(&u);
+    is_good = is_good && section_require(from, "end") && end(&u, warnings);
     progress_clear(&u.progress);
-    if (!is_restoring(&u))
-        signal_cleanup_end();
+    signal_cleanup_end();
     backup_stage_close(&u.stage);
     paths_deinit(&u.names);
     if (u.folder >= 0)

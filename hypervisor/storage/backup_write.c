@@ -1,32 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
+#include <zstd.h>
 
+#include "base/check.h"
 #include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/host/path_beneath.h"
 #include "base/host/progress.h"
+#include "base/json.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "fs/protocol/changes.h"
 #include "fs/protocol/persistent_id.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/backup.h"
-#include "hypervisor/storage/backup_check.h"
+#include "hypervisor/storage/backup_contents.h"
 #include "hypervisor/vm/catalog/snapshot.h"
-#include "hypervisor/vm/disk_serials.h"
-
-enum { DATA_BYTES_MAX = 1 << 20 };
 
 struct writing {
     const struct vm *vm;
     const char *snapshot, *since;
     struct section_stream *to;
+    uint64_t written_bytes;
+    struct json_object *index;
+    ZSTD_CCtx *compressor; // or NULL
+    uint8_t *frame;        // its output
     struct progress progress;
     char path[VM_PATH_BYTES]; // of what is under way
 };
@@ -58,18 +60,39 @@ static bool identify(struct writing *w, const char *name, struct text *identity,
     return true;
 }
 
-static bool put_head(struct writing *w)
+static bool put(struct writing *w, const char *name, const void *bytes, size_t length)
 {
-    TEXT(head, 6 * SNAPSHOT_NAME_BYTES);
+    w->written_bytes += sizeof(struct section_head_wire) + length;
+    return section_put(w->to, name, bytes, length);
+}
+
+static bool put_head(struct writing *w, const char *about)
+{
+    TEXT(head, PATH_MAX);
     TEXT(alias, 2 * SNAPSHOT_NAME_BYTES);
     if (!identify(w, w->snapshot, &head, NULL))
         return false;
     text_add(&head, "%c", '\0');
     if (w->since != NULL && !identify(w, w->since, &head, &alias))
         return false;
-    if (alias.length > 0)
+    if (alias.length > 0 || about != NULL)
         text_add(&head, "%c%s", '\0', alias.bytes);
-    return section_put(w->to, "backup", head.bytes, head.length);
+    if (about != NULL) // one that is cut off here reads as none
+        text_add(&head, "%c%s", '\0', about);
+    return put(w, "backup", head.bytes, head.length);
+}
+
+// The stream's buffer has the offset and the data. What does not shrink stays as it is.
+static bool put_data(struct writing *w, size_t length)
+{
+    uint8_t *data = w->to->bytes + sizeof(le64_t);
+    size_t packed = w->compressor != NULL ? ZSTD_compress2(w->compressor, w->frame,
+                                                           ZSTD_compressBound(length), data, length)
+                                          : length;
+    if (ZSTD_isError(packed) || packed >= length)
+        return put(w, "data", w->to->bytes, sizeof(le64_t) + length);
+    memcpy(data, w->frame, packed);
+    return put(w, "zstd", w->to->bytes, sizeof(le64_t) + packed);
 }
 
 static bool put_changes(struct writing *w, int file, const struct changes *changes, uint64_t size)
@@ -82,97 +105,72 @@ static bool put_changes(struct writing *w, int file, const struct changes *chang
         numbers[0] = le64_make(offset);
         numbers[1] = le64_make(length);
         if (change == CHANGE_TO_ZEROES)
-            is_put = section_put(w->to, "zeroes", numbers, 2 * sizeof(*numbers));
+            is_put = put(w, "zeroes", numbers, 2 * sizeof(*numbers));
         if (change != CHANGE_TO_DATA)
             continue;
-        length = length < DATA_BYTES_MAX ? length : DATA_BYTES_MAX;
+        length = length < BACKUP_DATA_BYTES_MAX ? length : BACKUP_DATA_BYTES_MAX;
         is_put = (pread(file, numbers + 1, length, (off_t)offset) == (ssize_t)length || fail(w)) &&
-                 section_put(w->to, "data", numbers, sizeof(*numbers) + length);
+                 put_data(w, length);
         progress_update(&w->progress, clock_now_ns(CLOCK_MONOTONIC), offset, size);
     }
     return is_put;
 }
 
-// Whether the base has the file, and on the same volume: otherwise the two cannot be compared.
-static bool is_beside(const struct writing *w, const char *name, const struct stat *after)
+static bool put_file(struct writing *w, const struct backup_contents *contents,
+                     const struct backup_member *member)
 {
-    struct stat before;
-    CLEANUP_CLOSE int file = snapshot_open(w->vm, w->since, name, O_PATH);
-    return file >= 0 && fstat(file, &before) == 0 && before.st_dev == after->st_dev;
-}
-
-// The description comes whole: it is what makes a directory a machine again.
-static bool put_file(struct writing *w, const char *name)
-{
-    char before[VM_PATH_BYTES];
     struct changes changes;
-    struct stat found;
-    snapshot_path(w->vm, w->snapshot, name, w->path);
-    CLEANUP_CLOSE int file = snapshot_open(w->vm, w->snapshot, name, O_RDONLY);
-    if (file == -ENXIO)
-        return section_stream_fail(w->to, "%s is not a regular file and cannot be backed up",
-                                   w->path);
-    if (file < 0 || fstat(file, &found) != 0)
-        return fail(w);
-    bool has_before =
-        w->since != NULL && strcmp(name, VM_DESCRIPTION) != 0 && is_beside(w, name, &found);
-    if (has_before)
-        snapshot_path(w->vm, w->since, name, before);
+    struct json_object *entry = json_append_object(w->index);
+    json_add_text(entry, "name", member->name);
+    json_add_number(entry, "size", member->size);
+    json_add_flag(entry, "whole", !member->has_base);
+    json_add_number(entry, "at", w->written_bytes);
+    snapshot_path(w->vm, w->snapshot, member->name, w->path);
     le64_t *size = (void *)w->to->bytes;
-    *size = le64_make((uint64_t)found.st_size);
-    text_copy((char *)(size + 1), NAME_MAX + 1, name);
+    *size = le64_make(member->size);
+    text_copy((char *)(size + 1), NAME_MAX + 1, member->name);
     const le64_t all[] = {le64_make(0), *size}; // a still earlier snapshot may have had that name
-    progress_begin(&w->progress, name, "B");
-    bool is_put = changes_init(&changes, has_before ? before : NULL, w->path, w->to->why) &&
-                  section_put(w->to, "file", size, sizeof(*size) + strlen(name)) &&
-                  (has_before || section_put(w->to, "zeroes", all, sizeof(all))) &&
-                  put_changes(w, file, &changes, (uint64_t)found.st_size);
+    progress_begin(&w->progress, member->name, "B");
+    bool is_put = backup_contents_compare(contents, member, &changes, w->to->why) &&
+                  put(w, "file", size, sizeof(*size) + strlen(member->name)) &&
+                  (member->has_base || put(w, "zeroes", all, sizeof(all))) &&
+                  put_changes(w, member->file, &changes, member->size);
     changes_deinit(&changes);
     progress_clear(&w->progress);
     return is_put;
 }
 
-// For a snapshot that is older than the VM's record of serial numbers.
-static bool put_present_serials(struct writing *w)
+static bool put_end(struct writing *w)
 {
-    struct json_object *serials = disk_serials_collect(w->vm);
     size_t length;
-    const char *text = json_object_to_json_string_length(serials, JSON_C_TO_STRING_PRETTY, &length);
-    le64_t *number = (void *)w->to->bytes;
-    bool is_put =
-        length <= DATA_BYTES_MAX || section_stream_fail(w->to, VM_SERIALS " is too large");
-    *number = le64_make(length);
-    memcpy(number + 1, VM_SERIALS, sizeof(VM_SERIALS));
-    is_put = is_put && section_put(w->to, "file", number, sizeof(*number) + strlen(VM_SERIALS));
-    *number = le64_make(0);
-    if (is_put)
-        memcpy(number + 1, text, length);
-    json_object_put(serials);
-    return is_put && section_put(w->to, "data", number, sizeof(*number) + length);
+    const char *index = json_object_to_json_string_length(w->index, 0, &length);
+    if (length + sizeof(le32_t) > SECTION_BYTES_MAX)
+        return section_say(w->to, "end");
+    const le32_t all = le32_make((uint32_t)(length + sizeof(all)));
+    memcpy(mempcpy(w->to->bytes, index, length), &all, sizeof(all));
+    return put(w, "end", w->to->bytes, le32_get(all));
 }
 
-static int is_wanted(const struct dirent *entry)
-{
-    return backup_includes(entry->d_name);
-}
-
-bool backup_write(const struct vm *vm, const char *snapshot, const char *since,
+bool backup_write(const struct backup_contents *contents, bool compresses, const char *about,
                   struct section_stream *to)
 {
-    struct writing w = {.vm = vm, .snapshot = snapshot, .since = since, .to = to};
-    struct dirent **entries = NULL;
-    progress_init(&w.progress);
-    if (!backup_check_snapshot(vm, snapshot, to->why) || !put_head(&w))
-        return false;
-    snapshot_path(vm, snapshot, "", w.path);
-    CLEANUP_CLOSE int folder = snapshot_open(vm, snapshot, "", O_PATH | O_DIRECTORY);
-    int count = folder >= 0 ? scandirat(folder, ".", &entries, is_wanted, alphasort) : -1;
-    bool is_put = count >= 0 || fail(&w);
-    for (int i = 0; i < count; i++) {
-        is_put = is_put && put_file(&w, entries[i]->d_name);
-        free(entries[i]);
+    CLEANUP_JSON struct json_object *index = json_object_new_array();
+    struct writing w = {.vm = contents->vm,
+                        .snapshot = contents->snapshot,
+                        .since = contents->since,
+                        .to = to,
+                        .index = index};
+    if (compresses) {
+        to->version = BACKUP_COMPRESSED_VERSION;
+        w.frame = memory_new(ZSTD_compressBound(BACKUP_DATA_BYTES_MAX));
+        w.compressor = ZSTD_createCCtx();
+        CHECK(w.compressor != NULL);
     }
-    free(entries);
-    return is_put && (snapshot_has(vm, snapshot, VM_SERIALS) || put_present_serials(&w)) &&
-           section_say(to, "end");
+    progress_init(&w.progress);
+    bool is_put = put_head(&w, about);
+    for (size_t i = 0; is_put && i < contents->count; i++)
+        is_put = put_file(&w, contents, &contents->members[i]);
+    ZSTD_freeCCtx(w.compressor);
+    free(w.frame);
+    return is_put && put_end(&w);
 }

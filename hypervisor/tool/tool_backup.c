@@ -13,7 +13,9 @@
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "fs/protocol/file_identity.h"
+#include "hypervisor/manage/backup/series.h"
 #include "hypervisor/storage/backup_chain.h"
+#include "hypervisor/storage/backup_contents.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/vm_names.h"
@@ -21,16 +23,30 @@
 #include "hypervisor/vm/files/new_file.h"
 #include "hypervisor/vm/machine_files.h"
 
-// Closes `file`.
+// `file` stays open: some FUSE file systems take the close of any duplicate for the end.
 static bool write_to(int file, const struct vm *vm, const struct tool_options *options,
                      struct text *why)
 {
+    const struct cli_call *call = options->call;
+    CLEANUP_PATHS struct paths excluded = {.count = 0};
+    CLEANUP_CONTENTS struct backup_contents contents = {
+        .vm = vm, .snapshot = options->second, .since = options->since, .excluded = &excluded};
     struct section_stream to;
+    for (int i = 0; i < call->given_count; i++) {
+        if (strcmp(call->given[i].option->name, "without") == 0)
+            paths_add(&excluded, call->given[i].value);
+    }
     section_stream_open(&to, file, "the backup", why);
-    bool is_done = backup_write(vm, options->second, options->since, &to) &&
-                   (fsync(to.file) == 0 || errno == EINVAL ||
-                    section_stream_refuse(&to, code_of_errno(errno), "%s", strerror(errno)));
+    bool is_done =
+        backup_contents_open(&contents, why) &&
+        backup_write(&contents, cli_has(call, "compress"), cli_value(call, "about"), &to) &&
+        (fsync(to.file) == 0 || errno == EINVAL ||
+         section_stream_refuse(&to, code_of_errno(errno), "%s", strerror(errno)));
+    to.file = -1;
     section_stream_close(&to);
+    for (size_t i = 0; is_done && i < contents.skipped.count; i++)
+        tool_warn("warning: %s is not a regular file, and is not in the backup",
+                  contents.skipped.each[i]);
     return is_done;
 }
 
@@ -48,8 +64,7 @@ static int write_file(const char *path, const struct vm *vm, const struct tool_o
     TEXT(why, VM_PATH_BYTES + 300);
     if (lstat(path, &found) == 0) // not only after hours of copying
         return refuse_output(path, EEXIST);
-    bool is_done = new_file_open(&file, path) &&
-                   write_to(fcntl(file.descriptor, F_DUPFD_CLOEXEC, 0), vm, options, &why) &&
+    bool is_done = new_file_open(&file, path) && write_to(file.descriptor, vm, options, &why) &&
                    new_file_publish(&file, false);
     int error = errno;
     new_file_close(&file);
@@ -118,6 +133,7 @@ static int run_unpack(const struct cli_call *call)
 {
     struct tool_options options;
     struct backup_input input;
+    CLEANUP_PATHS struct paths warnings = {.count = 0};
     TEXT(why, PATH_MAX + 500);
     int status = tool_parse(call, &options);
     if (status >= 0)
@@ -127,7 +143,11 @@ static int run_unpack(const struct cli_call *call)
     input.ignores_birth = cli_has(call, "ignore-time");
     is_done = is_done && (*input.since == '\0' || check_copy_unshared(options.target, &why)) &&
               backup_unpack(&input, options.target,
-                            cli_has(call, "in-place") ? BACKUP_IN_PLACE : BACKUP_ATOMIC);
+                            cli_has(call, "in-place") ? BACKUP_IN_PLACE : BACKUP_ATOMIC, &warnings);
+    if (is_done)
+        tool_warn_all(&warnings);
+    else if (path != NULL && why.code == CODE_STREAM)
+        series_record_damage_of_file(path, why.bytes);
     if (is_done && *input.since == '\0')
         tool_warn_of_labels(options.target);
     backup_input_close(&input);
@@ -155,25 +175,45 @@ static void report_chain(const struct backup_chain *chain, const char *what)
              newest, chain->count - 1, plural_s(chain->count - 1));
 }
 
-static int run_verify(const struct cli_call *call)
-{
+struct reading {
     struct backup_chain chain;
-    TEXT(why, 2 * PATH_MAX + 500);
-    if (cli_has(call, "json"))
-        tool_outcome_keep();
-    bool is_good = backup_chain_open(&chain, call->operands, (size_t)call->operand_count,
-                                     cli_has(call, "ignore-time"), &why) &&
-                   backup_chain_verify(&chain);
-    if (is_good)
-        report_chain(&chain, "verified");
-    backup_chain_close(&chain);
-    return is_good ? TOOL_EXIT_OK : tool_fail_why(CODE_BACKUP, &why);
+    struct backup_target target;
+};
+
+static bool read_into(void *context, const char *directory, struct text *why)
+{
+    struct reading *reading = context;
+    (void)why; // the target has it
+    return backup_target_open(&reading->target, directory) &&
+           backup_chain_restore(&reading->chain, &reading->target);
 }
 
-static bool restore_into(void *chain, const char *partial, struct text *why)
+static int end_reading(struct reading *reading, bool is_done)
 {
-    (void)why; // the chain has it
-    return backup_chain_restore(chain, partial);
+    struct text *why = reading->target.why;
+    if (reading->chain.damaged != NULL)
+        series_record_damage_of_file(reading->chain.damaged, why->bytes);
+    if (is_done)
+        tool_warn_all(&reading->target.warnings);
+    else if (reading->chain.damaged != NULL && !reading->target.salvages)
+        text_add(why, "; `lunvm restore --salvage` restores what is intact");
+    backup_chain_close(&reading->chain);
+    backup_target_close(&reading->target);
+    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_BACKUP, why);
+}
+
+static int run_verify(const struct cli_call *call)
+{
+    TEXT(why, 2 * PATH_MAX + 500);
+    struct reading reading = {.target.why = &why};
+    if (cli_has(call, "json"))
+        tool_outcome_keep();
+    bool is_good = backup_chain_open(&reading.chain, call->operands, (size_t)call->operand_count,
+                                     cli_has(call, "ignore-time"), &why) &&
+                   read_into(&reading, NULL, &why);
+    if (is_good)
+        report_chain(&reading.chain, "verified");
+    return end_reading(&reading, is_good);
 }
 
 static bool check_is_new(const char *directory, struct text *why)
@@ -189,31 +229,31 @@ static bool check_is_new(const char *directory, struct text *why)
 int tool_restore_backup(const struct cli_call *call)
 {
     struct stat named;
-    struct backup_chain chain;
     char directory[PATH_MAX];
     TEXT(why, 3 * PATH_MAX);
+    struct reading reading = {.target = {.why = &why, .salvages = cli_has(call, "salvage")}};
     if (cli_has(call, "json"))
         tool_outcome_keep();
     for (int i = 0; i < call->given_count; i++) {
         const char *name = call->given[i].option->name;
-        if (strcmp(name, "json") != 0 && strcmp(name, "ignore-time") != 0)
+        if (strcmp(name, "json") != 0 && strcmp(name, "ignore-time") != 0 &&
+            strcmp(name, "salvage") != 0)
             return tool_refuse("--%s applies to a saved VM, not to a backup", name);
     }
     if (stat(call->operands[0], &named) == 0 && S_ISREG(named.st_mode))
         return tool_refuse("%s is a file; give the name of the new VM before the backups",
                            call->operands[0]);
-    bool is_done = backup_chain_open(&chain, call->operands + 1, (size_t)call->operand_count - 1,
-                                     cli_has(call, "ignore-time"), &why) &&
-                   vm_name_resolve(call->operands[0], ".", directory, &why) &&
-                   check_is_new(directory, &why) &&
-                   machine_directory_make(directory, restore_into, &chain, &why);
+    bool is_done =
+        backup_chain_open(&reading.chain, call->operands + 1, (size_t)call->operand_count - 1,
+                          cli_has(call, "ignore-time"), &why) &&
+        vm_name_resolve(call->operands[0], ".", directory, &why) && check_is_new(directory, &why) &&
+        machine_directory_make(directory, read_into, &reading, &why);
     if (is_done) {
         command_event_note_vm(directory);
-        report_chain(&chain, "restored");
+        report_chain(&reading.chain, reading.chain.damaged != NULL ? "salvaged" : "restored");
         tool_warn_of_labels(directory);
     }
-    backup_chain_close(&chain);
-    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_BACKUP, &why);
+    return end_reading(&reading, is_done);
 }
 
 // --- command line --------------------------------------------------------------------------------
@@ -227,6 +267,10 @@ static const struct cli_option backup_options[] = {
      .letters = "o",
      .value = "FILE",
      .help = "Write to a new file, which appears only when the backup is complete"},
+    {.name = "compress", .help = "Compress the data with zstd"},
+    // For jobs: the ID of an excluded disk, and what the backup is to say of itself.
+    {.name = "without", .value = "ID", .repeats = true, .is_hidden = true},
+    {.name = "about", .value = "JSON", .is_hidden = true},
     {0},
 };
 

@@ -177,3 +177,9 @@ const struct cli_option tool_outcome_options[] = {
     {.name = "json", .id = TOOL_OPTION_OUTCOME, .help = "Print the result as JSON"},
     {0},
 };
+
+const struct cli_option tool_salvage_options[] = {
+    {.name = "salvage",
+     .help = "Restore what is intact of a damaged backup, and list what is lost"},
+    {0},
+};

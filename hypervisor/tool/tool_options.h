@@ -80,8 +80,9 @@ extern const struct cli_option tool_copy_options[];      // how the memory of a 
 extern const struct cli_option tool_migration_options[]; // the rest of a live migration
 extern const struct cli_option tool_restore_options[];   // how saved memory is read
 extern const struct cli_option tool_event_options[];     // --json: progress events
-extern const struct cli_option tool_chain_options[];     // --ignore-time
-extern const struct cli_option tool_outcome_options[];   // --json: see tool_outcome_keep()
+extern const struct cli_option tool_salvage_options[];
+extern const struct cli_option tool_chain_options[];   // --ignore-time
+extern const struct cli_option tool_outcome_options[]; // --json: see tool_outcome_keep()
 
 struct tool_options {
     const struct cli_call *call;

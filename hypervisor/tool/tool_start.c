@@ -236,8 +236,9 @@ static int run_restore(const struct cli_call *call)
 {
     if (call->operand_count > 1)
         return tool_restore_backup(call);
-    if (cli_has(call, "ignore-time"))
-        return tool_refuse("--ignore-time applies to a backup, not to a saved VM");
+    if (cli_has(call, "ignore-time") || cli_has(call, "salvage"))
+        return tool_refuse("--%s applies to a backup, not to a saved VM",
+                           cli_has(call, "salvage") ? "salvage" : "ignore-time");
     return tool_on_vm(call, restore);
 }
 
@@ -279,6 +280,6 @@ const struct cli_command tool_restore_command = {
     .examples = "lunvm restore web\n"
                 "lunvm restore web /backup/web.*\n",
     .options = {tool_restore_options, host_options, tool_no_ha_options, tool_chain_options,
-                tool_outcome_options},
+                tool_salvage_options, tool_outcome_options},
     .run = run_restore,
 };

@@ -7,13 +7,18 @@
 #include "base/cleanup.h"
 #include "base/jobs/due_jobs.h"
 #include "base/json.h"
+#include "base/memory.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/records/record_folder.h"
 
-#define VM(...)      LAYOUT_MEMBER(struct job_vm, __VA_ARGS__)
-#define SETTING(...) LAYOUT_MEMBER(struct job_settings, __VA_ARGS__)
-#define SERIES(...)  LAYOUT_MEMBER(struct job_series, __VA_ARGS__)
-#define STATE(...)   LAYOUT_MEMBER(struct job_state, __VA_ARGS__)
+#define VM(...)          LAYOUT_MEMBER(struct job_vm, __VA_ARGS__)
+#define SETTING(...)     LAYOUT_MEMBER(struct job_settings, __VA_ARGS__)
+#define SERIES(...)      LAYOUT_MEMBER(struct job_series, __VA_ARGS__)
+#define DISK(...)        LAYOUT_MEMBER(struct job_disk, __VA_ARGS__)
+#define NAMED(name, ...) LAYOUT_NAMED(name, struct job_settings, __VA_ARGS__)
+#define STATE(...)       LAYOUT_MEMBER(struct job_state, __VA_ARGS__)
+
+#define VERSION_2 "/2"
 
 const struct layout job_named_layout =
     LAYOUT(struct job_vm, VM(id, LAYOUT_TEXT), VM(identity, LAYOUT_TEXT),
@@ -28,13 +33,24 @@ const struct layout job_series_layout =
     LAYOUT(struct job_series, SERIES(vm_id, LAYOUT_TEXT), SERIES(place, LAYOUT_TEXT),
            SERIES(number, LAYOUT_NUMBER, .fallback = 1), SERIES(newest, LAYOUT_TEXT));
 
+const struct layout job_disk_layout =
+    LAYOUT(struct job_disk, DISK(vm_id, LAYOUT_TEXT), DISK(id, LAYOUT_TEXT),
+           DISK(directory, LAYOUT_STRING, .is_required = true),
+           DISK(file, LAYOUT_STRING, .is_required = true));
+
 // Release 0.3.0 lists the required ones as they are stored.
 const struct layout job_settings_layout = LAYOUT(
     struct job_settings, SETTING(id, LAYOUT_TEXT, .is_required = true),
     SETTING(added, LAYOUT_NUMBER), SETTING(changed, LAYOUT_NUMBER),
-    SETTING(place, LAYOUT_TEXT, .is_required = true),
+    NAMED("place", versioned_place, LAYOUT_TEXT, .is_required = true),
     SETTING(interval_seconds, LAYOUT_NUMBER, .is_required = true),
-    SETTING(offset_seconds, LAYOUT_OPTIONAL), SETTING(keep, LAYOUT_NUMBER, .is_required = true),
+    SETTING(offset_seconds, LAYOUT_OPTIONAL),
+    NAMED("keep", keep.last, LAYOUT_NUMBER, .is_required = true),
+    NAMED("keep_daily", keep.periods[RETENTION_DAY], LAYOUT_NUMBER),
+    NAMED("keep_weekly", keep.periods[RETENTION_WEEK], LAYOUT_NUMBER),
+    NAMED("keep_monthly", keep.periods[RETENTION_MONTH], LAYOUT_NUMBER),
+    SETTING(compress, LAYOUT_FLAG), SETTING(excluded_vms, LAYOUT_LIST, .item = &job_named_layout),
+    SETTING(excluded_disks, LAYOUT_LIST, .item = &job_disk_layout),
     SETTING(full_every, LAYOUT_NUMBER, .is_required = true),
     SETTING(verify, LAYOUT_FLAG, .is_required = true),
     SETTING(enabled, LAYOUT_FLAG, .is_required = true),
@@ -58,13 +74,39 @@ void backup_job_close(struct backup_job *job)
     layout_release(&state_layout, &job->state);
 }
 
+bool backup_job_decode_any(struct backup_job *job, struct text *why)
+{
+    struct job_settings *settings = &job->settings;
+    if (!record_decode(&job->record, &job_settings_layout, settings, why))
+        return false;
+    size_t length = strcspn(settings->versioned_place, "/");
+    const char *version = settings->versioned_place + length;
+    text_copy(settings->place, MIN(sizeof(settings->place), length + 1), settings->versioned_place);
+    if (*version == '\0' || strcmp(version, VERSION_2) == 0)
+        return true;
+    text_fail(why, CODE_OTHER_RELEASE, "the backup job %s needs a newer lunvm", job->record.name);
+    return false;
+}
+
+bool backup_job_store(struct backup_job *job, struct text *why)
+{
+    struct job_settings *settings = &job->settings;
+    bool is_newer = settings->compress ||
+                    settings->excluded_vms.count + settings->excluded_disks.count > 0 ||
+                    !memory_is_zero(settings->keep.periods, sizeof(settings->keep.periods));
+    struct text place;
+    text_init(&place, settings->versioned_place, sizeof(settings->versioned_place));
+    text_add(&place, "%s%s", settings->place, is_newer ? VERSION_2 : "");
+    return record_store(&job->record, &job_settings_layout, settings, why);
+}
+
 bool backup_job_decode(struct backup_job *job, struct text *why)
 {
     const struct job_settings *settings = &job->settings;
-    if (!record_decode(&job->record, &job_settings_layout, &job->settings, why))
+    if (!backup_job_decode_any(job, why))
         return false;
     if (strlen(settings->id) == PLACE_ID_BYTES - 1 && settings->interval_seconds > 0 &&
-        settings->keep > 0 && settings->full_every > 0)
+        settings->keep.last > 0 && settings->full_every > 0)
         return true;
     text_fail(why, CODE_FILE, "%s/%s.json is damaged", job->record.folder.path, job->record.name);
     return false;

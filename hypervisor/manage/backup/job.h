@@ -6,12 +6,15 @@
 //   NAME.late    its modification time is the due time that was last reported as overdue
 //
 // Times are seconds since 1970. Release 0.3.0 works on the same files. It keeps the members that it
-// does not know, except the IDs in the state's VMs.
+// does not know, except the IDs in the state's VMs. It would delete what a longer retention keeps,
+// so settings that it cannot follow have version 2. That is stored as "place": "NAME/2", which
+// makes it leave this one job to other hosts.
 #pragma once
 
 #include <stdint.h>
 
 #include "base/host/paths.h"
+#include "hypervisor/manage/backup/retention.h"
 #include "hypervisor/manage/places/place.h"
 #include "hypervisor/store/record.h"
 
@@ -31,17 +34,26 @@ struct job_vm {
     char *error;                             // or NULL
 };
 
+struct job_disk {
+    struct json_object *stored;
+    char vm_id[PERSISTENT_ID_BYTES], id[PERSISTENT_ID_BYTES];
+    char *directory, *file; // when it was chosen
+};
+
 struct job_settings {
     struct json_object *stored;
     char id[PLACE_ID_BYTES];
     uint64_t added, changed;
-    char place[RECORD_NAME_BYTES];
-    uint64_t interval_seconds, keep, full_every;
+    char place[RECORD_NAME_BYTES], versioned_place[RECORD_KEY_BYTES];
+    uint64_t interval_seconds, full_every;
+    struct retention_policy keep;
     struct layout_optional offset_seconds;
-    bool verify, enabled;
+    bool verify, enabled, compress;
     bool all;
     struct layout_list vms; // of struct job_vm
     struct paths tags, folders;
+    struct layout_list excluded_vms;   // of struct job_vm
+    struct layout_list excluded_disks; // of struct job_disk
     // Each time the VMs are chosen: a new random text, and the volumes that are mounted then.
     char choice[PLACE_ID_BYTES];
     struct paths volumes;
@@ -71,7 +83,7 @@ struct job_state {
 };
 
 extern const struct layout job_settings_layout, job_named_layout, job_result_layout,
-    job_series_layout;
+    job_series_layout, job_disk_layout;
 
 struct backup_job {
     struct record record;
@@ -88,6 +100,10 @@ void backup_job_close(struct backup_job *job);
 bool backup_job_load(struct backup_job *job, const char *name, struct text *why);
 // The settings of `job->record`, which has been loaded or taken.
 bool backup_job_decode(struct backup_job *job, struct text *why);
+// The same without a look at the values, so that they can be corrected.
+bool backup_job_decode_any(struct backup_job *job, struct text *why);
+// Stores the settings in the record, which has been taken.
+bool backup_job_store(struct backup_job *job, struct text *why);
 bool backup_job_load_state(struct backup_job *job, struct text *why);
 bool backup_job_save_state(const struct backup_job *job, struct text *why);
 // Before a new job is saved: all that its runs need to record a failure on a full volume.

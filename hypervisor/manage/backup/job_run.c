@@ -14,7 +14,7 @@
 #include "base/plural.h"
 #include "fs/protocol/event_post.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/manage/backup/selection.h"
+#include "hypervisor/manage/backup/job_snapshots.h"
 #include "hypervisor/manage/backup/series.h"
 #include "hypervisor/manage/backup/vm_backup.h"
 #include "hypervisor/manage/places/place.h"
@@ -25,12 +25,13 @@ enum { LEFT_TO_OTHERS_S = 300, ERROR_BYTES = 1024 };
 struct run {
     struct backup_job *job;
     const struct backup_run_options *options;
-    struct json_folder *place;
+    struct repository *repository;
     struct stop_request stop;
     uint64_t begun;
     unsigned count, failed_count;
     struct text *failures;
     struct candidates all;
+    size_t deleted_count;
     bool has_news; // of the VMs that the settings name
 };
 
@@ -137,34 +138,76 @@ static void warn(const struct run *run, const struct candidate *vm, enum event_l
     post(run->job, level, kind, "has a problem with ", sentence.bytes);
 }
 
-static void warn_of_loss(const struct run *run, const struct candidate *vm, size_t count)
+static void report_findings(const struct run *run, const struct vm_backup *backup)
 {
-    TEXT(detail, ERROR_BYTES);
-    text_add(&detail, "%zu file%s missing or of the wrong size; see `lunvm catalog show`", count,
-             plural(count, " is", "s are"));
-    warn(run, vm, EVENT_ERROR, "backup.damaged", "older backups are damaged", detail.bytes);
+    TEXT(lost, ERROR_BYTES);
+    TEXT(found, ERROR_BYTES);
+    text_add(&lost, "%zu backup%s missing or unreadable; see `lunvm catalog show`",
+             backup->lost_count, plural(backup->lost_count, " is", "s are"));
+    text_add(&found, "%zu backup%s entered again", backup->found_count,
+             plural(backup->found_count, " was", "s were"));
+    if (backup->has_found_strangers)
+        warn(run, backup->vm, EVENT_WARNING, "backup.foreign", "it has a new series of backups",
+             "the place has backups of this job that this cluster has not made, as from a copy of "
+             "the volume; they were left alone");
+    if (backup->lost_count > 0)
+        warn(run, backup->vm, EVENT_ERROR, "backup.damaged", "older backups are damaged",
+             lost.bytes);
+    if (backup->found_count > 0)
+        warn(run, backup->vm, EVENT_WARNING, "backup.rebuilt", "its catalog was lost or incomplete",
+             found.bytes);
+}
+
+static struct vm_backup prepare(struct run *run, struct candidate *vm, struct job_vm *result,
+                                struct text *leftover)
+{
+    return (struct vm_backup){.job = run->job,
+                              .repository = run->repository,
+                              .vm = vm,
+                              .result = result,
+                              .wants_full = run->options->wants_full,
+                              .stop = &run->stop,
+                              .leftover = leftover};
+}
+
+// Of all VMs before the first backup, which may need the space of any. Reports the first failure.
+static bool prune_all(struct run *run, enum repository_sweep when, struct text *why)
+{
+    TEXT(later, 1);
+    bool is_done = true;
+    for (size_t i = 0; i < run->all.count && !stop_request_has_come(&run->stop); i++) {
+        struct candidate *vm = &run->all.each[i];
+        struct job_vm *result = job_vm_find(&run->job->state.vms, vm->id.text);
+        struct vm_backup backup = prepare(run, vm, result, &later);
+        if (result == NULL || !selection_includes(&run->job->settings, vm))
+            continue;
+        is_done &= vm_backup_prune(&backup, is_done ? why : &later);
+        run->deleted_count += backup.deleted_count;
+        report_findings(run, &backup);
+    }
+    return repository_sweep(run->repository, when, is_done ? why : &later) && is_done;
+}
+
+static void sweep(struct run *run)
+{
+    TEXT(why, ERROR_BYTES);
+    if (stop_request_has_come(&run->stop) ||
+        repository_sweep(run->repository,
+                         run->options->is_scheduled ? SWEEP_IF_DUE : SWEEP_IF_DELETED, &why))
+        return;
+    run->options->warn(why.bytes);
+    post(run->job, EVENT_WARNING, "backup.leftover", "has not deleted old backups: ", why.bytes);
 }
 
 static void back_up(struct run *run, struct candidate *vm, struct job_vm *result)
 {
     TEXT(leftover, ERROR_BYTES);
-    struct vm_backup backup = {.job = run->job,
-                               .place = run->place,
-                               .vm = vm,
-                               .result = result,
-                               .wants_full = run->options->wants_full,
-                               .stop = &run->stop,
-                               .leftover = &leftover};
     TEXT(why, ERROR_BYTES);
+    struct vm_backup backup = prepare(run, vm, result, &leftover);
     bool is_done = vm_backup_make(&backup, &why);
     if (backup.made != NULL)
         run->options->report(vm->directory, backup.made);
-    if (backup.has_found_strangers)
-        warn(run, vm, EVENT_WARNING, "backup.foreign", "it has a new series of backups",
-             "the place has backups of this job that this cluster has not made, as from a copy of "
-             "the volume; they were left alone");
-    if (backup.lost_count > 0)
-        warn_of_loss(run, vm, backup.lost_count);
+    report_findings(run, &backup);
     if (is_done && leftover.length > 0)
         warn(run, vm, EVENT_WARNING, "backup.leftover", "an old backup or snapshot was not deleted",
              leftover.bytes);
@@ -230,7 +273,7 @@ static void choose_vms(struct run *run)
         else if (needs_labels(settings) && vm->problem != NULL)
             fail_vm(run, add_result_of(run, &before, vm), vm->problem);
         else
-            vm_backup_drop_snapshots(settings, vm, NULL, &ignored);
+            job_snapshots_drop(settings, vm, NULL, &ignored);
     }
     add_missing(run, &before);
     forget_deleted(run);
@@ -240,12 +283,21 @@ static void choose_vms(struct run *run)
     free(before.items);
 }
 
+static bool open_and_survey(struct run *run, struct text *why)
+{
+    run->repository->restic.stop = &run->stop;
+    return repository_open(run->repository, run->job->settings.place, REPOSITORY_USE, why) &&
+           selection_survey(&run->all, why);
+}
+
 static bool back_up_all(struct run *run, struct text *why)
 {
     const struct job_settings *settings = &run->job->settings;
-    if (!place_open_backups(settings->place, run->place, why) || !selection_survey(&run->all, why))
+    TEXT(ignored, 1); // each backup tries that again
+    if (!open_and_survey(run, why))
         return false;
     choose_vms(run);
+    prune_all(run, SWEEP_IF_DELETED, &ignored);
     for (size_t i = 0; i < run->all.count && !stop_request_has_come(&run->stop); i++) {
         struct candidate *vm = &run->all.each[i];
         struct job_vm *result = job_vm_find(&run->job->state.vms, vm->id.text);
@@ -253,6 +305,7 @@ static bool back_up_all(struct run *run, struct text *why)
             (!run->options->is_scheduled || !has_backup_of_period(run, result)))
             back_up(run, vm, result);
     }
+    sweep(run);
     if (run->failed_count > 0)
         text_fail(why, CODE_BACKUP, "%u of %u VM%s %s no new backup: %s", run->failed_count,
                   run->count, plural_s(run->count), plural(run->failed_count, "has", "have"),
@@ -298,7 +351,7 @@ static void update_names(const char *name, const struct candidates *all)
     TEXT(ignored, 1); // the next run tries again
     if (record_take(&job.record, &backup_job_records, name, false, &ignored) &&
         backup_job_decode(&job, &ignored) && selection_settle(&job.settings.vms, all))
-        record_store(&job.record, &job_settings_layout, &job.settings, &ignored);
+        backup_job_store(&job, &ignored);
 }
 
 // A failure that lasts is recorded once in each interval. The start of the interval in which that
@@ -317,11 +370,14 @@ static void report_failure(const struct run *run, int lock, const char *error)
 static bool run_locked(struct backup_job *job, int lock, const struct backup_run_options *options,
                        struct text *why)
 {
-    JSON_FOLDER(place);
+    REPOSITORY(repository);
     TEXT(failures, ERROR_BYTES);
     TEXT(ignored, 1);
-    struct run run = {
-        .job = job, .options = options, .place = &place, .begun = now_s(), .failures = &failures};
+    struct run run = {.job = job,
+                      .options = options,
+                      .repository = &repository,
+                      .begun = now_s(),
+                      .failures = &failures};
     bool had_failed = job->state.error != NULL;
     stop_request_init(&run.stop);
     begin(&run);
@@ -344,16 +400,18 @@ static bool run_locked(struct backup_job *job, int lock, const struct backup_run
     return is_done;
 }
 
+static bool is_due(const struct backup_job *job, uint64_t since_s)
+{
+    uint64_t now = now_s();
+    return job->settings.enabled && now >= backup_job_next_time(job, now) + since_s;
+}
+
 // A host that lacks the place or a volume leaves the job to the others for a while. If none of them
 // takes it, this one records why it cannot run.
 static bool is_for_this_host(const struct backup_job *job)
 {
-    JSON_FOLDER(place);
-    TEXT(ignored, 1);
-    uint64_t now = now_s(), next = backup_job_next_time(job, now);
-    return job->settings.enabled && now >= next &&
-           (now >= next + LEFT_TO_OTHERS_S ||
-            (has_all_volumes(job) && place_open_backups(job->settings.place, &place, &ignored)));
+    return is_due(job, LEFT_TO_OTHERS_S) ||
+           (is_due(job, 0) && has_all_volumes(job) && repository_is_in_reach(job->settings.place));
 }
 
 static int lock_job(const struct backup_job *job, struct text *why)
@@ -382,11 +440,31 @@ bool backup_job_run(const char *name, const struct backup_run_options *options, 
     // Another host may just have run it.
     if (lock < 0 || !backup_job_load(&job, name, why))
         return false;
-    if (options->is_scheduled && !is_for_this_host(&job))
+    if (options->is_scheduled && !is_due(&job, 0))
         return true;
     int held = lock;
     lock = -1;
     return run_locked(&job, held, options, why);
+}
+
+bool backup_job_prune(const char *name, const struct backup_run_options *options, size_t *count,
+                      struct text *why)
+{
+    BACKUP_JOB(job);
+    REPOSITORY(repository);
+    struct run run = {.job = &job, .options = options, .repository = &repository};
+    if (!backup_job_load(&job, name, why) || !record_check_original(&job.record, why))
+        return false;
+    CLEANUP_CLOSE int lock = lock_job(&job, why);
+    if (lock < 0)
+        return lock == -EAGAIN && refuse_running(&job, why);
+    bool is_done = backup_job_load(&job, name, why) && open_and_survey(&run, why);
+    selection_settle(&job.settings.vms, &run.all);
+    selection_settle(&job.state.vms, &run.all);
+    is_done = is_done && prune_all(&run, SWEEP_ALWAYS, why) && backup_job_save_state(&job, why);
+    *count = run.deleted_count;
+    selection_release(&run.all);
+    return is_done;
 }
 
 // --- all jobs ------------------------------------------------------------------------------------
@@ -452,7 +530,7 @@ bool backup_job_remove(const char *name, struct text *why)
     CANDIDATES(all);
     bool is_done = selection_survey(&all, why);
     for (size_t i = 0; is_done && i < all.count; i++)
-        is_done = vm_backup_drop_snapshots(&job.settings, &all.each[i], NULL, why);
+        is_done = job_snapshots_drop(&job.settings, &all.each[i], NULL, why);
     return is_done && record_remove(record, why) &&
            json_folder_remove_spared(&record->folder, record_file(record, BACKUP_JOB_STATE).name,
                                      why) &&

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stddef.h>
 
 struct json_object;
 struct paths;
@@ -21,6 +22,9 @@ struct backup_run_options {
 
 // These return false with one sentence in `why`.
 bool backup_job_run(const char *name, const struct backup_run_options *options, struct text *why);
+// Only deletes what the job's retention does not keep. `*count` gets the number of those backups.
+bool backup_job_prune(const char *name, const struct backup_run_options *options, size_t *count,
+                      struct text *why);
 // Adds the jobs that are due, and records an event for each that has become overdue.
 bool backup_jobs_list_due(struct paths *names, struct text *why);
 // Removes the job and its snapshots, unless it runs. Its backups stay.

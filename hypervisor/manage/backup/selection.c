@@ -131,6 +131,8 @@ bool selection_settle(const struct layout_list *vms, const struct candidates *al
 
 bool selection_includes(const struct job_settings *settings, const struct candidate *vm)
 {
+    if (job_vm_find(&settings->excluded_vms, vm->id.text) != NULL)
+        return false;
     bool is_included = settings->all || job_vm_find(&settings->vms, vm->id.text) != NULL;
     for (unsigned i = 0; !is_included && i < vm->labels.tag_count; i++)
         is_included = paths_have(&settings->tags, vm->labels.tags[i]);

@@ -1,109 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/backup/vm_backup.h"
 
-#include <fcntl.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/host/clock.h"
-#include "base/host/path_beneath.h"
-#include "base/host/paths.h"
 #include "base/host/stop_request.h"
 #include "base/json.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/backup/job_snapshots.h"
 #include "hypervisor/manage/backup/series.h"
-#include "hypervisor/manage/places/place.h"
-#include "hypervisor/manage/plan/child.h"
-#include "hypervisor/vm/machine_files.h"
 
-enum { ID_BYTES = 32, SNAPSHOT_BYTES = 64, SERIES_NUMBER_MAX = 100 };
-
-// --- snapshots -----------------------------------------------------------------------------------
-
-// The job's random ID keeps a snapshot that a user has named from being taken for the job's.
-static void name_snapshot(const struct job_settings *settings, const char *backup,
-                          struct text *name)
-{
-    text_add(name, "backup-%.8s-%s", settings->id, backup);
-}
-
-static void open_snapshots(const struct candidate *vm, struct json_folder *folder)
-{
-    struct text path;
-    text_init(&path, folder->path, sizeof(folder->path));
-    text_add(&path, "%s/" MACHINE_SNAPSHOTS, vm->directory);
-    folder->descriptor = path_named_open(folder->path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, 0);
-}
-
-// As a backup names it. Adds nothing if there is no such snapshot.
-static void identify_snapshot(const struct candidate *vm, const char *name, struct text *identity)
-{
-    struct persistent_id found;
-    JSON_FOLDER(snapshots);
-    open_snapshots(vm, &snapshots);
-    CLEANUP_CLOSE int snapshot =
-        snapshots.descriptor < 0
-            ? -1
-            : path_beneath_open(snapshots.descriptor, name, O_PATH | O_DIRECTORY, 0);
-    if (snapshot < 0 || persistent_id_read(snapshot, &found) != 0)
-        return;
-    text_add(identity, "%s %s", name, found.first);
-}
-
-bool vm_backup_drop_snapshots(const struct job_settings *settings, const struct candidate *vm,
-                              const char *kept, struct text *why)
-{
-    CLEANUP_PATHS struct paths names = {.count = 0};
-    JSON_FOLDER(snapshots);
-    TEXT(prefix, SNAPSHOT_BYTES);
-    name_snapshot(settings, "", &prefix);
-    open_snapshots(vm, &snapshots);
-    bool is_done = snapshots.descriptor < 0 || json_folder_list(&snapshots, &names, why);
-    for (size_t i = 0; i < names.count; i++) {
-        const char *name = names.each[i];
-        TEXT(ignored, 1);
-        if (strncmp(name, prefix.bytes, prefix.length) == 0 &&
-            (kept == NULL || strcmp(name, kept) != 0))
-            is_done &= plan_child_run(
-                CHILD_ARGUMENTS("lunvm", "snapshot", "delete", "--", vm->id.text, name),
-                is_done ? why : &ignored);
-    }
-    return is_done;
-}
-
-// If this host dies meanwhile, the next run thaws the guest that "freezing" names. A freeze that
-// has ended early still gives a snapshot, which is crash-consistent.
-static bool take_snapshot(const struct vm_backup *backup, const char *name,
-                          bool *is_crash_consistent, struct text *why)
-{
-    struct plan_child child;
-    TEXT(problem, SERIES_WHY_BYTES);
-    layout_string_set(&backup->job->state.freezing, backup->result->directory);
-    bool is_noted = backup_job_save_state(backup->job, why);
-    layout_string_set(&backup->job->state.freezing, NULL);
-    if (!is_noted)
-        return false;
-    plan_child_begin(
-        &child,
-        CHILD_ARGUMENTS("lunvm", "snapshot", "create", "--json", "--", backup->vm->id.text, name),
-        CHILD_CAPTURED);
-    child_wait(&child.process, CHILD_NO_LIMIT);
-    CLEANUP_JSON struct json_object *outcome = child_read_json(child.process.output);
-    struct json_object *errors = json_object_object_get(outcome, "errors");
-    size_t count =
-        json_object_is_type(errors, json_type_array) ? json_object_array_length(errors) : 0;
-    int code = json_object_get_int(json_object_object_get(outcome, "code"));
-    *is_crash_consistent = json_flag(outcome, "crash_consistent");
-    if (plan_child_end(&child, &problem) == 0 || code == CODE_THAW)
-        return backup_job_save_state(backup->job, why);
-    if (count > 0 && code != CODE_NONE)
-        text_fail(why, code, "%s",
-                  json_object_get_string(json_object_array_get_idx(errors, count - 1)));
-    else
-        text_fail(why, problem.code, "%s", problem.bytes);
-    return false;
-}
+enum {
+    ID_BYTES = 32,
+    IDENTITY_BYTES = JOB_SNAPSHOT_BYTES + FILE_IDENTITY_TEXT_BYTES,
+    SERIES_NUMBER_MAX = 100
+};
 
 // --- the backup ----------------------------------------------------------------------------------
 
@@ -111,23 +25,30 @@ static bool take_snapshot(const struct vm_backup *backup, const char *name,
 static void find_base(const struct vm_backup *backup, const struct series *series,
                       struct text *base)
 {
-    size_t count = series_count(series);
-    struct json_object *newest = count > 0 ? series_at(series, count - 1) : NULL;
-    TEXT(name, SNAPSHOT_BYTES);
-    TEXT(identity, SNAPSHOT_BYTES + FILE_IDENTITY_TEXT_BYTES);
-    name_snapshot(&backup->job->settings, json_text(newest, "id"), &name);
+    struct json_object *newest = series_newest(series);
+    TEXT(name, JOB_SNAPSHOT_BYTES);
+    TEXT(identity, IDENTITY_BYTES);
+    job_snapshot_name(&backup->job->settings, backup->vm, json_text(newest, "id"), &name);
     if (newest != NULL)
-        identify_snapshot(backup->vm, name.bytes, &identity);
+        job_snapshot_identify(backup->vm, name.bytes, &identity);
     if (identity.length > 0 && strcmp(identity.bytes, json_text(newest, "snapshot")) == 0)
         text_add(base, "%s", name.bytes);
 }
 
+static bool has_chains(const struct series *series)
+{
+    return series->repository->type->has_chains;
+}
+
+// After damage restic gets all bands again, and stores those that a repair has taken out.
 static bool can_extend(const struct vm_backup *backup, const struct series *series)
 {
     CLEANUP_FREE struct retention_backup *all = series_summarize(series);
     size_t count = series_count(series);
     return !backup->wants_full && count > 0 && retention_is_good(all, count - 1) &&
-           count - retention_chain_start(all, count - 1) < backup->job->settings.full_every;
+           (has_chains(series)
+                ? count - retention_chain_start(all, count - 1) < backup->job->settings.full_every
+                : !json_flag(series->catalog, "doubted"));
 }
 
 static void choose_id(uint64_t now, struct text *id)
@@ -147,72 +68,156 @@ static bool check_not_stopped(const struct vm_backup *backup, struct text *why)
     return !backup->stop->has_come;
 }
 
-// `base` is empty for a full backup.
-static bool write_file(const struct vm_backup *backup, const struct series *series, const char *id,
-                       const char *snapshot, const char *base, struct text *why)
+static void describe_vm(const struct vm_backup *backup, struct json_object *object)
 {
-    TEXT(output, PATH_MAX + 16);
-    TEXT(since, SNAPSHOT_BYTES + 16);
-    text_add(&output, "--output=");
-    series_add_path(series, id, &output);
-    text_add(&since, "--since=%s", base);
-    return plan_child_run(CHILD_ARGUMENTS("lunvm", "backup", backup->vm->id.text, snapshot,
-                                          output.bytes, *base != '\0' ? since.bytes : NULL),
-                          why);
+    json_add_text(object, "vm", basename(backup->vm->directory));
+    json_add_text(object, "job", backup->job->record.name);
+    json_add_text(object, "vm_id", backup->vm->id.text);
+    json_add_text(object, "identity", backup->vm->id.first);
+    json_add_text(object, "directory", backup->vm->directory);
 }
 
-static bool add_backup(struct vm_backup *backup, struct series *series, const char *base,
-                       struct text *why)
+static void add_excluded(const struct vm_backup *backup, struct paths *ids,
+                         struct json_object *about)
+{
+    const struct layout_list *all = &backup->job->settings.excluded_disks;
+    TEXT(names, NAME_MAX);
+    for (size_t i = 0; i < all->count; i++) {
+        const struct job_disk *disk = (const struct job_disk *)all->items + i;
+        if (strcmp(disk->vm_id, backup->vm->id.text) != 0)
+            continue;
+        text_add(&names, "%s%s", ids->count > 0 ? ", " : "", disk->file);
+        paths_add(ids, disk->id);
+    }
+    if (ids->count > 0)
+        json_add_text(about, "excluded", names.bytes);
+}
+
+static uint64_t next_number(const struct series *series)
+{
+    uint64_t highest = 0;
+    for (size_t i = 0; i < series_count(series); i++)
+        highest = MAX(highest, json_number(series_at(series, i), "number"));
+    return highest + 1;
+}
+
+static bool write_backup(const struct vm_backup *backup, const struct series *series,
+                         const char *id, struct text *why)
+{
+    CLEANUP_JSON struct json_object *about = json_object_new_object();
+    CLEANUP_PATHS struct paths excluded = {.count = 0};
+    bool is_crash_consistent = true;
+    TEXT(snapshot, JOB_SNAPSHOT_BYTES);
+    TEXT(base, JOB_SNAPSHOT_BYTES);
+    TEXT(identity, IDENTITY_BYTES);
+    job_snapshot_name(&backup->job->settings, backup->vm, id, &snapshot);
+    if (!job_snapshot_take(backup->job, backup->vm, snapshot.bytes, &is_crash_consistent, why) ||
+        !check_not_stopped(backup, why))
+        return false;
+    if (can_extend(backup, series))
+        find_base(backup, series, &base);
+    job_snapshot_identify(backup->vm, snapshot.bytes, &identity);
+    describe_vm(backup, about);
+    json_add_text(about, "id", id);
+    json_add_text(about, "series", series->id);
+    json_add_number(about, "number", next_number(series));
+    json_add_text(about, "snapshot", identity.bytes);
+    json_add_text(about, "node", backup->job->state.node);
+    json_add_flag(about, "crash_consistent", is_crash_consistent);
+    add_excluded(backup, &excluded, about);
+    const struct backup_order order = {.vm_id = backup->vm->id.text,
+                                       .directory = backup->vm->directory,
+                                       .snapshot = snapshot.bytes,
+                                       .base = base.length > 0 ? base.bytes : NULL,
+                                       .excluded = &excluded,
+                                       .compresses = backup->job->settings.compress,
+                                       .about = about};
+    return series->repository->type->write(series, &order, why);
+}
+
+// Without chains, a new backup shares whatever has rotted in the older ones. So it is read whole
+// where a chain would begin, and after any damage.
+static bool read_back(const struct vm_backup *backup, struct series *series, struct text *why)
 {
     const struct job_settings *settings = &backup->job->settings;
-    uint64_t now = clock_now_s(CLOCK_REALTIME);
-    size_t index = series_count(series);
-    bool is_crash_consistent = true;
+    bool is_doubted = !has_chains(series) && json_flag(series->catalog, "doubted");
+    bool is_whole = is_doubted ||
+                    (json_number(series_newest(series), "number") - 1) % settings->full_every == 0;
+    if ((settings->verify || is_doubted) &&
+        !series_verify(series, series_count(series) - 1, !is_whole, why))
+        return false;
+    json_object_object_del(series->catalog, "doubted");
+    return true;
+}
+
+// Until the repository is repaired there is no better one, so the latest is kept for a salvage.
+static bool keep_damaged(struct series *series, struct text *why)
+{
+    size_t count = series_count(series);
+    if (has_chains(series) || *json_text(series_newest(series), "problem") == '\0')
+        return false;
+    json_add_flag(series_newest(series), "never_good", true);
+    if (count > 1 && json_flag(series_at(series, count - 2), "never_good") &&
+        json_number(series_at(series, count - 2), "verified") == 0)
+        series_discard(series, count - 2, 1);
+    text_add(why, "; older backups may share that data, so repair the repository with restic");
+    return true;
+}
+
+static bool add_backup(struct vm_backup *backup, struct series *series, struct text *why)
+{
     TEXT(id, ID_BYTES);
-    TEXT(snapshot, SNAPSHOT_BYTES);
-    choose_id(now, &id);
-    name_snapshot(settings, id.bytes, &snapshot);
-    if (!series_announce(series, id.bytes, why) ||
-        !take_snapshot(backup, snapshot.bytes, &is_crash_consistent, why) ||
-        !check_not_stopped(backup, why) ||
-        !write_file(backup, series, id.bytes, snapshot.bytes, base, why) ||
+    choose_id(clock_now_s(CLOCK_REALTIME), &id);
+    if (!series_announce(series, id.bytes, why) || !write_backup(backup, series, id.bytes, why) ||
         !series_append(series, id.bytes, why))
         return false;
-    json_add_number(series_at(series, index), "time", now);
-    json_add_text(series_at(series, index), "node", backup->job->state.node);
-    json_add_flag(series_at(series, index), "crash_consistent", is_crash_consistent);
-    if ((settings->verify && !series_verify(series, index, why)) || !series_save(series, why)) {
-        series_discard(series, index, 1);
+    bool is_good = read_back(backup, series, why) && series_save(series, why);
+    if (!is_good && !keep_damaged(series, why)) {
+        series_discard(series, series_count(series) - 1, 1);
         return false;
     }
-    backup->made = json_object_get(series_at(series, index));
+    backup->made = is_good ? json_object_get(series_newest(series)) : NULL;
     text_copy(backup_job_find_series(backup->job, backup->vm->id.text)->newest, BACKUP_ID_BYTES,
               id.bytes);
-    return true;
+    json_object_object_del(series->catalog, "deleted_newest");
+    return is_good;
 }
 
 // --- retention -----------------------------------------------------------------------------------
 
-// The catalog says only that the newest chain was good when it was written. It is read again
+// The catalog says only that the newest good chain was good when it was written. It is read again
 // before an older one is given up for it.
-static bool expire(const struct vm_backup *backup, struct series *series, struct text *why)
+static bool check_newest_chain(const struct vm_backup *backup, struct series *series,
+                               const struct retention_backup *all, struct text *why)
 {
-    const struct job_settings *settings = &backup->job->settings;
-    CLEANUP_FREE struct retention_backup *all = series_summarize(series);
-    size_t count = series_count(series);
-    size_t expired = retention_count_expired(all, count, settings->keep);
-    size_t end = settings->verify ? count - 1 : count; // add_backup has read that one
-    for (size_t i = retention_chain_start(all, count - 1); expired > 0 && i < end; i++) {
+    size_t last = series_count(series) - 1;
+    while (!retention_is_good(all, last))
+        last--;
+    bool has_read_last = backup->made == series_at(series, last) && backup->job->settings.verify;
+    for (size_t i = retention_chain_start(all, last); i < last + !has_read_last; i++) {
         TEXT(problem, SERIES_WHY_BYTES);
         if (!check_not_stopped(backup, why))
             return false;
-        if (series_verify(series, i, &problem))
+        if (series_verify(series, i, false, &problem))
             continue;
-        text_fail(why, CODE_BACKUP, "the new backup %s, so none was deleted: %s",
-                  i + 1 < count ? "depends on a damaged one" : "is damaged", problem.bytes);
+        text_fail(why, CODE_BACKUP, "the newest backup %s, so none was deleted: %s",
+                  i < last ? "depends on a damaged one" : "is damaged", problem.bytes);
         return false;
     }
-    series_discard(series, 0, expired);
+    return true;
+}
+
+static bool expire(struct vm_backup *backup, struct series *series, struct text *why)
+{
+    CLEANUP_FREE struct retention_backup *all = series_summarize(series);
+    size_t count = series_count(series);
+    size_t expired = retention_apply(all, count, &backup->job->settings.keep);
+    if (expired > 0 && (has_chains(series) || backup->made == NULL) &&
+        !check_newest_chain(backup, series, all, why))
+        return false;
+    for (size_t i = count; i-- > 0;)
+        series_discard(series, i, all[i].is_expired);
+    backup->deleted_count += expired;
     return true;
 }
 
@@ -222,15 +227,16 @@ static bool expire(const struct vm_backup *backup, struct series *series, struct
 static bool knows_newest(const struct vm_backup *backup, const struct series *series)
 {
     const struct job_series *own = backup_job_find_series(backup->job, backup->vm->id.text);
-    struct json_object *newest = series_at(series, series_count(series) - 1);
+    struct json_object *newest = series_newest(series);
     uint64_t time = json_number(newest, "time"), success = backup->result->success;
-    TEXT(base, SNAPSHOT_BYTES);
+    TEXT(base, JOB_SNAPSHOT_BYTES);
     find_base(backup, series, &base);
     if (base.length > 0)
         return true;
     if (own == NULL)
         return time <= success || time < backup->job->state.success;
     return strcmp(own->newest, json_text(newest, "id")) == 0 ||
+           strcmp(own->newest, json_text_or(series->catalog, "deleted_newest", "none")) == 0 ||
            (json_string(newest, "node") == NULL && time == success);
 }
 
@@ -252,7 +258,7 @@ static bool find_series(const struct vm_backup *backup, struct series *series, u
     for (; *number <= SERIES_NUMBER_MAX; ++*number) {
         TEXT(name, NAME_MAX + 1);
         backup_job_name_series(backup->job, backup->vm->id.first, *number, &name);
-        if (!series_open(series, backup->place, name.bytes, true, why))
+        if (!series_open(series, backup->repository, name.bytes, true, why))
             return false;
         if (!is_own(backup, series))
             continue;
@@ -273,13 +279,13 @@ static void note_series(const struct vm_backup *backup, const struct series *ser
 {
     struct backup_job *job = backup->job;
     struct job_series *own = backup_job_find_series(job, backup->vm->id.text);
-    size_t count = series_count(series);
     if (own == NULL)
         own = layout_list_add(&job->state.series, &job_series_layout);
     text_copy(own->vm_id, sizeof(own->vm_id), backup->vm->id.text);
     text_copy(own->place, sizeof(own->place), job->settings.place);
-    text_copy(own->newest, sizeof(own->newest),
-              count > 0 ? json_text(series_at(series, count - 1), "id") : "");
+    text_copy(
+        own->newest, sizeof(own->newest),
+        json_text_or(series->catalog, "deleted_newest", json_text(series_newest(series), "id")));
     own->number = number;
 }
 
@@ -289,57 +295,79 @@ static bool open_series(struct vm_backup *backup, struct series *series, struct 
 {
     const struct job_series *own = backup_job_find_series(backup->job, backup->vm->id.text);
     uint64_t expected = own != NULL ? own->number : 1, number = expected;
-    TEXT(ignored, 1);
     if (!find_series(backup, series, &number, why))
         return false;
     backup->has_found_strangers |= number != expected;
     note_series(backup, series, number);
-    json_add_text(series->catalog, "job", backup->job->record.name);
-    json_add_text(series->catalog, "vm", basename(backup->vm->directory));
-    json_add_text(series->catalog, "vm_id", backup->vm->id.text);
-    json_add_text(series->catalog, "directory", backup->vm->directory);
-    backup->lost_count += series_check_sizes(series);
-    series_clean(series, &ignored); // the clean-up after the backup tries again
+    describe_vm(backup, series->catalog);
+    series_check(series);
+    backup->lost_count += series->damaged_count;
+    backup->found_count += series->found_count;
     return true;
+}
+
+bool vm_backup_prune(struct vm_backup *backup, struct text *why)
+{
+    SERIES(series);
+    if (!open_series(backup, &series, why))
+        return false;
+    size_t known_count = series.damaged_count;
+    bool is_done = expire(backup, &series, why);
+    backup->lost_count += series.damaged_count - known_count;
+    return series_clean(&series, is_done ? why : backup->leftover) && is_done;
+}
+
+// A restore may have found damage while the backup was made.
+static bool check_still_good(struct series *series, struct text *why)
+{
+    series_check(series);
+    CLEANUP_FREE struct retention_backup *all = series_summarize(series);
+    if (retention_is_good(all, series_count(series) - 1) &&
+        (has_chains(series) || !json_flag(series->catalog, "doubted")))
+        return true;
+    text_fail(why, CODE_BACKUP,
+              "the new backup may depend on one that was found damaged meanwhile");
+    return false;
 }
 
 // A failure here must not fail the run. That would be repeated every few minutes, and its backups
 // would soon displace all older ones.
 static void clean_up(const struct vm_backup *backup, struct series *series)
 {
-    TEXT(kept, SNAPSHOT_BYTES);
+    TEXT(kept, JOB_SNAPSHOT_BYTES);
     TEXT(ignored, 1);
     bool is_clean = series_clean(series, backup->leftover);
     if (!selection_locate(backup->vm, &ignored))
         return;
     find_base(backup, series, &kept);
-    vm_backup_drop_snapshots(&backup->job->settings, backup->vm, kept.bytes,
-                             is_clean ? backup->leftover : &ignored);
+    job_snapshots_drop(&backup->job->settings, backup->vm, kept.bytes,
+                       is_clean ? backup->leftover : &ignored);
 }
 
 static bool attempt(struct vm_backup *backup, struct text *why)
 {
     SERIES(series);
-    TEXT(base, SNAPSHOT_BYTES);
     selection_describe(backup->vm, backup->result);
     if (!open_series(backup, &series, why))
         return false;
-    if (can_extend(backup, &series))
-        find_base(backup, &series, &base);
-    bool is_done = add_backup(backup, &series, base.bytes, why) && expire(backup, &series, why);
+    bool is_done = add_backup(backup, &series, why) && check_still_good(&series, why) &&
+                   expire(backup, &series, why);
     clean_up(backup, &series);
     return is_done;
 }
 
-// A command fails if its VM is renamed or moved while it reads.
+// A command fails if its VM is renamed or moved while it reads. restic fails once for a stale
+// lock, and once after a repair has taken data of the parent out.
 bool vm_backup_make(struct vm_backup *backup, struct text *why)
 {
     if (!selection_locate(backup->vm, why))
         return false;
     if (attempt(backup, why))
         return true;
-    if (backup->made != NULL || backup->stop->has_come ||
-        strcmp(backup->result->directory, backup->vm->directory) == 0)
+    bool has_moved = strcmp(backup->result->directory, backup->vm->directory) != 0;
+    bool has_restic_failed =
+        backup->repository->type == &restic_repository && why->code == CODE_PROGRAM_FAILED;
+    if (backup->made != NULL || backup->stop->has_come || !(has_moved || has_restic_failed))
         return false;
     text_init(why, why->bytes, why->capacity);
     return attempt(backup, why);

@@ -16,19 +16,26 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/places/place_restic.h"
+#include "hypervisor/manage/places/place_trial.h"
 
 #define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 enum { ANSWER_S = 10, MS_PER_S = 1000 };
 
-const char *const place_kind_names[PLACE_KINDS] = {"backup", "datastore", "vmfs", "site"};
+const char *const place_kind_names[PLACE_KINDS] = {"backup", "datastore", "vmfs", "site", "restic"};
 
 const struct layout place_layout = LAYOUT(
     struct place, LAYOUT_MEMBER(struct place, kind, LAYOUT_TEXT, .is_required = true),
     LAYOUT_MEMBER(struct place, path, LAYOUT_TEXT), LAYOUT_MEMBER(struct place, id, LAYOUT_TEXT),
     LAYOUT_MEMBER(struct place, hosts, LAYOUT_TEXTS),
     LAYOUT_MEMBER(struct place, user, LAYOUT_TEXT),
-    LAYOUT_MEMBER(struct place, ssh_config, LAYOUT_TEXT));
+    LAYOUT_MEMBER(struct place, ssh_config, LAYOUT_TEXT),
+    LAYOUT_MEMBER(struct place, key, LAYOUT_TEXT),
+    LAYOUT_MEMBER(struct place, access_key, LAYOUT_TEXT),
+    LAYOUT_MEMBER(struct place, secret_key, LAYOUT_TEXT),
+    LAYOUT_MEMBER(struct place, region, LAYOUT_TEXT),
+    LAYOUT_MEMBER(struct place, ca_file, LAYOUT_TEXT));
 
 void place_make_id(char id[PLACE_ID_BYTES])
 {
@@ -56,6 +63,7 @@ static bool load(struct record *record, struct place *place, const char *name, s
         !record_decode(record, &place_layout, place, why))
         return false;
     text_copy(place->name, sizeof(place->name), name);
+    text_copy(place->volume, sizeof(place->volume), record->volume);
     return true;
 }
 
@@ -71,7 +79,8 @@ bool place_load(struct place *place, const char *name, enum place_kind kind, str
     if (!load(&record, place, name, why))
         return false;
     enum place_kind found = place_kind_of(place);
-    if (found == kind || (kind == PLACE_DATASTORE && found == PLACE_VMFS))
+    if (found == kind || (kind == PLACE_DATASTORE && found == PLACE_VMFS) ||
+        (kind == PLACE_BACKUP && found == PLACE_RESTIC))
         return kind == PLACE_DATASTORE || record_check_original(&record, why);
     text_fail(why, CODE_NO_PLACE, "the place %s is of the kind %s, not %s", name, place->kind,
               place_kind_names[kind]);
@@ -133,7 +142,7 @@ bool place_open_directory(const char *path, struct json_folder *folder, struct t
 
 // A mount whose server is dead blocks whoever touches it. A child tries it first, and has no file
 // of ours that would keep a lock held or a volume busy.
-static bool check_answers(const char *path, struct text *why)
+bool place_check_answers(const char *path, struct text *why)
 {
     static const struct child_options alone = {.input = CHILD_NOTHING,
                                                .output = CHILD_NOTHING,
@@ -156,33 +165,40 @@ static bool check_answers(const char *path, struct text *why)
     return has_answered;
 }
 
-bool place_open_backups(const char *name, struct json_folder *folder, struct text *why)
+bool place_open_backups(const struct place *place, struct json_folder *folder, struct text *why)
 {
-    PLACE(place);
-    return place_load(&place, name, PLACE_BACKUP, why) && check_answers(place.path, why) &&
-           open_marked(place.path, place.id, folder, why);
+    return place_check_answers(place->path, why) &&
+           open_marked(place->path, place->id, folder, why);
 }
 
-static bool is_on_root(int directory)
+static bool is_on_root(const char *path)
 {
     struct statx own, root;
-    return statx(directory, "", AT_EMPTY_PATH, STATX_MNT_ID, &own) == 0 &&
+    return statx(AT_FDCWD, path, 0, STATX_MNT_ID, &own) == 0 &&
            statx(AT_FDCWD, "/", 0, STATX_MNT_ID, &root) == 0 && own.stx_mnt_id == root.stx_mnt_id;
 }
 
-static bool mark_backups(const struct json_folder *folder, struct place *place, struct text *why)
+bool place_check_apart(const char *path, struct text *why)
 {
-    CLEANUP_JSON struct json_object *mark = NULL;
-    char id[PLACE_ID_BYTES];
     const char *problem =
-        !mount_type_is_foreign(folder->path)
+        !mount_type_is_foreign(path)
             ? "is on a lunfs volume; backups need another file system, such as an NFS share"
-        : is_on_root(folder->descriptor)
+        : is_on_root(path)
             ? "is on this host's root file system; mount the file system for the backups first"
             : NULL;
     if (problem != NULL)
-        text_fail(why, CODE_PLACE, "%s %s", folder->path, problem);
-    if (problem != NULL || !json_folder_load(folder, PLACE_MARK, &mark, why))
+        text_fail(why, CODE_PLACE, "%s %s", path, problem);
+    return problem == NULL;
+}
+
+static bool mark_backups(const struct json_folder *folder, const struct place_wish *wish,
+                         struct place *place, struct text *why)
+{
+    CLEANUP_JSON struct json_object *mark = NULL;
+    char id[PLACE_ID_BYTES];
+    if (!place_check_apart(folder->path, why) ||
+        !json_folder_load(folder, PLACE_MARK, &mark, why) ||
+        !place_try_directory(folder, mark != NULL ? wish->warn : NULL, why))
         return false;
     if (mark == NULL) {
         mark = json_folder_new_value();
@@ -277,13 +293,16 @@ static bool define_site(struct place *place, const char *address, const char *ss
     return true;
 }
 
-static bool define(struct place *place, enum place_kind kind, const char *where,
-                   const char *ssh_config, struct text *why)
+static bool define(struct place *place, const struct place_wish *wish, struct text *why)
 {
+    enum place_kind kind = wish->kind;
+    const char *where = wish->where;
     JSON_FOLDER(folder);
     text_copy(place->kind, sizeof(place->kind), place_kind_names[kind]);
     if (kind == PLACE_SITE)
-        return define_site(place, where, ssh_config, why);
+        return define_site(place, where, wish->ssh_config, why);
+    if (kind == PLACE_RESTIC)
+        return place_restic_define(place, wish, why);
     if (kind == PLACE_VMFS)
         return define_vmfs(place, where, why);
     if (!open_directory(where, &folder, why))
@@ -293,17 +312,18 @@ static bool define(struct place *place, enum place_kind kind, const char *where,
         return false;
     }
     text_copy(place->path, sizeof(place->path), folder.path);
-    return kind != PLACE_BACKUP || mark_backups(&folder, place, why);
+    return kind != PLACE_BACKUP || mark_backups(&folder, wish, place, why);
 }
 
-bool place_add(const char *name, enum place_kind kind, const char *where, const char *ssh_config,
-               struct text *why)
+// The trial can take minutes, so it runs without the lock of all places.
+bool place_add(const char *name, const struct place_wish *wish, struct text *why)
 {
     RECORD(record);
     PLACE(place);
     if (!record_take(&record, &place_records, name, true, why))
         return false;
     place.stored = json_object_get(record.value); // so that other kinds' members are left out
-    return define(&place, kind, where, ssh_config, why) &&
+    record_close(&record);
+    return define(&place, wish, why) && record_take(&record, &place_records, name, true, why) &&
            record_store(&record, &place_layout, &place, why);
 }

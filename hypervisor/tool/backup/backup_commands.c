@@ -17,12 +17,30 @@ static int hand_over(const struct cli_call *call)
 
 static const struct cli_option place_options[] = {
     {.name = "backup", .value = "DIRECTORY", .help = "A mounted directory for backups"},
+    {.name = "restic",
+     .value = "REPOSITORY",
+     .help = "A repository of restic for backups: /DIRECTORY, sftp:USER@HOST:/DIRECTORY or "
+             "s3:https://HOST/BUCKET"},
     {.name = "datastore", .value = "DIRECTORY", .help = "A directory with VMs to import"},
     {.name = "vmfs", .value = "DEVICE", .help = "A VMFS LUN with VMs to import"},
     {.name = "site",
      .value = "ADDRESS",
      .help = "A cluster to replicate to: [USER@]HOST[,HOST...]:/VOLUME"},
-    {.name = "ssh-config", .value = "FILE", .help = "With --site: configuration file for ssh"},
+    {.name = "ssh-config",
+     .value = "FILE",
+     .help = "With --site or SFTP: configuration file for ssh"},
+    {.name = "key-file",
+     .value = "FILE",
+     .help = "With --restic: the repository's password (default: a new one, which is shown once)"},
+    {.name = "credentials",
+     .value = "FILE",
+     .help = "With S3: lines for AWS_ACCESS_KEY_ID= and AWS_SECRET_ACCESS_KEY="},
+    {.name = "ca-file", .value = "FILE", .help = "With S3: the certificate of a private CA"},
+    {0},
+};
+
+static const struct cli_option remove_options[] = {
+    {.name = "forget-key", .help = "Confirm that you have your own copy of restic's key"},
     {0},
 };
 
@@ -31,13 +49,14 @@ const struct cli_command tool_place_command = {
     .summary = "Register backup targets, import sources and other sites",
     .notes = "Backup jobs, the web console and the API use places by their names.",
     .examples = "lunvm place add vault --backup /mnt/vault\n"
+                "lunvm place add far --restic sftp:backup@vault:/srv/lunvm\n"
                 "lunvm place add esxi --datastore /mnt/datastore\n"
                 "lunvm place add lyon --site lyon1,lyon2:/vm\n",
     .subcommands = CLI_COMMANDS(
         SUBCOMMAND("add", BACKUP_PLACE_ADD, "PLACE", "Register a place for the whole cluster",
                    place_options, tool_outcome_options),
         SUBCOMMAND("remove", BACKUP_PLACE_REMOVE, "PLACE", "Forget a place, and keep its files",
-                   tool_outcome_options),
+                   remove_options, tool_outcome_options),
         SUBCOMMAND("list", BACKUP_PLACE_LIST, NULL, "List the places", cli_json_options),
         SUBCOMMAND("vms", BACKUP_PLACE_VMS, "PLACE",
                    "List the VMs that can be imported from a place", cli_json_options)),
@@ -74,6 +93,12 @@ static const struct cli_option job_options[] = {
      .repeats = true,
      .help = "Back up the VMs in this folder and below it"},
     {.name = "all", .help = "Back up all VMs"},
+    {.name = "exclude-vm", .value = "NAME", .repeats = true, .help = "Leave this VM out"},
+    {.name = "exclude-disk",
+     .value = "NAME:DISK",
+     .repeats = true,
+     .help = "Leave this disk of a VM out"},
+    {.name = "exclude-nothing", .help = "Remove the job's exclusions"},
     {.name = "interval", .value = "DURATION", .help = "Time between two runs (default: 1d)"},
     {.name = "at",
      .value = "TIME",
@@ -81,9 +106,21 @@ static const struct cli_option job_options[] = {
     {.name = "keep",
      .value = "N",
      .help = "Least number of backups of each VM to keep (default: 7)"},
+    {.name = "keep-daily",
+     .value = "N",
+     .help = "Also keep the last backup of each of N days (default: 0)"},
+    {.name = "keep-weekly",
+     .value = "N",
+     .help = "Also keep the last backup of each of N weeks (default: 0)"},
+    {.name = "keep-monthly",
+     .value = "N",
+     .help = "Also keep the last backup of each of N months (default: 0)"},
     {.name = "full-every",
      .value = "N",
-     .help = "Make every Nth backup a full one, and the others incremental (default: 7)"},
+     .help = "Make every Nth backup a full one; with restic, read it back whole (default: 7)"},
+    {.name = "compress",
+     .value = "on|off",
+     .help = "Compress the backups on a share with zstd (default: off)"},
     {.name = "verify", .value = "on|off", .help = "Read each backup back (default: on)"},
     {.name = "enabled", .value = "on|off", .help = "Run it on its schedule (default: on)"},
     {0},
@@ -98,7 +135,7 @@ const struct cli_command tool_backup_job_command = {
     .name = "backup-job",
     .summary = "Back up VMs on a schedule, and delete old backups",
     .notes = "The hosts' service runs the jobs. In 'set', any of --vm, --tag, --folder and --all "
-             "replaces the job's whole choice of VMs.",
+             "replaces the job's whole choice of VMs, and each --exclude option its own list.",
     .examples = "lunvm backup-job add nightly --place vault --tag prod --at 01:30 --keep 14\n"
                 "lunvm backup-job run nightly\n",
     .subcommands = CLI_COMMANDS(
@@ -111,6 +148,8 @@ const struct cli_command tool_backup_job_command = {
                    cli_json_options),
         SUBCOMMAND("run", BACKUP_JOB_RUN, "JOB", "Run a job now", run_options,
                    tool_outcome_options),
+        SUBCOMMAND("prune", BACKUP_JOB_PRUNE, "JOB",
+                   "Delete the backups that a job no longer keeps", tool_outcome_options),
         SUBCOMMAND("run-due", BACKUP_JOB_RUN_DUE, NULL, "Run the jobs that are due",
                    tool_outcome_options)),
 };
@@ -125,13 +164,14 @@ static const struct cli_option restore_options[] = {
 
 static const struct cli_option delete_options[] = {
     {.name = "yes", .help = "Confirm that the backups are to be deleted"},
+    {.name = "with-increments", .help = "Also delete the backups that depend on this one"},
     {0},
 };
 
 const struct cli_command tool_catalog_command = {
     .name = "catalog",
     .summary = "List, verify and restore the backups of jobs",
-    .notes = "PLACE is a registered name, or the path of the directory. A SERIES is the backups "
+    .notes = "PLACE is a registered name, or the path of a share. A SERIES is the backups "
              "that one job has made of one VM.",
     .examples = "lunvm catalog show vault web\n"
                 "lunvm catalog restore vault 20300115T013002Z-9f3c1a2b web-monday --copy\n",
@@ -141,9 +181,11 @@ const struct cli_command tool_catalog_command = {
         SUBCOMMAND("show", BACKUP_CATALOG_SHOW, "PLACE SERIES",
                    "List the backups of a series, or of the VMs with this name", cli_json_options),
         SUBCOMMAND("verify", BACKUP_CATALOG_VERIFY, "PLACE BACKUP",
-                   "Read a backup and those that it depends on", tool_outcome_options),
+                   "Restore a backup without writing anything", tool_outcome_options),
         SUBCOMMAND("restore", BACKUP_CATALOG_RESTORE, "PLACE BACKUP NEW",
-                   "Create a VM from a backup", restore_options, tool_outcome_options),
+                   "Create a VM from a backup", restore_options, tool_salvage_options,
+                   tool_outcome_options),
         SUBCOMMAND("delete", BACKUP_CATALOG_DELETE, "PLACE SERIES",
-                   "Delete all backups of a series", delete_options, tool_outcome_options)),
+                   "Delete all backups of a series, or the one backup with this ID", delete_options,
+                   tool_outcome_options)),
 };

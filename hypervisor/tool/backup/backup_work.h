@@ -26,17 +26,23 @@ int work_job_remove(const struct cli_call *call);
 int work_job_list(const struct cli_call *call);
 int work_job_run(const struct cli_call *call);
 int work_job_run_due(const struct cli_call *call);
+int work_job_prune(const struct cli_call *call);
 
 // catalog_work.c
 int work_catalog_list(const struct cli_call *call);
 int work_catalog_show(const struct cli_call *call);
+int work_catalog_delete(const struct cli_call *call);
+
+// restore_work.c
 int work_catalog_verify(const struct cli_call *call);
 int work_catalog_restore(const struct cli_call *call);
-int work_catalog_delete(const struct cli_call *call);
 
 // work_output.c. Prints `result` with --json, and otherwise a table with a row for each of `rows`.
 int work_print(const struct cli_call *call, struct json_object *result, struct json_object *rows,
                const char *titles, void (*add_row)(struct cli_table *, struct json_object *));
+// For callbacks.
+void work_say(const char *sentence);
+void work_warn(const char *sentence);
 // A time in seconds since 1970, where 0 is never: as a cell, and as a member that can be null.
 void work_add_time_cell(struct cli_table *table, uint64_t time);
 void work_add_time(struct json_object *object, const char *name, uint64_t time);

@@ -16,6 +16,7 @@
 #include "hypervisor/tool/backup/backup_work.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_revision.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/vm_labels.h"
 
@@ -82,6 +83,12 @@ static void clear_texts(struct paths *texts)
     *texts = (struct paths){.count = 0};
 }
 
+static void clear_list(struct layout_list *list, const struct layout *item)
+{
+    while (list->count > 0)
+        layout_list_remove(list, item, list->count - 1);
+}
+
 static bool take_choice(const struct cli_call *call, struct job_settings *job, struct text *why)
 {
     if (!has_choice(call))
@@ -93,13 +100,76 @@ static bool take_choice(const struct cli_call *call, struct job_settings *job, s
     job->all = cli_has(call, "all");
     clear_texts(&job->tags);
     clear_texts(&job->folders);
-    while (job->vms.count > 0)
-        layout_list_remove(&job->vms, &job_named_layout, job->vms.count - 1);
+    clear_list(&job->vms, &job_named_layout);
     for (int i = 0; i < call->given_count; i++) {
         if (!add_choice(job, &call->given[i], why))
             return false;
     }
     return true;
+}
+
+static void add_disk(struct layout_list *excluded, const struct vm *vm,
+                     const struct vm_disks *disks, const struct vm_disk *disk)
+{
+    for (size_t i = 0; i < excluded->count; i++) {
+        if (strcmp(((struct job_disk *)excluded->items)[i].id, disk->id) == 0)
+            return;
+    }
+    struct job_disk *entry = layout_list_add(excluded, &job_disk_layout);
+    text_copy(entry->vm_id, sizeof(entry->vm_id), disks->vm_id);
+    text_copy(entry->id, sizeof(entry->id), disk->id);
+    layout_string_set(&entry->directory, vm->directory);
+    layout_string_set(&entry->file, basename(disk->path));
+}
+
+static bool exclude_disk(struct layout_list *excluded, const char *wish, struct text *why)
+{
+    static struct vm vm;
+    char directory[PATH_MAX];
+    const char *colon = strrchr(wish, ':');
+    VM_DISKS(disks);
+    TEXT(name, PATH_MAX);
+    if (colon == NULL) {
+        text_fail(why, CODE_SETTING, "invalid --exclude-disk '%.200s' (example: web:disk1.raw)",
+                  wish);
+        return false;
+    }
+    text_add(&name, "%.*s", (int)(colon - wish), wish);
+    if (!vm_name_resolve(name.bytes, NULL, directory, why) || !vm_load(&vm, directory, why))
+        return false;
+    const struct vm_disk *disk =
+        vm_disks_read(&vm, &disks, why)
+            ? vm_disks_select(&disks, colon + 1 + strspn(colon + 1, " "), why)
+            : NULL;
+    if (disk != NULL && disk->place == VM_DISK_FOREIGN)
+        text_fail(why, CODE_DISK_OUTSIDE,
+                  "%s is on no lunfs volume, so %s cannot have snapshots or backups at all",
+                  disk->path, vm.name);
+    else if (disk != NULL)
+        add_disk(excluded, &vm, &disks, disk);
+    vm_unload(&vm);
+    return why->length == 0;
+}
+
+static bool take_exclusions(const struct cli_call *call, struct job_settings *job, struct text *why)
+{
+    if (cli_has(call, "exclude-nothing") || cli_has(call, "exclude-vm"))
+        clear_list(&job->excluded_vms, &job_named_layout);
+    if (cli_has(call, "exclude-nothing") || cli_has(call, "exclude-disk"))
+        clear_list(&job->excluded_disks, &job_disk_layout);
+    for (int i = 0; i < call->given_count; i++) {
+        const char *option = call->given[i].option->name, *value = call->given[i].value;
+        if ((strcmp(option, "exclude-vm") == 0 && !add_vm(&job->excluded_vms, value, why)) ||
+            (strcmp(option, "exclude-disk") == 0 &&
+             !exclude_disk(&job->excluded_disks, value, why)))
+            return false;
+    }
+    for (size_t i = 0; i < job->vms.count && why->length == 0; i++) {
+        if (job_vm_find(&job->excluded_vms, job_vm_at(&job->vms, i)->id) != NULL)
+            text_fail(why, CODE_SETTING, "the job would both name and exclude %s",
+                      job_vm_at(&job->vms, i)->directory);
+    }
+    return why->length == 0;
 }
 
 // --- the other settings --------------------------------------------------------------------------
@@ -174,9 +244,18 @@ static bool take_values(const struct cli_call *call, struct job_settings *job, s
         .name = "number of backups", .example = "14", .min = 1, .max = 10000};
     static const struct value_rule full_every = {
         .name = "--full-every", .example = "7", .min = 1, .max = 1000};
+    static const struct value_rule periods = {
+        .name = "number of backups", .example = "12", .max = 10000};
     return take_interval(cli_value(call, "interval"), job, why) &&
            take_start(cli_value(call, "at"), job, why) &&
-           take_count(cli_value(call, "keep"), &keep, &job->keep, why) &&
+           take_count(cli_value(call, "keep"), &keep, &job->keep.last, why) &&
+           take_count(cli_value(call, "keep-daily"), &periods, &job->keep.periods[RETENTION_DAY],
+                      why) &&
+           take_count(cli_value(call, "keep-weekly"), &periods, &job->keep.periods[RETENTION_WEEK],
+                      why) &&
+           take_count(cli_value(call, "keep-monthly"), &periods,
+                      &job->keep.periods[RETENTION_MONTH], why) &&
+           take_switch(call, "compress", &job->compress, why) &&
            take_count(cli_value(call, "full-every"), &full_every, &job->full_every, why) &&
            take_switch(call, "verify", &job->verify, why) &&
            take_switch(call, "enabled", &job->enabled, why);
@@ -198,7 +277,7 @@ static void set_defaults(struct job_settings *job, uint64_t now)
     place_make_id(job->id);
     job->added = now;
     job->interval_seconds = DAY_S;
-    job->keep = job->full_every = COUNT_DEFAULT;
+    job->keep.last = job->full_every = COUNT_DEFAULT;
     job->verify = job->enabled = true;
 }
 
@@ -216,7 +295,7 @@ int work_job_change(const struct cli_call *call)
     if (is_new) {
         settings->stored = json_object_get(job.record.value);
         set_defaults(settings, now);
-    } else if (!record_decode(&job.record, &job_settings_layout, settings, &why) ||
+    } else if (!backup_job_decode_any(&job, &why) ||
                !revision_check(call, revision_of_json(json_object_get(job.record.value)),
                                "the settings", job.record.name, &why)) {
         return tool_fail_why(CODE_BACKUP, &why);
@@ -225,8 +304,7 @@ int work_job_change(const struct cli_call *call)
     if (!take_values(call, settings, &why))
         return tool_refuse("%s", why.bytes);
     bool is_done = take_place(cli_value(call, "place"), settings, &why) &&
-                   take_choice(call, settings, &why) &&
-                   (!is_new || backup_job_make_files(&job, &why)) &&
-                   record_store(&job.record, &job_settings_layout, settings, &why);
+                   take_choice(call, settings, &why) && take_exclusions(call, settings, &why) &&
+                   (!is_new || backup_job_make_files(&job, &why)) && backup_job_store(&job, &why);
     return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_BACKUP, &why);
 }

@@ -7,6 +7,7 @@
 #include "base/host/clock.h"
 #include "base/jobs/due_jobs.h"
 #include "base/json.h"
+#include "base/plural.h"
 #include "fs/protocol/promises/promise.h"
 #include "hypervisor/manage/backup/job.h"
 #include "hypervisor/manage/backup/job_run.h"
@@ -80,6 +81,40 @@ static void add_texts(struct json_object *row, const char *name, const struct pa
         json_append_text(all, texts->each[i]);
 }
 
+// NULL if the list is for another VM.
+static struct json_object *add_exclusion(struct json_object *all, const struct candidates *vms,
+                                         bool is_of_one, const char *vm_id, const char *directory)
+{
+    const struct candidate *vm = selection_find(vms, vm_id);
+    if (vm == NULL && is_of_one)
+        return NULL;
+    struct json_object *entry = json_append_object(all);
+    json_add_text(entry, "vm_id", vm_id);
+    json_add_text(entry, "directory", vm != NULL ? vm->directory : directory);
+    json_add_flag(entry, "missing", vm == NULL);
+    return entry;
+}
+
+static void add_exclusions(struct json_object *row, const struct job_settings *settings,
+                           const struct candidates *vms, bool is_of_one)
+{
+    struct json_object *of_vms = json_add_array(row, "excluded_vms"),
+                       *of_disks = json_add_array(row, "excluded_disks");
+    for (size_t i = 0; i < settings->excluded_vms.count; i++) {
+        const struct job_vm *vm = job_vm_at(&settings->excluded_vms, i);
+        add_exclusion(of_vms, vms, is_of_one, vm->id, vm->directory);
+    }
+    for (size_t i = 0; i < settings->excluded_disks.count; i++) {
+        const struct job_disk *disk = (const struct job_disk *)settings->excluded_disks.items + i;
+        struct json_object *entry =
+            add_exclusion(of_disks, vms, is_of_one, disk->vm_id, disk->directory);
+        if (entry == NULL)
+            continue;
+        json_add_text(entry, "disk_id", disk->id);
+        json_add_text(entry, "file", disk->file);
+    }
+}
+
 static void describe(struct json_object *row, const struct backup_job *job, bool is_of_one)
 {
     const struct job_settings *settings = &job->settings;
@@ -94,7 +129,11 @@ static void describe(struct json_object *row, const struct backup_job *job, bool
                            settings->offset_seconds.is_set
                                ? json_object_new_uint64(settings->offset_seconds.value)
                                : NULL);
-    json_add_number(row, "keep", settings->keep);
+    json_add_number(row, "keep", settings->keep.last);
+    json_add_number(row, "keep_daily", settings->keep.periods[RETENTION_DAY]);
+    json_add_number(row, "keep_weekly", settings->keep.periods[RETENTION_WEEK]);
+    json_add_number(row, "keep_monthly", settings->keep.periods[RETENTION_MONTH]);
+    json_add_flag(row, "compress", settings->compress);
     json_add_number(row, "full_every", settings->full_every);
     json_add_flag(row, "verify", settings->verify);
     json_add_text(row, "state", state);
@@ -148,6 +187,7 @@ int work_job_list(const struct cli_call *call)
             continue;
         struct json_object *row = json_append_object(rows);
         describe(row, &job, is_of_one);
+        add_exclusions(row, &job.settings, &vms, is_of_one);
         json_object_object_add(row, "vms", json_object_get(members));
     }
     return why.length > 0
@@ -168,11 +208,6 @@ static void report(const char *directory, struct json_object *backup)
     (void)fflush(stdout);
 }
 
-static void warn(const char *sentence)
-{
-    tool_say_warning("warning: %s", sentence);
-}
-
 static int run(const char *name, const struct backup_run_options *options)
 {
     TEXT(why, WORK_WHY_BYTES);
@@ -186,13 +221,14 @@ int work_job_run(const struct cli_call *call)
 {
     return run(call->operands[0], &(struct backup_run_options){.wants_full = cli_has(call, "full"),
                                                                .report = report,
-                                                               .warn = warn});
+                                                               .warn = work_warn});
 }
 
 static bool run_scheduled(const char *name)
 {
-    return run(name, &(struct backup_run_options){
-                         .is_scheduled = true, .report = report, .warn = warn}) == TOOL_EXIT_OK;
+    return run(name, &(struct backup_run_options){.is_scheduled = true,
+                                                  .report = report,
+                                                  .warn = work_warn}) == TOOL_EXIT_OK;
 }
 
 static bool list_due(struct paths *names)
@@ -210,6 +246,17 @@ int work_job_run_due(const struct cli_call *call)
     if (promise_run_due(&jobs, ABILITY_BACKUPS, &why))
         return TOOL_EXIT_OK;
     return why.length > 0 ? tool_fail_why(CODE_BACKUP, &why) : TOOL_EXIT_FAILURE;
+}
+
+int work_job_prune(const struct cli_call *call)
+{
+    size_t count = 0;
+    TEXT(why, WORK_WHY_BYTES);
+    if (!backup_job_prune(call->operands[0], &(struct backup_run_options){.warn = work_warn},
+                          &count, &why))
+        return tool_fail_why(CODE_BACKUP, &why);
+    tool_say("deleted %zu backup%s", count, plural_s(count));
+    return TOOL_EXIT_OK;
 }
 
 int work_job_remove(const struct cli_call *call)

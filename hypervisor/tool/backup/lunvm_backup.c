@@ -29,6 +29,7 @@ static int (*const works[BACKUP_COMMAND_COUNT])(const struct cli_call *) = {
     [BACKUP_JOB_LIST] = work_job_list,
     [BACKUP_JOB_RUN] = work_job_run,
     [BACKUP_JOB_RUN_DUE] = work_job_run_due,
+    [BACKUP_JOB_PRUNE] = work_job_prune,
     [BACKUP_CATALOG_LIST] = work_catalog_list,
     [BACKUP_CATALOG_SHOW] = work_catalog_show,
     [BACKUP_CATALOG_VERIFY] = work_catalog_verify,

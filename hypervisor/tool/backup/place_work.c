@@ -30,12 +30,22 @@ int work_place_add(const struct cli_call *call)
             kind = each;
     }
     if (count != 1)
-        return tool_refuse("give one of --backup, --datastore, --vmfs and --site");
-    if (cli_has(call, "ssh-config") && kind != PLACE_SITE)
-        return tool_refuse("--ssh-config needs --site");
-    bool is_done = place_add(call->operands[0], kind, cli_value(call, place_kind_names[kind]),
-                             cli_value(call, "ssh-config"), &why);
-    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_PLACE, &why);
+        return tool_refuse("give one of --backup, --restic, --datastore, --vmfs and --site");
+    const struct place_wish wish = {.kind = kind,
+                                    .where = cli_value(call, place_kind_names[kind]),
+                                    .ssh_config = cli_value(call, "ssh-config"),
+                                    .key_file = cli_value(call, "key-file"),
+                                    .credentials = cli_value(call, "credentials"),
+                                    .ca_file = cli_value(call, "ca-file"),
+                                    .say = work_say,
+                                    .warn = work_warn};
+    if (wish.ssh_config != NULL && kind != PLACE_SITE && kind != PLACE_RESTIC)
+        return tool_refuse("--ssh-config needs --site or --restic");
+    if ((wish.key_file != NULL || wish.credentials != NULL || wish.ca_file != NULL) &&
+        kind != PLACE_RESTIC)
+        return tool_refuse("--key-file, --credentials and --ca-file need --restic");
+    return place_add(call->operands[0], &wish, &why) ? TOOL_EXIT_OK
+                                                     : tool_fail_why(CODE_PLACE, &why);
 }
 
 static bool check_unused(const char *place, struct text *why)
@@ -44,12 +54,12 @@ static bool check_unused(const char *place, struct text *why)
     if (!record_list(&backup_job_records, &names, why))
         return false;
     for (size_t i = 0; i < names.count; i++) {
-        RECORD(job);
+        BACKUP_JOB(job);
         TEXT(ignored, 1);
-        if (record_load(&job, &backup_job_records, names.each[i], &ignored) &&
-            strcmp(json_text(job.value, "place"), place) == 0) {
+        if (record_load(&job.record, &backup_job_records, names.each[i], &ignored) &&
+            backup_job_decode_any(&job, &ignored) && strcmp(job.settings.place, place) == 0) {
             text_fail(why, CODE_PLACE, "the backup job %s uses %s; change or remove that job first",
-                      job.name, place);
+                      job.record.name, place);
             return false;
         }
     }
@@ -61,7 +71,11 @@ int work_place_remove(const struct cli_call *call)
     RECORD(place);
     TEXT(why, WORK_WHY_BYTES);
     bool is_done = record_take(&place, &place_records, call->operands[0], false, &why) &&
-                   check_unused(place.name, &why) && record_remove(&place, &why);
+                   check_unused(place.name, &why);
+    if (is_done && json_string(place.value, "key") != NULL && !cli_has(call, "forget-key"))
+        return tool_refuse("this removes the cluster's copy of the repository's key, without which "
+                           "no backup can be restored; if you have your own, add --forget-key");
+    is_done = is_done && record_remove(&place, &why);
     return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_PLACE, &why);
 }
 

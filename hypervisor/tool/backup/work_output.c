@@ -22,6 +22,17 @@ int work_print(const struct cli_call *call, struct json_object *result, struct j
     return TOOL_EXIT_OK;
 }
 
+void work_say(const char *sentence)
+{
+    tool_say("%s", sentence);
+    (void)fflush(stdout);
+}
+
+void work_warn(const char *sentence)
+{
+    tool_say_warning("warning: %s", sentence);
+}
+
 void work_add_time_cell(struct cli_table *table, uint64_t time)
 {
     char stamp[32];

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reading the backups of a series. Whatever reads one records the damage that it finds (rule 119).
+#include <fcntl.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/host/clock.h"
+#include "base/host/draft.h"
+#include "base/host/path_beneath.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "hypervisor/manage/backup/series.h"
+#include "hypervisor/storage/backup_chain.h"
+
+#define DAMAGED "its data is damaged"
+
+// --- damage --------------------------------------------------------------------------------------
+
+static void set_problem(struct series *series, struct json_object *backup, const char *problem)
+{
+    if (*json_text(backup, "problem") != '\0')
+        return;
+    series->damaged_count++;
+    json_add_flag(series->catalog, "doubted", true);
+    json_add_text(backup, "problem", *problem != '\0' ? problem : DAMAGED);
+}
+
+// On a full share the file stays empty, and still counts.
+static void write_mark(int folder, const char *backup, const char *problem)
+{
+    CLEANUP_CLOSE int file = path_beneath_open(folder, series_file(backup, SERIES_DAMAGE).name,
+                                               O_WRONLY | O_CREAT | O_EXCL, 0600);
+    if (file >= 0 && draft_write(file, problem, strlen(problem)) == 0)
+        fsync(file);
+}
+
+void series_record_damage(struct series *series, size_t index, const char *problem)
+{
+    TEXT(ignored, 1); // the reader reports the damage in any case
+    set_problem(series, series_at(series, index), problem);
+    if (series->folder.descriptor >= 0 ||
+        json_folder_open(&series->folder, &series->repository->folder, series->id, true, &ignored))
+        write_mark(series->folder.descriptor, json_text(series_at(series, index), "id"), problem);
+}
+
+void series_record_damage_of_file(const char *path, const char *problem)
+{
+    char name[NAME_MAX + 1];
+    CLEANUP_CLOSE int folder = path_named_parent(path, name);
+    char *ending = folder >= 0 ? strchr(name, '.') : NULL;
+    if (ending == NULL || strcmp(ending, SERIES_STREAM) != 0 ||
+        faccessat(folder, "../" PLACE_MARK, F_OK, 0) != 0)
+        return;
+    *ending = '\0';
+    if (series_is_backup_id(name))
+        write_mark(folder, name, problem);
+}
+
+void series_check(struct series *series)
+{
+    for (size_t i = 0; i < series_count(series); i++) {
+        struct json_object *backup = series_at(series, i);
+        const char *problem = series->repository->type->glance(series, backup);
+        CLEANUP_CLOSE int mark = path_beneath_open(
+            series->folder.descriptor, series_file(json_text(backup, "id"), SERIES_DAMAGE).name,
+            O_RDONLY, 0);
+        CLEANUP_FREE char *found = mark >= 0 ? child_read(mark, SERIES_WHY_BYTES, NULL) : NULL;
+        if (problem != NULL || found != NULL)
+            set_problem(series, backup, problem ?: found);
+    }
+}
+
+// --- reading -------------------------------------------------------------------------------------
+
+static void note_good(const struct series *series, struct json_object *backup)
+{
+    json_add_text(backup, "problem", NULL);
+    json_add_number(backup, "verified", clock_now_s(CLOCK_REALTIME));
+    unlinkat(series->folder.descriptor, series_file(json_text(backup, "id"), SERIES_DAMAGE).name,
+             0);
+}
+
+static bool read_range(struct series *series, size_t first, size_t last, bool only_new,
+                       struct backup_target *target)
+{
+    for (size_t i = first; i <= last; i++) {
+        bool is_damaged = false;
+        bool is_read = series->repository->type->read(series, i, only_new, target, &is_damaged);
+        if (is_damaged)
+            series_record_damage(series, i, target->why->bytes);
+        if (!is_read || (i == last && !backup_target_finish(target)))
+            return false;
+        if (!target->salvages)
+            note_good(series, series_at(series, i));
+    }
+    return true;
+}
+
+bool series_restore(struct series *series, size_t index, struct backup_target *target)
+{
+    struct json_object *backup = series_at(series, index);
+    TEXT(warning, SERIES_WHY_BYTES);
+    if (!read_range(series, series_chain_start(series, index), index, false, target))
+        return false;
+    text_add(&warning, "the restored VM lacks what the job has excluded: %s",
+             json_text(backup, "excluded"));
+    if (*json_text(backup, "excluded") != '\0')
+        paths_add(&target->warnings, warning.bytes);
+    else
+        backup_chain_mark(target, json_text(backup, "snapshot"));
+    return true;
+}
+
+bool series_verify(struct series *series, size_t index, bool only_new, struct text *why)
+{
+    CLEANUP_TARGET struct backup_target nothing = {.why = why};
+    return backup_target_open(&nothing, NULL) &&
+           read_range(series, index, index, only_new, &nothing);
+}

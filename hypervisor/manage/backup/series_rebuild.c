@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+// Makes a catalog's entries from what the backups say of themselves.
+#include <string.h>
+#include <time.h>
+
+#include "base/json.h"
+#include "base/text.h"
+#include "hypervisor/manage/backup/series.h"
+
+static struct json_object *backups_of(const struct series *series)
+{
+    return json_object_object_get(series->catalog, "backups");
+}
+
+static uint64_t time_of_id(const char *id)
+{
+    struct tm utc = {.tm_year = 0};
+    return strptime(id, "%Y%m%dT%H%M%SZ", &utc) != NULL ? (uint64_t)timegm(&utc) : 0;
+}
+
+// `about` is NULL for a backup that cannot be read.
+static struct json_object *make_entry(const char *id, struct json_object *about)
+{
+    static const char *const texts[] = {"snapshot", "since", "node", "excluded"};
+    struct json_object *entry = json_object_new_object();
+    json_add_text(entry, "id", id);
+    json_add_number(entry, "number", json_number(about, "number"));
+    json_add_number(entry, "time", time_of_id(id));
+    json_add_flag(entry, "full", about != NULL && *json_text(about, "since") == '\0');
+    json_add_number(entry, "bytes", json_number(about, "bytes"));
+    json_add_flag(entry, "crash_consistent",
+                  strcmp(json_text(about, "crash_consistent"), "false") != 0);
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        if (*json_text(about, texts[i]) != '\0')
+            json_add_text(entry, texts[i], json_text(about, texts[i]));
+    }
+    return entry;
+}
+
+bool series_append(struct series *series, const char *backup, struct text *why)
+{
+    struct json_object *discard = json_object_object_get(series->catalog, "discard");
+    CLEANUP_JSON struct json_object *about =
+        series->repository->type->describe(series, backup, why);
+    if (about == NULL)
+        return false;
+    json_object_array_add(backups_of(series), make_entry(backup, about));
+    for (size_t i = json_length(discard); i-- > 0;) {
+        if (strcmp(json_object_get_string(json_at(discard, i)), backup) == 0)
+            json_object_array_del_idx(discard, i, 1);
+    }
+    return true;
+}
+
+// --- the order -----------------------------------------------------------------------------------
+
+// Clocks can be set back, so numbers count where both have one.
+static bool is_earlier(struct json_object *one, struct json_object *other)
+{
+    uint64_t first = json_number(one, "number"), second = json_number(other, "number");
+    if (first != 0 && second != 0 && first != second)
+        return first < second;
+    return json_number(one, "time") < json_number(other, "time");
+}
+
+static bool is_based_on(struct json_object *backup, struct json_object *base)
+{
+    const char *since = json_string(backup, "since");
+    return since != NULL && strcmp(since, json_text(base, "snapshot")) == 0;
+}
+
+// Whether nothing may come between it and the one before. Release 0.3.0 has recorded no "since".
+static bool is_joined(const struct series *series, size_t index)
+{
+    struct json_object *backup = series_at(series, index);
+    return index > 0 && json_string(backup, "snapshot") != NULL && !json_flag(backup, "full") &&
+           (json_string(backup, "since") == NULL ||
+            is_based_on(backup, series_at(series, index - 1)));
+}
+
+static size_t find_position(const struct series *series, struct json_object *entry)
+{
+    size_t count = series_count(series), position = count;
+    for (size_t i = count + 1; i-- > 0;) {
+        if (is_joined(series, i))
+            continue;
+        if (i > 0 && is_based_on(entry, series_at(series, i - 1)))
+            return i;
+        if (i < count &&
+            (is_earlier(entry, series_at(series, i)) || is_based_on(series_at(series, i), entry)))
+            position = i;
+    }
+    return position;
+}
+
+static void insert(struct series *series, struct json_object *entry)
+{
+    size_t position = find_position(series, entry);
+    for (size_t i = series_count(series); i > position; i--)
+        json_object_array_put_idx(backups_of(series), i, json_object_get(series_at(series, i - 1)));
+    json_object_array_put_idx(backups_of(series), position, json_object_get(entry));
+}
+
+// A base goes in before its increments.
+static void insert_all(struct series *series, struct json_object *entries)
+{
+    while (json_length(entries) > 0) {
+        size_t next = 0, count = json_length(entries);
+        for (size_t i = 0, steps = 0; i < count && steps < count; i++) {
+            if (is_based_on(json_at(entries, next), json_at(entries, i))) {
+                next = i;
+                i = 0;
+                steps++;
+            }
+        }
+        insert(series, json_at(entries, next));
+        json_object_array_del_idx(entries, next, 1);
+    }
+}
+
+// --- all of them ---------------------------------------------------------------------------------
+
+static void name_series(const struct series *series, struct json_object *about)
+{
+    static const char *const names[] = {"job", "vm", "vm_id", "identity", "directory"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (json_string(about, names[i]) != NULL)
+            json_add_text(series->catalog, names[i], json_text(about, names[i]));
+    }
+}
+
+// A file that was copied here from another series is not the job's to delete.
+static void find(struct series *series, const char *id, bool names_series,
+                 struct json_object *entries)
+{
+    TEXT(problem, SERIES_WHY_BYTES);
+    CLEANUP_JSON struct json_object *about =
+        series->repository->type->describe(series, id, &problem);
+    if (strcmp(json_text_or(about, "series", series->id), series->id) != 0 ||
+        strcmp(json_text_or(about, "id", id), id) != 0)
+        return;
+    struct json_object *entry = make_entry(id, about);
+    json_add_text(entry, "problem", about == NULL ? problem.bytes : NULL);
+    json_object_array_add(entries, entry);
+    series->found_count += about != NULL;
+    if (names_series)
+        name_series(series, about);
+}
+
+bool series_complete(struct series *series, struct text *why)
+{
+    CLEANUP_PATHS struct paths ids = {.count = 0};
+    CLEANUP_JSON struct json_object *known = json_object_new_object();
+    CLEANUP_JSON struct json_object *entries = json_object_new_array();
+    bool is_nameless = json_string(series->catalog, "vm") == NULL;
+    if (!series->repository->type->list_backups(series, &ids, why))
+        return false;
+    for (size_t i = series_count(series); i-- > 0;) {
+        if (json_string(series_at(series, i), "snapshot") != NULL)
+            json_add_flag(known, json_text(series_at(series, i), "id"), true);
+        else // it may be readable now
+            json_object_array_del_idx(backups_of(series), i, 1);
+    }
+    for (size_t i = 0; i < ids.count; i++) {
+        if (!json_flag(known, ids.each[i]) && !series_discards(series, ids.each[i]))
+            find(series, ids.each[i], is_nameless, entries);
+    }
+    insert_all(series, entries);
+    for (size_t i = 0; i < series_count(series); i++) {
+        if (json_string(series_at(series, i), "since") != NULL && !is_joined(series, i))
+            json_add_text(series_at(series, i), "problem", SERIES_NO_BASE);
+    }
+    return true;
+}

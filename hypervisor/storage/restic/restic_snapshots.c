@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/storage/restic/restic_snapshots.h"
+
+#include <ctype.h>
+#include <sys/param.h>
+
+#include "base/cleanup.h"
+#include "base/json.h"
+#include "base/memory.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/storage/restic/band_mount.h"
+
+#define OWN_TAG "--tag=lunvm"
+
+enum {
+    LIST_S = 300,
+    UNLOCK_S = 60,
+    TAGS_BYTES = 8 * PATH_MAX,
+    OUTPUT_BYTES = 16 << 20,
+    FORGET_AT_ONCE = 1000
+};
+
+// --- tags ----------------------------------------------------------------------------------------
+
+// restic splits tags at commas, trims them, and replaces what is not UTF-8.
+static void encode_tags(struct json_object *about, struct text *option)
+{
+    text_add(option, OWN_TAG);
+    json_object_object_foreach(about, name, value)
+    {
+        if (value == NULL)
+            continue;
+        text_add(option, ",%s=", name);
+        for (const char *next = json_object_get_string(value); *next != '\0'; next++) {
+            if (*next > ' ' && *next <= '~' && *next != ',' && *next != '%')
+                text_add(option, "%c", *next);
+            else
+                text_add(option, "%%%02x", (unsigned char)*next);
+        }
+    }
+}
+
+static void decode_tag(const char *tag, struct json_object *about)
+{
+    const char *next = strchr(tag, '=');
+    TEXT(name, NAME_MAX);
+    TEXT(value, PATH_MAX);
+    if (next == NULL)
+        return;
+    text_add(&name, "%.*s", (int)(next - tag), tag);
+    for (next++; *next != '\0'; next++) {
+        bool is_escape =
+            *next == '%' && isxdigit((unsigned char)next[1]) && isxdigit((unsigned char)next[2]);
+        text_add(&value, "%c",
+                 is_escape ? (int)strtol((const char[]){next[1], next[2], '\0'}, NULL, 16) : *next);
+        next += is_escape ? 2 : 0;
+    }
+    json_add_text(about, name.bytes, value.bytes);
+}
+
+struct json_object *restic_snapshots_list(const struct restic *restic, struct text *why)
+{
+    CLEANUP_JSON struct json_object *listed = restic_ask(
+        restic, CHILD_ARGUMENTS("snapshots", "--json", "--no-lock", OWN_TAG), LIST_S, why);
+    struct json_object *all = listed != NULL ? json_object_new_array() : NULL;
+    for (size_t i = 0; i < json_length(listed); i++) {
+        struct json_object *snapshot = json_at(listed, i), *about = json_append_object(all);
+        for (unsigned j = 0; j < json_count(snapshot, "tags"); j++)
+            decode_tag(json_object_get_string(json_element(snapshot, "tags", j)) ?: "", about);
+        json_add_text(about, "restic_id", json_text(snapshot, "id"));
+        json_add_number(about, "bytes",
+                        json_number(json_object_object_get(snapshot, "summary"), "data_added"));
+    }
+    return all;
+}
+
+// --- adding --------------------------------------------------------------------------------------
+
+static bool take_summary(const struct child *child, struct json_object *about, struct text *why)
+{
+    CLEANUP_FREE char *output = child_read(child->output, OUTPUT_BYTES, NULL);
+    char *rest = NULL;
+    for (char *line = strtok_r(output, "\n", &rest); line != NULL;
+         line = strtok_r(NULL, "\n", &rest)) {
+        CLEANUP_JSON struct json_object *message = json_tokener_parse(line);
+        if (json_string(message, "snapshot_id") == NULL)
+            continue;
+        json_add_text(about, "restic_id", json_text(message, "snapshot_id"));
+        json_add_number(about, "bytes", json_number(message, "data_added"));
+        return true;
+    }
+    text_fail(why, CODE_PROGRAM_FAILED, "restic has not named its new snapshot");
+    return false;
+}
+
+// Without --force, restic would choose a parent itself.
+bool restic_snapshots_add(const struct restic *restic, const struct bands *bands,
+                          const char *parent, struct json_object *about, struct text *why)
+{
+    CLEANUP_MOUNT struct private_mount mount = {.path = ""};
+    CLEANUP_CHILD struct child child = {.pid = 0};
+    TEXT(tags, TAGS_BYTES);
+    encode_tags(about, &tags);
+    return band_mount_open(&mount, bands, why) &&
+           restic_start(restic,
+                        CHILD_ARGUMENTS("backup", ".", "--json", "--quiet", "--ignore-inode",
+                                        tags.bytes, parent != NULL ? "--parent" : "--force",
+                                        parent),
+                        mount.path, &child, why) &&
+           restic_wait(restic, &child, 0, why) && take_summary(&child, about, why);
+}
+
+// --- deleting ------------------------------------------------------------------------------------
+
+void restic_snapshots_unlock(const struct restic *restic)
+{
+    TEXT(ignored, 1); // the command that is repeated says what is wrong
+    restic_run(restic, CHILD_ARGUMENTS("unlock"), UNLOCK_S, &ignored);
+}
+
+// restic 0.14 has one exit status for all failures, so any of them may be a stale lock.
+static bool run_exclusively(const struct restic *restic, const char *const *arguments,
+                            struct text *why)
+{
+    TEXT(first, 1);
+    if (restic_run(restic, arguments, 0, &first))
+        return true;
+    restic_snapshots_unlock(restic);
+    return restic_run(restic, arguments, 0, why);
+}
+
+bool restic_snapshots_forget(const struct restic *restic, const struct paths *restic_ids,
+                             struct text *why)
+{
+    for (size_t done = 0; done < restic_ids->count; done += FORGET_AT_ONCE) {
+        const char *arguments[FORGET_AT_ONCE + 3] = {"forget", "--quiet"};
+        for (size_t i = 0; i < MIN(FORGET_AT_ONCE, restic_ids->count - done); i++)
+            arguments[2 + i] = restic_ids->each[done + i];
+        if (!run_exclusively(restic, arguments, why))
+            return false;
+    }
+    return true;
+}
+
+// Repacking needs free space, which a full repository gets by the second way.
+bool restic_snapshots_prune(const struct restic *restic, struct text *why)
+{
+    TEXT(first, 1);
+    if (restic_run(restic, CHILD_ARGUMENTS("prune", "--quiet"), 0, &first))
+        return true;
+    return run_exclusively(restic, CHILD_ARGUMENTS("prune", "--quiet", "--max-repack-size=0"),
+                           why) &&
+           restic_run(restic, CHILD_ARGUMENTS("prune", "--quiet"), 0, why);
+}

@@ -46,7 +46,9 @@ bool destination_read(struct json_object *stored, struct destination *destinatio
 
 int level_rank(const char *level)
 {
-    return strcmp(level, "info") == 0 ? 0 : strcmp(level, "warning") == 0 ? 1 : 2;
+    return strcmp(level, "info") == 0      ? RANK_INFO
+           : strcmp(level, "warning") == 0 ? RANK_WARNING
+                                           : RANK_ERROR;
 }
 
 // --- values --------------------------------------------------------------------------------------

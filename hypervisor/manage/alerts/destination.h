@@ -66,5 +66,6 @@ void destination_add_id(struct text *id, struct json_object *destination);
 // A copy without the secrets, which is the caller's.
 struct json_object *destination_describe(struct json_object *destination);
 
-// 0 for "info", 1 for "warning" and 2 for anything else.
+enum { RANK_INFO, RANK_WARNING, RANK_ERROR };
+// A level that is not known counts as an error.
 int level_rank(const char *level);

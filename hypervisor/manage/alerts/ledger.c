@@ -63,6 +63,9 @@ void ledger_prepare(const struct ledger *ledger)
         json_object_object_add(outboxes, id.bytes, outbox);
     }
     json_object_object_add(ledger->state, "outboxes", outboxes);
+    if (!json_object_object_get_ex(ledger->state, "seen_errors_since_ms", NULL))
+        json_add_number(ledger->state, "seen_errors_since_ms",
+                        json_number(ledger->state, "seen_since_ms"));
 }
 
 static bool is_event(struct json_object *notice)
@@ -70,9 +73,30 @@ static bool is_event(struct json_object *notice)
     return strcmp(json_text(notice, "type"), "event") == 0;
 }
 
+static int rank_of(struct json_object *notice)
+{
+    return level_rank(json_text(notice, "level"));
+}
+
+size_t ledger_sort_outbox(struct json_object *outbox)
+{
+    CLEANUP_JSON struct json_object *all =
+        json_object_get(json_object_object_get(outbox, "notices"));
+    struct json_object *sorted = json_add_array(outbox, "notices");
+    size_t errors = 0;
+    for (int rank = RANK_ERROR; rank >= RANK_INFO; rank--) {
+        for (size_t i = 0; i < json_length(all); i++) {
+            if (rank_of(json_at(all, i)) == rank)
+                json_object_array_add(sorted, json_object_get(json_at(all, i)));
+        }
+        errors = rank == RANK_ERROR ? json_length(sorted) : errors;
+    }
+    return errors;
+}
+
 static bool repeats(struct json_object *notice, struct json_object *earlier)
 {
-    static const char *const members[] = {"message", "type", "kind", "host", "vm", "user"};
+    static const char *const members[] = {"message", "type", "level", "kind", "host", "vm", "user"};
     for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++) {
         if (strcmp(json_text(notice, members[i]), json_text(earlier, members[i])) != 0)
             return false;
@@ -80,7 +104,14 @@ static bool repeats(struct json_object *notice, struct json_object *earlier)
     return is_event(notice);
 }
 
-// The oldest event of the lowest level; a notice of a condition only if there is no event.
+// A condition has become an error. Its warning would be sent last, even after its end.
+static bool supersedes(struct json_object *notice, struct json_object *earlier)
+{
+    return !is_event(notice) && rank_of(notice) > rank_of(earlier) &&
+           strcmp(json_text(notice, "id"), json_text(earlier, "id")) == 0;
+}
+
+// The oldest event of the lowest level, or else a condition's notice. Never an error.
 static void drop_one(struct json_object *outbox)
 {
     struct json_object *notices = json_object_object_get(outbox, "notices");
@@ -88,10 +119,14 @@ static void drop_one(struct json_object *outbox)
     int lowest = INT32_MAX;
     for (size_t i = 0; i < json_length(notices); i++) {
         struct json_object *notice = json_at(notices, i);
-        int rank = is_event(notice) ? level_rank(json_text(notice, "level")) : INT32_MAX;
+        if (rank_of(notice) == RANK_ERROR)
+            continue;
+        int rank = is_event(notice) ? rank_of(notice) : RANK_ERROR;
         victim = rank < lowest ? i : victim;
         lowest = MIN(rank, lowest);
     }
+    if (lowest == INT32_MAX)
+        return;
     json_add_number(outbox, "dropped",
                     json_number(outbox, "dropped") +
                         json_number(json_at(notices, victim), "count"));
@@ -109,7 +144,13 @@ static void post(struct json_object *outbox, struct json_object *notice)
             json_object_put(notice);
             return;
         }
+        if (supersedes(notice, earlier)) {
+            json_object_array_del_idx(notices, i, 1);
+            break;
+        }
     }
+    if (rank_of(notice) == RANK_ERROR)
+        json_add_flag(outbox, "has_untried_error", true);
     json_object_array_add(notices, notice);
     if (json_length(notices) > LEDGER_OUTBOX_MAX)
         drop_one(outbox);
@@ -134,15 +175,45 @@ static struct json_object *make_notice(const char *type, const char *id, uint64_
 
 // --- events --------------------------------------------------------------------------------------
 
-void ledger_take_event(const struct ledger *ledger, struct json_object *event)
+static bool is_recent(const struct ledger *ledger, uint64_t time_ms)
 {
-    struct json_object *seen = part_of(ledger->state, "seen");
+    return time_ms + (uint64_t)LATE_EVENT_S * 1000 >= ledger->now_ms;
+}
+
+// False if it is not new. A flood shortens the time that "seen" covers, so errors are also
+// remembered by themselves, from when the ledger has begun to do so.
+static bool note_event(const struct ledger *ledger, struct json_object *event)
+{
+    struct json_object *state = ledger->state;
+    struct json_object *seen = part_of(state, "seen"), *errors = part_of(state, "seen_errors");
     const char *id = json_text(event, "id");
     uint64_t time_ms = json_number(event, "time_ms");
-    if (time_ms < json_number(ledger->state, "seen_since_ms") ||
-        json_object_object_get_ex(seen, id, NULL))
-        return;
+    bool is_kept = rank_of(event) == RANK_ERROR && is_recent(ledger, time_ms);
+    if (time_ms < json_number(state, is_kept ? "seen_errors_since_ms" : "seen_since_ms") ||
+        json_object_object_get_ex(seen, id, NULL) || json_object_object_get_ex(errors, id, NULL))
+        return false;
     json_add_number(seen, id, time_ms);
+    if (is_kept)
+        json_add_number(errors, id, time_ms);
+    return true;
+}
+
+static void forget_errors(const struct ledger *ledger)
+{
+    struct json_object *errors = part_of(ledger->state, "seen_errors");
+    json_object_object_foreach(errors, id, time)
+    {
+        if (!is_recent(ledger, json_object_get_uint64(time)))
+            json_object_object_del(errors, id);
+    }
+}
+
+void ledger_take_event(const struct ledger *ledger, struct json_object *event)
+{
+    const char *id = json_text(event, "id");
+    uint64_t time_ms = json_number(event, "time_ms");
+    if (!note_event(ledger, event))
+        return;
     for (size_t i = 0; i < json_length(ledger->destinations); i++) {
         struct json_object *destination = json_at(ledger->destinations, i);
         if (time_ms >= json_number(destination, "added_ms") &&
@@ -156,6 +227,7 @@ void ledger_take_event(const struct ledger *ledger, struct json_object *event)
 void ledger_forget_events(const struct ledger *ledger)
 {
     struct json_object *seen = part_of(ledger->state, "seen");
+    forget_errors(ledger);
     for (uint64_t kept_ms = (uint64_t)LATE_EVENT_S * 1000; kept_ms > 0; kept_ms /= 2) {
         json_object_object_foreach(seen, id, time)
         {
@@ -236,8 +308,14 @@ void ledger_take_conditions(const struct ledger *ledger, struct json_object *rep
         struct json_object *found = json_element(report, "conditions", i);
         const char *key = json_text_or(found, "key", json_text(found, "message"));
         json_add_flag(holding, key, true);
-        if (begins && !json_object_object_get_ex(known, key, NULL))
+        struct json_object *earlier = json_object_object_get(known, key);
+        if (begins && earlier == NULL) {
             json_object_object_add(known, key, json_object_get(found));
+        } else if (begins && rank_of(found) > rank_of(earlier)) {
+            json_add_text(earlier, "level", json_text(found, "level"));
+            json_add_text(earlier, "detail", json_string(found, "detail"));
+            json_object_object_del(earlier, "told");
+        }
     }
     json_object_object_foreach(known, key, condition)
     {
@@ -263,13 +341,25 @@ static uint64_t wait_ms(const struct ledger *ledger, struct json_object *outbox,
     return until_ms - ledger->now_ms <= 2 * limit_ms ? until_ms - ledger->now_ms : 0;
 }
 
+static bool is_backing_off(const struct ledger *ledger, struct json_object *outbox)
+{
+    return wait_ms(ledger, outbox, "retry_ms", ms_of(ledger, RETRY_S_MAX)) > 0;
+}
+
+// Of its first notices, after sorting.
+static size_t count_due(const struct ledger *ledger, struct json_object *outbox)
+{
+    const uint64_t pace_ms = ms_of(ledger, PACE_S);
+    size_t errors = ledger_sort_outbox(outbox);
+    if (is_backing_off(ledger, outbox))
+        return json_flag(outbox, "has_untried_error") ? errors : 0;
+    bool is_paced = wait_ms(ledger, outbox, "paced_ms", BURST * pace_ms) > (BURST - 1) * pace_ms;
+    return is_paced ? errors : json_count(outbox, "notices");
+}
+
 bool ledger_is_due(const struct ledger *ledger, struct json_object *destination)
 {
-    struct json_object *outbox = ledger_outbox(ledger->state, destination);
-    const uint64_t pace_ms = ms_of(ledger, PACE_S);
-    return json_count(outbox, "notices") > 0 &&
-           wait_ms(ledger, outbox, "retry_ms", ms_of(ledger, RETRY_S_MAX)) == 0 &&
-           wait_ms(ledger, outbox, "paced_ms", BURST * pace_ms) <= (BURST - 1) * pace_ms;
+    return count_due(ledger, ledger_outbox(ledger->state, destination)) > 0;
 }
 
 void ledger_fill_batch(const struct ledger *ledger, struct json_object *destination,
@@ -277,30 +367,40 @@ void ledger_fill_batch(const struct ledger *ledger, struct json_object *destinat
 {
     struct json_object *outbox = ledger_outbox(ledger->state, destination);
     struct json_object *notices = json_add_array(batch, "notices");
-    for (unsigned i = 0; i < MIN(json_count(outbox, "notices"), LEDGER_BATCH_MAX); i++)
+    size_t due = count_due(ledger, outbox);
+    for (size_t i = 0; i < MIN(due, LEDGER_BATCH_MAX); i++)
         json_object_array_add(notices, json_object_get(json_element(outbox, "notices", i)));
     json_add_number(batch, "dropped", json_number(outbox, "dropped"));
+}
+
+static void remove_sent(const struct ledger *ledger, struct json_object *outbox, size_t count)
+{
+    const uint64_t pace_ms = ms_of(ledger, PACE_S);
+    if (rank_of(json_element(outbox, "notices", count - 1)) != RANK_ERROR)
+        json_add_number(outbox, "paced_ms",
+                        ledger->now_ms + wait_ms(ledger, outbox, "paced_ms", BURST * pace_ms) +
+                            pace_ms);
+    json_object_array_del_idx(json_object_object_get(outbox, "notices"), 0, count);
+    json_add_number(outbox, "ahead", MAX(json_number(outbox, "ahead"), count) - count);
+    json_add_number(outbox, "dropped", 0);
+    json_add_number(outbox, "sent_ms", ledger->now_ms);
 }
 
 bool ledger_settle(const struct ledger *ledger, struct json_object *destination,
                    struct json_object *batch, const char *error)
 {
     struct json_object *outbox = ledger_outbox(ledger->state, destination);
-    const uint64_t pace_ms = ms_of(ledger, PACE_S), last_s = json_number(outbox, "retry_s");
+    const uint64_t last_s = json_number(outbox, "retry_s");
     const uint64_t retry_s = error != NULL ? MIN(MAX(2 * last_s, RETRY_S), RETRY_S_MAX) : 0;
     json_add_text(outbox, "error", error);
+    json_object_object_del(outbox, "has_untried_error");
+    if (error != NULL && is_backing_off(ledger, outbox))
+        return false; // an extra attempt must not put off the regular one
     json_add_number(outbox, "retry_s", retry_s);
     json_add_number(outbox, "retry_ms", ledger->now_ms + ms_of(ledger, retry_s));
-    if (error != NULL)
-        return last_s == 0;
-    json_object_array_del_idx(json_object_object_get(outbox, "notices"), 0,
-                              json_count(batch, "notices"));
-    json_add_number(outbox, "dropped", 0);
-    json_add_number(outbox, "sent_ms", ledger->now_ms);
-    json_add_number(outbox, "paced_ms",
-                    ledger->now_ms + wait_ms(ledger, outbox, "paced_ms", BURST * pace_ms) +
-                        pace_ms);
-    return false;
+    if (error == NULL)
+        remove_sent(ledger, outbox, json_count(batch, "notices"));
+    return error != NULL && last_s == 0;
 }
 
 bool ledger_may_omit(const struct ledger *ledger, struct json_object *destination)

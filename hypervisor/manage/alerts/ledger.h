@@ -6,6 +6,9 @@
 //
 // A condition is known by its "key" or its message, which has no figure that changes. It is absent
 // only if its "source" has been looked at, so silence resolves nothing.
+//
+// An outbox is sent by level, and within a level in the order of arrival. Only lesser notices than
+// errors are paced, or dropped beyond LEDGER_OUTBOX_MAX.
 #pragma once
 
 #include <stdbool.h>
@@ -35,14 +38,18 @@ void ledger_take_event(const struct ledger *ledger, struct json_object *event);
 // After those of a round: forgets old events. Ones that are as old are ignored from then on.
 void ledger_forget_events(const struct ledger *ledger);
 
-// {"notices", "dropped", "sent_ms", "error", "omission"}; NULL if `state` has none.
+// {"notices", "dropped", "sent_ms", "error", "omission"}, and the members that backlog.h and
+// courier.h name; NULL if `state` has none.
 struct json_object *ledger_outbox(struct json_object *state, struct json_object *destination);
+// Puts its notices into the order of sending, and returns the number of errors.
+size_t ledger_sort_outbox(struct json_object *outbox);
 // Whether it has notices, and neither a failure nor too many messages make it wait.
 bool ledger_is_due(const struct ledger *ledger, struct json_object *destination);
-// Puts its oldest notices into `batch` (message.h). They stay in the outbox.
+// Puts its first notices into `batch` (message.h). They stay in the outbox.
 void ledger_fill_batch(const struct ledger *ledger, struct json_object *destination,
                        struct json_object *batch);
-// `error` is NULL if the batch was sent. True for the first failure in a row.
+// `error` is NULL if the batch was sent, which may have been cut to its first notices. True for the
+// first failure in a row.
 bool ledger_settle(const struct ledger *ledger, struct json_object *destination,
                    struct json_object *batch, const char *error);
 // Whether a recipient that the server defers is left out: it has kept the others waiting for

@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "fs/protocol/event_post.h"
 #include "fs/protocol/mount_health.h"
+#include "hypervisor/manage/alerts/backlog.h"
 #include "hypervisor/manage/alerts/delivery.h"
 #include "hypervisor/manage/alerts/destination.h"
 #include "hypervisor/manage/alerts/ledger.h"
@@ -78,8 +79,8 @@ static void save(struct round *round)
         return;
     json_add_number(state, "serial", json_number(state, "serial") + 1);
     record_write_own(round->name, state);
-    if (round->folder >= 0)
-        record_write_spared(round->folder, round->name, state);
+    if (round->folder >= 0 && record_write_spared(round->folder, round->name, state))
+        backlog_sweep(round->saved, state);
     remember(round);
 }
 
@@ -264,6 +265,9 @@ static void run_as_sender(struct json_object *settings, struct text *why)
     CLEANUP_JSON struct json_object *report = health_gather(&wish);
     report_filter(report, is_for_stored_round);
     ledger_take_conditions(&round.ledger, report, true);
+    for (size_t i = 0; i < json_length(round.ledger.destinations); i++)
+        backlog_balance(ledger_outbox(round.ledger.state, json_at(round.ledger.destinations, i)),
+                        volume);
     send_due(&round);
     round_deinit(&round);
 }
@@ -326,7 +330,7 @@ static void add_destination(struct json_object *rows, struct json_object *destin
 {
     struct json_object *row = destination_describe(destination);
     struct json_object *outbox = ledger_outbox(state, destination);
-    json_add_number(row, "waiting", json_count(outbox, "notices"));
+    json_add_number(row, "waiting", backlog_count_waiting(outbox));
     json_object_object_add(row, "sent_ms",
                            json_object_get(json_object_object_get(outbox, "sent_ms")));
     json_add_text(row, "error", json_text_or(outbox, "error", json_string(outbox, "omission")));

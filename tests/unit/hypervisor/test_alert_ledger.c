@@ -133,7 +133,7 @@ static void an_hour_of_events_is_paced(void **state)
     (void)state;
     for (unsigned second = 0; second <= 3600; second += 20) {
         set_time(second);
-        take_event(second, "error", second);
+        take_event(second, "warning", second);
         unsigned count = count_sent(NULL);
         messages += count > 0;
         notices += count;
@@ -154,6 +154,73 @@ static void a_full_outbox_keeps_errors_and_counts_the_rest(void **state)
     assert_int_equal(json_number(batch, "dropped"), 5);
     assert_string_equal(json_text(json_element(batch, "notices", 0), "id"), "0");
     assert_string_equal(json_text(json_element(batch, "notices", 1), "id"), "6");
+}
+
+static void expect_first(const char *id, unsigned count)
+{
+    CLEANUP_JSON struct json_object *batch = send_batch(NULL);
+    assert_string_equal(json_text(json_element(batch, "notices", 0), "id"), id);
+    assert_int_equal(json_count(batch, "notices"), count);
+}
+
+static void an_error_passes_waiting_and_paced_warnings(void **state)
+{
+    (void)state;
+    for (unsigned id = 0; id < 900; id++)
+        take_event(id, "warning", 0);
+    take_event(1000, "error", 0);
+    expect_first("1000", LEDGER_BATCH_MAX);
+    while (count_sent(NULL) > 0)
+        continue;
+    take_event(1001, "error", 0);
+    expect_first("1001", 1);
+}
+
+static void a_new_error_is_tried_at_once_after_a_failure(void **state)
+{
+    (void)state;
+    take_event(1, "warning", 0);
+    assert_int_equal(count_sent("refused"), 1);
+    take_event(2, "error", 0);
+    assert_int_equal(count_sent("away"), 1);
+    assert_int_equal(count_sent(NULL), 0);
+    set_time(20);
+    expect_first("2", 2);
+}
+
+static void no_error_is_dropped(void **state)
+{
+    unsigned total = 0;
+    (void)state;
+    for (unsigned id = 0; id < LEDGER_OUTBOX_MAX + 5; id++)
+        take_event(id, "error", 0);
+    for (unsigned round = 0; round < 20; round++) {
+        set_time((uint64_t)round * 3600);
+        total += count_sent(NULL);
+    }
+    assert_int_equal(total, LEDGER_OUTBOX_MAX + 5);
+}
+
+static void a_flood_hides_no_late_error(void **state)
+{
+    (void)state;
+    take_event(9000, "error", 1);
+    expect_first("9000", 1);
+    for (unsigned id = 0; id < 6000; id++)
+        take_event(id, "info", 100);
+    set_time(600);
+    ledger_forget_events(&ledger);
+    take_event(9000, "error", 1);
+    take_event(9001, "error", 2);
+    expect_first("9001", 1);
+}
+
+static void a_warning_that_becomes_an_error_is_announced_again(void **state)
+{
+    (void)state;
+    expect(0, "{'conditions': [{'message': 'full', 'level': 'warning', 'source': 'v'}]}", "firing");
+    expect(20, HOLDS, "firing");
+    expect(40, HOLDS, "");
 }
 
 static void the_first_host_with_the_most_volumes_sends(void **state)
@@ -178,6 +245,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_event_is_sent_once_even_if_it_comes_late, begin, end),
         cmocka_unit_test_setup_teardown(an_hour_of_events_is_paced, begin, end),
         cmocka_unit_test_setup_teardown(a_full_outbox_keeps_errors_and_counts_the_rest, begin, end),
+        cmocka_unit_test_setup_teardown(an_error_passes_waiting_and_paced_warnings, begin, end),
+        cmocka_unit_test_setup_teardown(a_new_error_is_tried_at_once_after_a_failure, begin, end),
+        cmocka_unit_test_setup_teardown(no_error_is_dropped, begin, end),
+        cmocka_unit_test_setup_teardown(a_flood_hides_no_late_error, begin, end),
+        cmocka_unit_test_setup_teardown(a_warning_that_becomes_an_error_is_announced_again, begin,
+                                        end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/cli/cli.h"
+#include "base/host/clock.h"
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "fs/protocol/command_warning.h"
@@ -17,6 +18,8 @@
 // The rest of a message is kept for the error.
 enum { SENTENCE_BYTES = 400 };
 enum { OPERANDS_SHOWN = 3 };
+// A later failure has interrupted work, and its user may have left.
+enum { REFUSAL_MS_MAX = 10000 };
 
 // The value of COMMAND_EVENT_NESTED_VARIABLE below a command that records an event.
 #define RECORDED "recorded"
@@ -26,6 +29,8 @@ struct command {
     const struct command_event_row *row;
     bool is_due, has_steps;
     bool posts_warnings;
+    uint64_t began_ms;
+    enum command_cause cause;
     char errors[EVENT_MESSAGE_BYTES];
     char vm_directory[PATH_MAX];
     struct persistent_id vm_id;
@@ -111,8 +116,8 @@ static void add_object(struct text *sentence, const char *object, bool is_of_vm,
 static void add_options(struct text *sentence, const struct cli_call *call)
 {
     static const char *const unimportant[] = {"json", "yes", "file", "if-revision", NULL};
-    static const char *const secret[] = {"text",  "append", "user-data", "ssh-key",
-                                         "token", "ticket", "password",  NULL};
+    static const char *const secret[] = {"text",   "append",   "user-data", "ssh-key", "token",
+                                         "ticket", "password", "proxy",     NULL};
     const char *separator = " with";
     for (int i = 0; i < call->given_count; i++) {
         const char *name = call->given[i].option->name, *value = call->given[i].value;
@@ -146,6 +151,12 @@ void command_event_note_error(const char *sentence)
                           .capacity = sizeof(command->errors),
                           .length = strlen(command->errors)};
     text_add(&errors, "%s%s", errors.length > 0 ? "; " : "", sentence);
+}
+
+void command_event_note_cause(enum command_cause cause)
+{
+    if (cause > this_command()->cause)
+        this_command()->cause = cause;
 }
 
 void command_event_note_vm(const char *directory)
@@ -208,6 +219,7 @@ void command_event_begin(const struct command_event_row *table, const struct cli
     while (table->name != NULL && (name == NULL || strcmp(table->name, name + 1) != 0))
         table++;
     command->call = call;
+    command->began_ms = clock_now_ms(CLOCK_MONOTONIC);
     command->row = table->name != NULL ? table : &unlisted;
     const char *outer = getenv(COMMAND_EVENT_NESTED_VARIABLE);
     bool is_batch = (command->row->flags & COMMAND_BATCH) != 0;
@@ -247,6 +259,22 @@ static void describe(struct command *command, bool has_succeeded, struct text *s
     command_event_describe(command->row, &call, has_succeeded, sentence);
 }
 
+// The origin is that of a request to lunvm-web.
+static bool is_attended(void)
+{
+    const char *origin = getenv(EVENT_ORIGIN_VARIABLE);
+    return isatty(STDERR_FILENO) ||
+           (origin != NULL && strncmp(origin, "web ", strlen("web ")) == 0);
+}
+
+enum event_level command_event_failure_level(enum command_cause cause)
+{
+    bool is_early = clock_now_ms(CLOCK_MONOTONIC) - this_command()->began_ms < REFUSAL_MS_MAX;
+    bool is_input =
+        cause == COMMAND_CAUSE_INVALID || (cause == COMMAND_CAUSE_MISMATCH && is_attended());
+    return is_early && is_input ? EVENT_INFO : EVENT_WARNING;
+}
+
 static void post(struct command *command, bool has_succeeded)
 {
     const struct command_event_row *row = command->row;
@@ -259,11 +287,13 @@ static void post(struct command *command, bool has_succeeded)
         text_add(&message, " (runs on %s)", command->host);
     if (!has_succeeded && command->errors[0] != '\0' && (row->flags & COMMAND_SECRET) == 0)
         text_add(&message, ": %s", command->errors);
+    enum event_level level =
+        has_succeeded ? EVENT_INFO : command_event_failure_level(command->cause);
     deliver(command, &(struct event_post){.kind = row->kind,
                                           .message = message.bytes,
                                           .vm = name_vm(command, directory),
                                           .vm_id = identify_vm(command),
-                                          .level = has_succeeded ? EVENT_INFO : EVENT_WARNING});
+                                          .level = level});
 }
 
 // Each is an event of its own, because a message is too short for several.

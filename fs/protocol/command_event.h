@@ -27,6 +27,16 @@ enum command_event_flag {
     COMMAND_BATCH = 1 << 4,    // the commands that it runs record theirs, and it only its warnings
 };
 
+// Why a command has failed. Refused input is recorded as information, and so is no alert.
+enum command_cause {
+    COMMAND_CAUSE_UNKNOWN,
+    COMMAND_CAUSE_INVALID, // the input would be refused at any time
+    // It may just not fit what exists. That is refused input if a user sees the error at once; to a
+    // script it means that something has changed.
+    COMMAND_CAUSE_MISMATCH,
+    COMMAND_CAUSE_FAULT,
+};
+
 struct command_event_row {
     const char *name; // without the program's: "snapshot create". NULL ends the table.
     const char *kind; // NULL: the subcommand changes nothing
@@ -46,11 +56,15 @@ void command_event_end(bool has_succeeded);
 
 // These do nothing outside of a command.
 void command_event_note_error(const char *sentence);
+void command_event_note_cause(enum command_cause cause); // of several, the highest counts
 // Reads the VM's ID, or at the end that of one that is being made. A later call replaces an earlier
 // one.
 void command_event_note_vm(const char *directory);
 void command_event_note_socket(const char *control_socket);
 void command_event_note_host(const char *host); // that did the work, if it is not this one
+
+// That of the command's event, if it fails now for this cause.
+enum event_level command_event_failure_level(enum command_cause cause);
 
 // Posts an event of its own for a part of the work, such as one live migration of a drain. A nested
 // command does so too. The message gets the command's name, unless it has COMMAND_IN_STEPS.

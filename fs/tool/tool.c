@@ -131,6 +131,9 @@ int main(int argc, char **argv)
     if (exit_code == CLI_CONTINUE) {
         command_event_begin(lunfs_command_rows, &call);
         exit_code = tool_report_nothing(&call, call.command->run(&call));
+        // The daemon records the faults of a volume itself.
+        command_event_note_cause(exit_code == TOOL_EXIT_USAGE ? COMMAND_CAUSE_INVALID
+                                                              : COMMAND_CAUSE_MISMATCH);
         // What scrub and doctor find is not their failure.
         command_event_end(exit_code == TOOL_EXIT_OK || exit_code >= TOOL_EXIT_DAMAGED);
         cli_call_release(&call);

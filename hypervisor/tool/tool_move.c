@@ -19,6 +19,7 @@
 #include "hypervisor/manage/tolerance/standby_host.h"
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_protected.h"
+#include "hypervisor/vm/events/command_cause.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
 
@@ -158,23 +159,24 @@ static const struct {
             [TOOL_TO_SNAPSHOT] = {"snapshot-save", "saved to snapshot "}};
 
 // `why` is NULL after a success.
-static void record_migration(const struct watch *watch, const char *node, const char *why)
+static void record_migration(const struct watch *watch, const char *node, const struct text *why)
 {
+    enum event_level level = EVENT_INFO;
     TEXT(message, EVENT_MESSAGE_BYTES);
     if (why != NULL) {
-        text_add(&message, "failed to migrate %s to %s: %s", watch->vm->name, node, why);
+        text_add(&message, "failed to migrate %s to %s: %s", watch->vm->name, node, why->bytes);
+        level = command_event_failure_level(command_cause_of(why->code));
     } else {
         text_add(&message, "migrated %s to %s: ", watch->vm->name, node);
         text_add_size(&message, figure(watch, "copied_bytes"));
         text_add(&message, " copied, downtime %.0f ms",
                  (double)figure(watch, "downtime_us") / 1000);
     }
-    command_event_step(watch->vm->directory,
-                       &(struct event_post){.kind = "vm.migrate",
-                                            .message = message.bytes,
-                                            .vm = watch->vm->name,
-                                            .vm_id = watch->vm->id,
-                                            .level = why != NULL ? EVENT_WARNING : EVENT_INFO});
+    command_event_step(watch->vm->directory, &(struct event_post){.kind = "vm.migrate",
+                                                                  .message = message.bytes,
+                                                                  .vm = watch->vm->name,
+                                                                  .vm_id = watch->vm->id,
+                                                                  .level = level});
 }
 
 static void warn_of_detour(const struct watch *watch)
@@ -208,7 +210,7 @@ int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
                  copied.bytes, (double)figure(&watch, "downtime_us") / 1000);
     if (way == TOOL_TO_NODE) {
         warn_of_detour(&watch);
-        record_migration(&watch, name, is_done ? NULL : why.bytes);
+        record_migration(&watch, name, is_done ? NULL : &why);
     }
     json_object_put(watch.last);
     json_object_put(arguments);

@@ -16,6 +16,7 @@
 #include "fs/protocol/command_warning.h"
 #include "hypervisor/storage/notes.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/vm/events/command_cause.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 static struct json_object *outcome; // NULL: people read it
@@ -82,6 +83,7 @@ static void tell(bool is_error, int code, const char *format, va_list arguments)
     va_end(again);
     if (is_error)
         command_event_note_error(sentence);
+    command_event_note_cause(command_cause_of(code));
     if (outcome != NULL && is_error)
         keep_error(code, sentence);
     else if (outcome != NULL)

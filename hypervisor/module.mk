@@ -28,6 +28,7 @@ PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-monitor)
 lunvm-monitor_SOURCES   := hypervisor/tool/monitor/lunvm_monitor.c
 lunvm-monitor_LIBRARIES := hypervisor fs/protocol vhd base
 lunvm-monitor_LDLIBS    := -lrrd -lcurl
+$(BUILD)/hypervisor/manage/alerts/apprise.o: hypervisor/manage/alerts/apprise_bridge.py
 
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-backup)
 lunvm-backup_SOURCES   := hypervisor/tool/backup/lunvm_backup.c

@@ -682,6 +682,11 @@ tests/unit/test_health_SOURCES   := tests/unit/hypervisor/test_health.c
 tests/unit/test_health_LIBRARIES := hypervisor fs/protocol vhd base
 tests/unit/test_health_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_alert_courier
+tests/unit/test_alert_courier_SOURCES   := tests/unit/hypervisor/test_alert_courier.c
+tests/unit/test_alert_courier_LIBRARIES := hypervisor fs/protocol vhd base
+tests/unit/test_alert_courier_LDLIBS    := -lcmocka -lcurl
+
 UNIT_TESTS += tests/unit/test_alert_ledger
 tests/unit/test_alert_ledger_SOURCES   := tests/unit/hypervisor/test_alert_ledger.c
 tests/unit/test_alert_ledger_LIBRARIES := hypervisor fs/protocol vhd base

@@ -8,6 +8,8 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/alerts/ehlo_name.h"
+#include "hypervisor/manage/alerts/pagerduty.h"
 #include "hypervisor/store/layout.h"
 
 #define BLANKS       " \t\r\n"
@@ -21,13 +23,14 @@ enum { VALUE_BYTES = 4096, PROBLEM_BYTES = 200 };
 
 #define MEMBER(field, type) LAYOUT_MEMBER(struct destination, field, type)
 
-const struct layout destination_layout =
-    LAYOUT(struct destination, MEMBER(name, LAYOUT_TEXT), MEMBER(type, LAYOUT_TEXT),
-           MEMBER(level, LAYOUT_TEXT),
-           LAYOUT_MEMBER(struct destination, verify, LAYOUT_FLAG, .is_required = true),
-           MEMBER(added_ms, LAYOUT_NUMBER), MEMBER(to, LAYOUT_TEXTS), MEMBER(from, LAYOUT_TEXT),
-           MEMBER(server, LAYOUT_TEXT), MEMBER(security, LAYOUT_TEXT), MEMBER(user, LAYOUT_TEXT),
-           MEMBER(password, LAYOUT_TEXT), MEMBER(url, LAYOUT_TEXT));
+const struct layout destination_layout = LAYOUT(
+    struct destination, MEMBER(name, LAYOUT_TEXT), MEMBER(type, LAYOUT_TEXT),
+    MEMBER(level, LAYOUT_TEXT),
+    LAYOUT_MEMBER(struct destination, verify, LAYOUT_FLAG, .is_required = true),
+    MEMBER(added_ms, LAYOUT_NUMBER), MEMBER(to, LAYOUT_TEXTS), MEMBER(from, LAYOUT_TEXT),
+    MEMBER(server, LAYOUT_TEXT), MEMBER(security, LAYOUT_TEXT), MEMBER(user, LAYOUT_TEXT),
+    MEMBER(password, LAYOUT_TEXT), MEMBER(url, LAYOUT_TEXT), MEMBER(service_url, LAYOUT_TEXT),
+    MEMBER(ehlo, LAYOUT_TEXT), MEMBER(proxy, LAYOUT_TEXT), MEMBER(proxy_login, LAYOUT_TEXT));
 
 void destination_release(struct destination *destination)
 {
@@ -184,6 +187,17 @@ static bool take_server(struct destination *destination, const char *value, stru
     return false;
 }
 
+static bool take_ehlo(struct destination *destination, const char *value, struct text *why)
+{
+    char copy[VALUE_BYTES];
+    const char *name = copy_trimmed(value, copy);
+    text_copy(destination->ehlo, sizeof(destination->ehlo), name);
+    if (*name == '\0' || ehlo_name_is_qualified(name))
+        return true;
+    text_fail(why, CODE_USAGE, "invalid name '%.80s' for EHLO (example: vm.example.org)", name);
+    return false;
+}
+
 static bool take_login(struct destination *destination, const struct destination_wish *wish,
                        struct text *why)
 {
@@ -235,6 +249,7 @@ static bool change_mail(struct destination *destination, const struct destinatio
         (wish->to != NULL && !take_recipients(destination, wish->to, why)) ||
         (wish->from != NULL && !take_sender(destination, wish->from, why)) ||
         (wish->server != NULL && !take_server(destination, wish->server, why)) ||
+        (wish->ehlo != NULL && !take_ehlo(destination, wish->ehlo, why)) ||
         !take_login(destination, wish, why))
         return false;
     bool is_exposed =
@@ -247,45 +262,160 @@ static bool change_mail(struct destination *destination, const struct destinatio
     return problem == NULL;
 }
 
-// --- webhooks ------------------------------------------------------------------------------------
+// --- URLs ----------------------------------------------------------------------------------------
+
+static bool has_scheme(const char *url, const char *scheme)
+{
+    return strncasecmp(url, scheme, strlen(scheme)) == 0;
+}
+
+static bool add_http_origin(struct text *origin, const char *url)
+{
+    return add_origin(origin, url) && (has_scheme(url, "https:") || has_scheme(url, "http:"));
+}
+
+// What looks like the host in a URL of apprise is often a token. apprise.h checks the rest.
+static bool add_apprise_origin(struct text *origin, const char *url)
+{
+    size_t scheme = strspn(url, ALPHANUMERIC);
+    if (has_scheme(url, "http"))
+        return add_http_origin(origin, url);
+    text_add(origin, "%.*s://", (int)scheme, url);
+    return scheme > 0 && has_scheme(url + scheme, "://") && strpbrk(url, BLANKS) == NULL;
+}
 
 static bool take_url(struct destination *destination, const char *value, struct text *why)
 {
     char copy[VALUE_BYTES];
     const char *url = copy_trimmed(value, copy);
+    bool is_webhook = destination_is(destination, "webhook");
+    bool is_apprise = destination_is(destination, "apprise");
+    struct pagerduty service;
     TEXT(origin, VALUE_BYTES);
-    text_copy(destination->url, sizeof(destination->url), url);
-    if (add_origin(&origin, url) && (strncmp(origin.bytes, "https://", strlen("https://")) == 0 ||
-                                     strncmp(origin.bytes, "http://", strlen("http://")) == 0))
+    text_copy(is_webhook ? destination->url : destination->service_url, sizeof(destination->url),
+              url);
+    if (destination_is(destination, "pagerduty")) {
+        if (!pagerduty_parse(url, &service, why))
+            return false;
+        url = service.url;
+    }
+    if (is_apprise ? add_apprise_origin(&origin, url) : add_http_origin(&origin, url)) {
+        text_copy(destination->server, sizeof(destination->server), is_webhook ? "" : origin.bytes);
+        return true;
+    }
+    text_fail(
+        why, CODE_USAGE, "%s",
+        is_apprise
+            ? "invalid URL for apprise: give one, without spaces (example: discord://ID/TOKEN)"
+            : "invalid URL of a webhook: it must begin with https:// or http://, and have no "
+              "spaces; other URLs need the type apprise");
+    return false;
+}
+
+// --- the proxy -----------------------------------------------------------------------------------
+
+// libcurl and Python assume different ports, so it has to be given.
+static bool is_proxy(const char *url)
+{
+    TEXT(origin, VALUE_BYTES);
+    return strlen(url) <= ADDRESS_BYTES_MAX && add_http_origin(&origin, url) &&
+           strcasecmp(origin.bytes, url) == 0 && consists_of(strrchr(url, ':') + 1, "0123456789");
+}
+
+static bool take_proxy(struct destination *destination, const char *value, struct text *why)
+{
+    char copy[VALUE_BYTES], *url = copy_trimmed(value, copy);
+    size_t length = strlen(url);
+    if (length > 1 && url[length - 1] == '/')
+        url[length - 1] = '\0';
+    if (strcmp(url, destination->proxy) != 0)
+        destination->proxy_login[0] = '\0';
+    text_copy(destination->proxy, sizeof(destination->proxy), url);
+    if (length == 0 || is_proxy(url))
         return true;
     text_fail(
         why, CODE_USAGE,
-        "invalid URL of a webhook: it must begin with https:// or http://, and have no spaces");
+        "invalid proxy: give http://HOST:PORT or https://HOST:PORT, and its login separately");
     return false;
+}
+
+static bool take_proxy_login(struct destination *destination, const char *login, struct text *why)
+{
+    text_copy(destination->proxy_login, sizeof(destination->proxy_login), login);
+    if (*login == '\0' || (destination->proxy[0] != '\0' && strchr(login, ':') != NULL &&
+                           strpbrk(login, "\r\n") == NULL))
+        return true;
+    text_fail(why, CODE_USAGE, "a proxy's login is one line, USER:PASSWORD, and needs a proxy");
+    return false;
+}
+
+// The proxy if it could read the destination's secret, or else "".
+static const char *find_reader(const struct destination *destination)
+{
+    bool is_mail = destination_is(destination, "mail");
+    bool is_encrypted =
+        is_mail || has_scheme(destination->url, "https:") ||
+        (has_scheme(destination->server, "https:") && !destination_is(destination, "apprise"));
+    bool has_secret = !is_mail || destination->password[0] != '\0';
+    return has_secret && !(is_encrypted && destination->verify) ? destination->proxy : "";
 }
 
 // --- all destinations ----------------------------------------------------------------------------
 
-bool destination_is_mail(const struct destination *destination)
+bool destination_is(const struct destination *destination, const char *type)
 {
-    return strcmp(destination->type, "mail") == 0;
+    return strcmp(destination->type, type) == 0;
+}
+
+static const char *find_type_problem(const struct destination *destination,
+                                     const struct destination_wish *wish)
+{
+    char copy[VALUE_BYTES];
+    bool is_mail = destination_is(destination, "mail");
+    bool is_for_mail = wish->to != NULL || wish->from != NULL || wish->server != NULL ||
+                       wish->security != NULL || wish->user != NULL || wish->password != NULL ||
+                       wish->ehlo != NULL;
+    bool has_url =
+        wish->url != NULL || destination->url[0] != '\0' || destination->service_url[0] != '\0';
+    if (wish->type != NULL && strcasecmp(copy_trimmed(wish->type, copy), destination->type) != 0)
+        return "a destination keeps its type; add another one";
+    if (is_mail ? wish->url != NULL : is_for_mail)
+        return "a destination has either a URL or the settings of mail";
+    return is_mail || has_url ? NULL : "a destination of this type needs a URL or a key";
+}
+
+static bool take_settings(struct destination *destination, const struct destination_wish *wish,
+                          struct text *why)
+{
+    if (!take_choice(destination->level, "level", wish->level, DESTINATION_LEVELS, why) ||
+        (wish->proxy != NULL && !take_proxy(destination, wish->proxy, why)) ||
+        (wish->proxy_login != NULL && !take_proxy_login(destination, wish->proxy_login, why)))
+        return false;
+    if (destination_is(destination, "mail"))
+        return change_mail(destination, wish, why);
+    return take_verify(destination, wish->verify, why) &&
+           (wish->url == NULL || take_url(destination, wish->url, why));
 }
 
 static bool change(struct destination *destination, const struct destination_wish *wish,
                    struct text *why)
 {
-    bool is_for_mail = wish->to != NULL || wish->from != NULL || wish->server != NULL ||
-                       wish->security != NULL || wish->user != NULL || wish->password != NULL;
-    if (destination_is_mail(destination) ? wish->url != NULL : is_for_mail) {
-        text_fail(why, CODE_USAGE, "a destination has either a URL or the settings of mail");
+    char reader_before[DESTINATION_ADDRESS_BYTES];
+    const char *problem = find_type_problem(destination, wish);
+    if (problem != NULL) {
+        text_fail(why, CODE_USAGE, "%s", problem);
         return false;
     }
-    if (!take_choice(destination->level, "level", wish->level, DESTINATION_LEVELS, why))
+    text_copy(reader_before, sizeof(reader_before), find_reader(destination));
+    if (!take_settings(destination, wish, why))
         return false;
-    if (destination_is_mail(destination))
-        return change_mail(destination, wish, why);
-    return take_verify(destination, wish->verify, why) &&
-           (wish->url == NULL || take_url(destination, wish->url, why));
+    const char *reader = find_reader(destination);
+    if (*reader == '\0' || strcmp(reader, reader_before) == 0 || wish->url != NULL ||
+        wish->password != NULL)
+        return true;
+    text_fail(why, CODE_USAGE, "give the %s again, because this proxy could read it",
+              destination_is(destination, "mail") ? "password" : "URL");
+    return false;
 }
 
 struct json_object *destination_change(struct json_object *stored,
@@ -316,7 +446,9 @@ struct json_object *destination_new(const char *name, const struct destination_w
     text_copy(destination.level, sizeof(destination.level), "warning");
     destination.verify = true;
     destination.added_ms = clock_now_ms(CLOCK_REALTIME);
-    if (wish->url == NULL)
+    if (!take_choice(destination.type, "type", wish->type, DESTINATION_TYPES, why))
+        return NULL;
+    if (destination_is(&destination, "mail"))
         text_copy(destination.security, sizeof(destination.security), "starttls");
     return change(&destination, wish, why) ? layout_write(&destination_layout, &destination) : NULL;
 }
@@ -333,8 +465,8 @@ void destination_add_id(struct text *id, struct json_object *destination)
 
 struct json_object *destination_describe(struct json_object *destination)
 {
-    static const char *const members[] = {"name", "type",   "level",    "verify", "to",
-                                          "from", "server", "security", "user"};
+    static const char *const members[] = {"name",   "type",     "level", "verify", "to",   "from",
+                                          "server", "security", "user",  "ehlo",   "proxy"};
     struct json_object *shown = json_object_new_object();
     TEXT(origin, VALUE_BYTES);
     for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++)
@@ -342,5 +474,6 @@ struct json_object *destination_describe(struct json_object *destination)
                                json_object_get(json_object_object_get(destination, members[i])));
     if (add_origin(&origin, json_text(destination, "url")))
         json_add_text(shown, "server", origin.bytes);
+    json_add_flag(shown, "has_proxy_login", json_text(destination, "proxy_login")[0] != '\0');
     return shown;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A destination of alerts. The functions take it as it is stored, which the ledger also does. The
-// password and the URL are secrets, and no sentence quotes them.
+// password, the URLs and the proxy's login are secrets, and no sentence quotes them.
 #pragma once
 
 #include <stdbool.h>
@@ -14,6 +14,7 @@ struct text;
 
 enum { DESTINATION_SECRET_BYTES = 2048, DESTINATION_RECIPIENTS_MAX = 32 };
 
+#define DESTINATION_TYPES      "mail|webhook|teams|pagerduty|apprise"
 #define DESTINATION_LEVELS     "info|warning|error"
 #define DESTINATION_SECURITIES "starttls|tls|none"
 
@@ -22,17 +23,22 @@ enum { DESTINATION_WORD_BYTES = 65, DESTINATION_ADDRESS_BYTES = 255 };
 struct destination {
     struct json_object *stored;
     char name[DESTINATION_WORD_BYTES];
-    char type[DESTINATION_WORD_BYTES]; // "mail" or "webhook"
+    char type[DESTINATION_WORD_BYTES];
     char level[DESTINATION_WORD_BYTES];
     bool verify;
     uint64_t added_ms;
+    char proxy[DESTINATION_ADDRESS_BYTES], proxy_login[DESTINATION_SECRET_BYTES + 1];
     // Of mail:
     struct paths to;
     char from[DESTINATION_ADDRESS_BYTES], server[DESTINATION_ADDRESS_BYTES];
-    char security[DESTINATION_WORD_BYTES];
+    char security[DESTINATION_WORD_BYTES], ehlo[DESTINATION_ADDRESS_BYTES];
     char user[DESTINATION_ADDRESS_BYTES], password[DESTINATION_SECRET_BYTES + 1];
     // Of a webhook:
     char url[DESTINATION_SECRET_BYTES + 1];
+    // Of the other types, whose `server` is only shown. Release 0.3.0 takes them for webhooks:
+    // without `url` it fails and keeps the notices, instead of sending a body that is not
+    // understood.
+    char service_url[DESTINATION_SECRET_BYTES + 1];
 };
 
 extern const struct layout destination_layout;
@@ -46,9 +52,9 @@ bool destination_read(struct json_object *stored, struct destination *destinatio
 
 // What a user has typed; NULL leaves a setting as it is.
 struct destination_wish {
-    const char *level, *verify;
+    const char *type, *level, *verify, *proxy, *proxy_login;
     const char *to; // separated by commas
-    const char *from, *server, *security, *user, *password;
+    const char *from, *server, *security, *user, *password, *ehlo;
     const char *url;
 };
 
@@ -58,7 +64,7 @@ struct json_object *destination_new(const char *name, const struct destination_w
 struct json_object *destination_change(struct json_object *stored,
                                        const struct destination_wish *wish, struct text *why);
 
-bool destination_is_mail(const struct destination *destination);
+bool destination_is(const struct destination *destination, const char *type);
 // Whether it gets notices of this level.
 bool destination_wants(struct json_object *destination, const char *level);
 // Appends what tells it from an earlier one of the same name.

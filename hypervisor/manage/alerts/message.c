@@ -17,10 +17,11 @@
 #include "hypervisor/manage/alerts/destination.h"
 
 enum {
-    LINE_BYTES = 4096,
     SUBJECT_BYTES = 160,
     TIME_BYTES = 40,
     CHAT_NOTICES = 10,
+    // Services accept more than they show: Slack cuts a text, and a workflow of Teams fails later.
+    CHAT_BYTES_MAX = 12000,
     WORD_BYTES = 39,       // whose encoding fits into a line of a header (RFC 2047)
     BASE64_LINE_BYTES = 57 // the same for the body (RFC 2045)
 };
@@ -45,7 +46,7 @@ struct json_object *message_new_batch(void)
 
 // --- sentences -----------------------------------------------------------------------------------
 
-static bool is_resolved(struct json_object *notice)
+bool message_is_resolved(struct json_object *notice)
 {
     return strcmp(json_text(notice, "type"), "resolved") == 0;
 }
@@ -53,9 +54,9 @@ static bool is_resolved(struct json_object *notice)
 // On one line, whatever the message contains.
 static void add_sentence(struct text *line, struct json_object *notice)
 {
-    text_add(line, "%s: ", is_resolved(notice) ? "resolved" : json_text(notice, "level"));
+    text_add(line, "%s: ", message_is_resolved(notice) ? "resolved" : json_text(notice, "level"));
     escape_add(line, json_text(notice, "message"));
-    if (!is_resolved(notice) && json_string(notice, "detail") != NULL) {
+    if (!message_is_resolved(notice) && json_string(notice, "detail") != NULL) {
         text_add(line, " (");
         escape_add(line, json_text(notice, "detail"));
         text_add(line, ")");
@@ -81,13 +82,11 @@ static void print_dropped(FILE *out, struct json_object *batch, const char *end)
             json_number(batch, "dropped"), end);
 }
 
-// --- mail ----------------------------------------------------------------------------------------
-
 static int urgency_of(struct json_object *notice)
 {
-    return is_resolved(notice) ? 0
-                               : 1 + 2 * level_rank(json_text(notice, "level")) +
-                                     (strcmp(json_text(notice, "type"), "firing") == 0);
+    return message_is_resolved(notice) ? 0
+                                       : 1 + 2 * level_rank(json_text(notice, "level")) +
+                                             (strcmp(json_text(notice, "type"), "firing") == 0);
 }
 
 static size_t whole_characters(const char *text, size_t bytes_max)
@@ -98,19 +97,45 @@ static size_t whole_characters(const char *text, size_t bytes_max)
     return length;
 }
 
-static void add_subject(struct text *subject, struct json_object *batch)
+struct json_object *message_find_most_urgent(struct json_object *batch)
 {
     struct json_object *first = json_element(batch, "notices", 0);
-    unsigned count = json_count(batch, "notices");
-    TEXT(line, LINE_BYTES);
-    for (unsigned i = 1; i < count; i++) {
+    for (unsigned i = 1; i < json_count(batch, "notices"); i++) {
         if (urgency_of(json_element(batch, "notices", i)) > urgency_of(first))
             first = json_element(batch, "notices", i);
     }
-    text_add(&line, "[");
-    escape_add(&line, json_text(batch, "cluster"));
-    text_add(&line, "] ");
-    add_sentence(&line, first);
+    return first;
+}
+
+void message_add_line(struct text *line, struct json_object *batch, struct json_object *notice)
+{
+    text_add(line, "[");
+    escape_add(line, json_text(batch, "cluster"));
+    text_add(line, "] ");
+    add_sentence(line, notice);
+}
+
+void message_add_shortened(struct text *text, const char *whole, size_t bytes_max)
+{
+    static const char gap[] = " [...] ";
+    const size_t length = strlen(whole), half = (bytes_max - strlen(gap)) / 2;
+    if (length <= bytes_max) {
+        text_add(text, "%s", whole);
+        return;
+    }
+    const char *end = whole + length - half;
+    while ((*end & 0xc0) == 0x80)
+        end++;
+    text_add(text, "%.*s%s%s", (int)whole_characters(whole, half), whole, gap, end);
+}
+
+// --- mail ----------------------------------------------------------------------------------------
+
+static void add_subject(struct text *subject, struct json_object *batch)
+{
+    unsigned count = json_count(batch, "notices");
+    TEXT(line, MESSAGE_LINE_BYTES);
+    message_add_line(&line, batch, message_find_most_urgent(batch));
     text_add(subject, "%.*s%s", (int)whole_characters(line.bytes, SUBJECT_BYTES), line.bytes,
              line.length > SUBJECT_BYTES ? "..." : "");
     if (count > 1)
@@ -127,7 +152,7 @@ static void print_base64(FILE *out, const char *bytes, size_t length)
 // A mail reader would decode a "=?" in plain text.
 static void print_subject(FILE *out, struct json_object *batch)
 {
-    TEXT(subject, LINE_BYTES);
+    TEXT(subject, MESSAGE_LINE_BYTES);
     add_subject(&subject, batch);
     bool is_plain = strstr(subject.bytes, "=?") == NULL;
     for (const char *at = subject.bytes; *at != '\0'; at++)
@@ -162,7 +187,7 @@ static void print_body(FILE *out, struct json_object *batch)
     FILE *text = open_memstream(&body, &length);
     CHECK(text != NULL);
     for (unsigned i = 0; i < json_count(batch, "notices"); i++) {
-        TEXT(line, LINE_BYTES);
+        TEXT(line, MESSAGE_LINE_BYTES);
         add_sentence(&line, json_element(batch, "notices", i));
         (void)fprintf(text, "%s\r\n", line.bytes);
         print_details(text, json_element(batch, "notices", i));
@@ -219,20 +244,72 @@ static void print_for_chat(FILE *out, const char *text)
 char *message_make_webhook(struct json_object *batch)
 {
     CLEANUP_FREE char *summary = NULL;
-    unsigned count = json_count(batch, "notices");
+    unsigned count = json_count(batch, "notices"), more = 0;
     size_t length;
     FILE *out = open_memstream(&summary, &length);
     CHECK(out != NULL);
-    for (unsigned i = 0; i < MIN(count, CHAT_NOTICES); i++) {
-        TEXT(line, LINE_BYTES);
-        text_add(&line, "[%s] ", json_text(batch, "cluster"));
-        add_sentence(&line, json_element(batch, "notices", i));
-        print_for_chat(out, line.bytes);
+    for (unsigned i = 0; i < count; i++) {
+        struct json_object *notice = json_element(batch, "notices", i);
+        TEXT(line, MESSAGE_LINE_BYTES);
+        message_add_line(&line, batch, notice);
+        if (i < CHAT_NOTICES || level_rank(json_text(notice, "level")) == RANK_ERROR)
+            print_for_chat(out, line.bytes);
+        else
+            more++;
     }
-    if (count > CHAT_NOTICES)
-        (void)fprintf(out, "and %u more\n", count - CHAT_NOTICES);
+    if (more > 0)
+        (void)fprintf(out, "and %u more\n", more);
     print_dropped(out, batch, "\n");
     CHECK(fclose(out) == 0);
+    if (count > 1 && length > CHAT_BYTES_MAX)
+        return NULL;
     json_add_text(batch, "text", summary);
     return escape_json(json_object_to_json_string_ext(batch, JSON_C_TO_STRING_PLAIN));
+}
+
+// --- services ------------------------------------------------------------------------------------
+
+char *message_make_text(struct json_object *batch)
+{
+    char *text = NULL;
+    size_t length;
+    FILE *out = open_memstream(&text, &length);
+    CHECK(out != NULL);
+    for (unsigned i = 0; i < json_count(batch, "notices"); i++) {
+        TEXT(line, MESSAGE_LINE_BYTES);
+        message_add_line(&line, batch, json_element(batch, "notices", i));
+        (void)fprintf(out, "%s\n", line.bytes);
+    }
+    print_dropped(out, batch, "\n");
+    CHECK(fclose(out) == 0);
+    return text;
+}
+
+// A TextBlock would be read as Markdown.
+static void add_paragraph(struct json_object *body, const char *line)
+{
+    struct json_object *block = json_append_object(body);
+    json_add_text(block, "type", "RichTextBlock");
+    struct json_object *run = json_append_object(json_add_array(block, "inlines"));
+    json_add_text(run, "type", "TextRun");
+    json_add_text(run, "text", line);
+}
+
+char *message_make_card(struct json_object *batch)
+{
+    CLEANUP_FREE char *text = message_make_text(batch);
+    CLEANUP_JSON struct json_object *message = json_object_new_object();
+    json_add_text(message, "type", "message");
+    struct json_object *attachment = json_append_object(json_add_array(message, "attachments"));
+    json_add_text(attachment, "contentType", "application/vnd.microsoft.card.adaptive");
+    json_add_text(attachment, "contentUrl", NULL);
+    struct json_object *card = json_add_object(attachment, "content");
+    json_add_text(card, "$schema", "http://adaptivecards.io/schemas/adaptive-card.json");
+    json_add_text(card, "type", "AdaptiveCard");
+    json_add_text(card, "version", "1.2");
+    struct json_object *body = json_add_array(card, "body");
+    for (char *rest = text; rest != NULL && *rest != '\0';)
+        add_paragraph(body, strsep(&rest, "\n"));
+    const char *json = json_object_to_json_string_ext(message, JSON_C_TO_STRING_PLAIN);
+    return strlen(json) <= CHAT_BYTES_MAX ? escape_json(json) : NULL;
 }

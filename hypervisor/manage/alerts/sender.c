@@ -16,7 +16,7 @@
 #include "fs/protocol/event_post.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/manage/alerts/backlog.h"
-#include "hypervisor/manage/alerts/delivery.h"
+#include "hypervisor/manage/alerts/courier.h"
 #include "hypervisor/manage/alerts/destination.h"
 #include "hypervisor/manage/alerts/ledger.h"
 #include "hypervisor/manage/alerts/message.h"
@@ -104,27 +104,42 @@ static void round_deinit(struct round *round)
 // --- sending -------------------------------------------------------------------------------------
 
 struct parcel {
-    struct json_object *destination, *batch;
+    struct json_object *destination, *batch, *outbox;
     bool may_omit;
+    char omission[EVENT_MESSAGE_BYTES]; // in the job
     struct background job;
 };
 
 // One bad address must not keep the alerts from the other recipients.
+static enum delivery send_message(void *context, struct json_object *batch, struct text *why)
+{
+    struct parcel *parcel = context;
+    TEXT(omission, EVENT_MESSAGE_BYTES);
+    enum delivery result = delivery_send(parcel->destination, batch, true, why);
+    if (result != DELIVERY_REFUSED && !(result == DELIVERY_DEFERRED && parcel->may_omit))
+        return result;
+    text_add(&omission, "not all recipients get the alerts: %s", why->bytes);
+    text_copy(parcel->omission, sizeof(parcel->omission), omission.bytes);
+    text_init(why, why->bytes, why->capacity);
+    return delivery_send(parcel->destination, batch, false, why);
+}
+
+// A failure after some messages is none yet: it is usually a limit on their rate.
 static struct json_object *deliver(const void *context)
 {
-    const struct parcel *parcel = context;
+    struct parcel parcel = *(const struct parcel *)context;
+    struct json_object *memory = json_object_object_get(parcel.outbox, "courier");
+    const struct courier courier = {
+        send_message, &parcel, memory != NULL ? json_object_get(memory) : json_object_new_object()};
     struct json_object *result = json_object_new_object();
     TEXT(why, EVENT_MESSAGE_BYTES);
-    TEXT(omission, EVENT_MESSAGE_BYTES);
-    TEXT(ignored, 1);
-    enum delivery first = delivery_send(parcel->destination, parcel->batch, true, &why);
-    bool omits = first == DELIVERY_REFUSED || (first == DELIVERY_DEFERRED && parcel->may_omit);
-    text_add(&omission, "not all recipients get the alerts: %s", why.bytes);
-    if (omits &&
-        delivery_send(parcel->destination, parcel->batch, false, &ignored) == DELIVERY_SENT)
-        json_add_text(result, "omission", omission.bytes);
-    else if (first != DELIVERY_SENT)
+    size_t sent = courier_deliver(&courier, parcel.batch, &why);
+    json_add_number(result, "sent", sent);
+    json_object_object_add(result, "courier", courier.memory);
+    if (sent == 0)
         json_add_text(result, "error", why.bytes);
+    else if (parcel.omission[0] != '\0')
+        json_add_text(result, "omission", parcel.omission);
     return result;
 }
 
@@ -135,6 +150,11 @@ static void settle(struct round *round, struct parcel *parcel, uint64_t deadline
     const char *name = json_text(parcel->destination, "name");
     const char *omission = json_string(result, "omission");
     TEXT(message, EVENT_MESSAGE_BYTES);
+    size_t sent = json_number(result, "sent"), unsent = json_count(parcel->batch, "notices") - sent;
+    if (unsent > 0)
+        json_object_array_del_idx(json_object_object_get(parcel->batch, "notices"), sent, unsent);
+    json_object_object_add(parcel->outbox, "courier",
+                           json_object_get(json_object_object_get(result, "courier")));
     if (ledger_settle(&round->ledger, parcel->destination, parcel->batch, error))
         text_add(&message, "cannot send alerts to %s, and keeps trying: %s", name, error);
     else if (error == NULL && ledger_note_omission(&round->ledger, parcel->destination, omission))
@@ -164,9 +184,10 @@ static void send_due(struct round *round)
         *parcel = (struct parcel){.destination = destination, .batch = message_new_batch()};
         ledger_fill_batch(&round->ledger, destination, parcel->batch);
         parcel->may_omit = ledger_may_omit(&round->ledger, destination);
+        parcel->outbox = ledger_outbox(round->ledger.state, destination);
         background_begin(&parcel->job, deliver, parcel);
     }
-    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + (uint64_t)3 * DELIVERY_S * 1000;
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + (uint64_t)4 * DELIVERY_S * 1000;
     for (size_t i = 0; i < count; i++) {
         settle(round, &parcels[i], deadline_ms);
         json_object_put(parcels[i].batch);

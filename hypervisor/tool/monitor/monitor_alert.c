@@ -8,6 +8,7 @@
 #include "base/host/clock.h"
 #include "base/json.h"
 #include "fs/protocol/event_post.h"
+#include "hypervisor/manage/alerts/apprise.h"
 #include "hypervisor/manage/alerts/delivery.h"
 #include "hypervisor/manage/alerts/destination.h"
 #include "hypervisor/manage/alerts/message.h"
@@ -24,7 +25,7 @@ struct change {
     const char *name;
     struct destination_wish wish;
     char password[DESTINATION_SECRET_BYTES + 2], url[DESTINATION_SECRET_BYTES + 2];
-    char to[RECIPIENTS_BYTES];
+    char proxy_login[DESTINATION_SECRET_BYTES + 2], to[RECIPIENTS_BYTES];
 };
 
 // `*secret` gets the content without a byte order mark and the end of its line.
@@ -55,13 +56,23 @@ static bool read_secret(const char *path, char bytes[DESTINATION_SECRET_BYTES + 
 static bool read_change(const struct cli_call *call, struct change *change, struct text *why)
 {
     struct text to;
+    unsigned from_input = 0;
     text_init(&to, change->to, sizeof(change->to));
     for (int i = 0; i < call->given_count; i++) {
         if (strcmp(call->given[i].option->name, "to") == 0)
             text_add(&to, "%s,", call->given[i].value);
+        if (strstr(call->given[i].option->name, "-file") != NULL)
+            from_input += strcmp(call->given[i].value, "-") == 0;
+    }
+    if (from_input > 1) {
+        text_fail(why, CODE_USAGE, "only one secret can be read from standard input");
+        return false;
     }
     change->name = call->operands[0];
-    change->wish = (struct destination_wish){.level = cli_value(call, "level"),
+    change->wish = (struct destination_wish){.type = cli_value(call, "type"),
+                                             .proxy = cli_value(call, "proxy"),
+                                             .ehlo = cli_value(call, "ehlo"),
+                                             .level = cli_value(call, "level"),
                                              .verify = cli_value(call, "verify"),
                                              .to = to.length > 0 ? to.bytes : NULL,
                                              .from = cli_value(call, "from"),
@@ -70,7 +81,9 @@ static bool read_change(const struct cli_call *call, struct change *change, stru
                                              .user = cli_value(call, "user")};
     return read_secret(cli_value(call, "password-file"), change->password, &change->wish.password,
                        why) &&
-           read_secret(cli_value(call, "url-file"), change->url, &change->wish.url, why);
+           read_secret(cli_value(call, "url-file"), change->url, &change->wish.url, why) &&
+           read_secret(cli_value(call, "proxy-login-file"), change->proxy_login,
+                       &change->wish.proxy_login, why);
 }
 
 // --- changing ------------------------------------------------------------------------------------
@@ -87,13 +100,20 @@ static size_t find(struct json_object *destinations, const char *name, struct te
     return SIZE_MAX;
 }
 
+static bool check_service(struct json_object *stored, struct text *why)
+{
+    DESTINATION(destination);
+    return destination_read(stored, &destination, why) &&
+           (!destination_is(&destination, "apprise") || apprise_check(&destination, why));
+}
+
 static bool add(struct json_object *destinations, const void *context, struct text *why)
 {
     const struct change *change = context;
     CLEANUP_JSON struct json_object *destination =
         destination_new(change->name, &change->wish, why);
     TEXT(ignored, 1);
-    if (destination == NULL)
+    if (destination == NULL || !check_service(destination, why))
         return false;
     if (find(destinations, json_text(destination, "name"), &ignored) != SIZE_MAX)
         text_fail(why, CODE_EXISTS, "the destination '%s' already exists", change->name);
@@ -112,7 +132,8 @@ static bool set(struct json_object *destinations, const void *context, struct te
     struct json_object *changed =
         index != SIZE_MAX ? destination_change(json_at(destinations, index), &change->wish, why)
                           : NULL;
-    return changed != NULL && json_object_array_put_idx(destinations, index, changed) == 0;
+    return changed != NULL && json_object_array_put_idx(destinations, index, changed) == 0 &&
+           check_service(changed, why);
 }
 
 static bool remove_one(struct json_object *destinations, const void *context, struct text *why)

@@ -74,12 +74,18 @@ const struct cli_command tool_tasks_command = {
 };
 
 static const struct cli_option destination_options[] = {
+    {.name = "type",
+     .value = "TYPE",
+     .help = "mail, webhook, teams, pagerduty or apprise",
+     .details = "The default is webhook with a URL, and otherwise mail. apprise reaches Discord, "
+                "Slack and many other services, and must be installed on every host."},
     {.name = "level",
      .value = DESTINATION_LEVELS,
      .help = "Least level to send (default: warning)"},
     {.name = "url-file",
      .value = "FILE",
-     .help = "Read a webhook's URL from a file; - is standard input"},
+     .help = "Read the URL from a file; - is standard input",
+     .details = "For PagerDuty, the file has the integration key."},
     {.name = "to", .value = "ADDRESS", .help = "Send mail to this address", .repeats = true},
     {.name = "from", .value = "ADDRESS", .help = "Its sender (default: the first recipient)"},
     {.name = "server", .value = "HOST[:PORT]", .help = "The mail server"},
@@ -91,6 +97,18 @@ static const struct cli_option destination_options[] = {
     {.name = "password-file",
      .value = "FILE",
      .help = "Read the password from a file; - is standard input"},
+    {.name = "ehlo",
+     .value = "NAME",
+     .help = "Greet the mail server with this name",
+     .details = "Without it or with an empty one, a host uses its fully qualified name, or else "
+                "its address."},
+    {.name = "proxy",
+     .value = "URL",
+     .help = "Use this HTTP proxy; an empty one removes it",
+     .details = "It is http://HOST:PORT or https://HOST:PORT. A change removes its login."},
+    {.name = "proxy-login-file",
+     .value = "FILE",
+     .help = "Read the proxy's USER:PASSWORD from a file"},
     {.name = "verify", .value = "on|off", .help = "Check the receiver's certificate (default: on)"},
     {0},
 };
@@ -101,8 +119,9 @@ static const struct cli_option destination_options[] = {
 
 const struct cli_command tool_alert_command = {
     .name = "alert",
-    .summary = "Send the cluster's events and problems by mail and to webhooks",
+    .summary = "Send the cluster's events and problems by mail, chat or webhook",
     .examples = "lunvm alert add on-call --to ops@example.org --server mail.example.org\n"
+                "lunvm alert add chat --type teams --url-file url.txt\n"
                 "lunvm alert test on-call\n",
     .subcommands =
         CLI_COMMANDS(SUBCOMMAND("add", MONITOR_ALERT_ADD, "DESTINATION", "Add a destination",

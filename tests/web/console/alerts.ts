@@ -64,6 +64,23 @@ await testCase("encryption is required and verified, and no redirect is followed
 // /etc is this test's own.
 appendFileSync("/etc/ssl/certs/ca-certificates.crt", readFileSync(`${FOLDER}/certificate.pem`));
 
+await browserCase("an administrator adds services, with a proxy and its login", async (user) => {
+    await user.follow("Events");
+    await user.follow("Alerts");
+    await user.click("Add Teams");
+    await user.submit("Add", { Name: "teams", Send: "error", URL, Proxy: "http://127.0.0.1:9", "Proxy login": "bot:s3cret" });
+    await user.see("Proxy http://127.0.0.1:9");
+    await user.click("Add PagerDuty");
+    await user.submit("Add", { Name: "pager", Send: "error", "Integration key": `http://127.0.0.1:9/?routing_key=${"0".repeat(32)}` });
+    await user.click("Add other service");
+    await user.submit("Add", { Name: "other", Send: "error", URL: "json://127.0.0.1:9/s3cret" });
+    const { destinations } = await api.get("/alerts");
+    assert.deepEqual(destinations.map((each) => [each.type, each.has_proxy_login]), [["teams", true], ["pagerduty", false], ["apprise", false]]);
+    await api.fails(/already exists/, "POST", "/alerts", { destination: "teams", url: URL });
+    assert.deepEqual([...new Set((await api.get("/events?kind=alert.add")).map(({ level }) => level))], ["info"], "refused input is no alert");
+    for (const { name } of destinations) await api.run("DELETE", `/alerts/${name}`);
+});
+
 await browserCase("an administrator adds, tests and changes destinations", async (user) => {
     await user.follow("Events");
     await user.follow("Alerts");

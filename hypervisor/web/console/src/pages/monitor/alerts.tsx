@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Where alerts are sent, and the conditions that hold now.
+import { useRef } from "preact/hooks";
+
 import { path } from "../../api/client";
 import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
@@ -24,6 +26,25 @@ const SECURITIES = [
     ["none", "None (port 25)"],
 ] as const;
 const KEPT = "Leave it empty to keep it.";
+const TYPES = {
+    mail: { name: "Mail", way: "by mail", hint: "" },
+    webhook: { name: "Webhook", way: "to a webhook", hint: "It gets a POST with JSON." },
+    teams: {
+        name: "Microsoft Teams",
+        way: "to Microsoft Teams",
+        hint: "From a workflow that posts webhook alerts to a channel.",
+    },
+    pagerduty: {
+        name: "PagerDuty",
+        way: "to PagerDuty",
+        hint: "For Events API v2. In the EU: https://events.eu.pagerduty.com/v2/enqueue?routing_key=KEY.",
+    },
+    apprise: {
+        name: "Apprise",
+        way: "to another service",
+        hint: "The URL of a Discord or Slack webhook, or any URL of apprise. Every host needs that package.",
+    },
+};
 
 function MailFields({ old }: { old?: Destination }) {
     return (
@@ -46,16 +67,30 @@ function MailFields({ old }: { old?: Destination }) {
             <SelectField name="security" label="Encryption" value={old?.security ?? undefined} options={SECURITIES} />
             <TextField name="user" label="User" value={old?.user ?? undefined} placeholder="No login" />
             <PasswordField name="password" label="Password" hint={old?.user ? KEPT : undefined} isNew isOptional />
+            <TextField
+                name="ehlo"
+                label="EHLO greeting"
+                value={old?.ehlo ?? undefined}
+                placeholder="The host's full name"
+            />
         </>
     );
 }
 
 function DestinationDialog({ type, old }: { type: Destination["type"]; old?: Destination }) {
-    function submit({ values, changes, task }: Submission) {
-        if (old) return task("PATCH", path`/alerts/${old.name}`, changes);
-        return task("POST", "/alerts", { ...filled(values), verify: values.verify });
+    const added = useRef<string>();
+    // A request has one secret at most, so the proxy's login follows. If that fails, the destination exists.
+    async function submit({ values, changes, task }: Submission) {
+        const { destination, proxy_login, ...settings } = old
+            ? changes
+            : ({ ...filled(values), verify: values.verify } as typeof values);
+        const name = old?.name ?? String(destination).trim();
+        if (old || added.current === name) await task("PATCH", path`/alerts/${name}`, settings);
+        else await task("POST", "/alerts", { ...settings, destination, type });
+        added.current = name;
+        if (proxy_login) await task("PATCH", path`/alerts/${name}`, { proxy_login });
     }
-    const title = old ? `Change ${old.name}` : type === "mail" ? "Send alerts by mail" : "Send alerts to a webhook";
+    const title = old ? `Change ${old.name}` : `Send alerts ${TYPES[type].way}`;
     return (
         <FormDialog title={title} verb={old ? "Save" : "Add"} submit={submit} isWide={type === "mail"}>
             {!old && <TextField name="destination" label="Name" placeholder="on-call" isRequired />}
@@ -65,13 +100,27 @@ function DestinationDialog({ type, old }: { type: Destination["type"]; old?: Des
             ) : (
                 <TextField
                     name="url"
-                    label="URL"
-                    placeholder={old ? `${old.server}/…` : "https://"}
-                    hint={old ? KEPT : "It gets a POST with JSON. The URL is not shown again."}
+                    label={type === "pagerduty" ? "Integration key" : "URL"}
+                    placeholder={old ? `${old.server}…` : undefined}
+                    hint={old ? KEPT : `${TYPES[type].hint} It is not shown again.`}
                     isRequired={!old}
                 />
             )}
             {old && <SelectField name="level" label="Send" value={old.level} options={LEVELS} />}
+            <TextField
+                name="proxy"
+                label="Proxy"
+                value={old?.proxy ?? undefined}
+                placeholder="None"
+                hint="http://HOST:PORT"
+            />
+            <PasswordField
+                name="proxy_login"
+                label="Proxy login"
+                hint={old?.has_proxy_login ? "Leave it empty to keep it, unless the proxy changes." : "USER:PASSWORD"}
+                isNew
+                isOptional
+            />
             <CheckField name="verify" label="Verify the certificate" isChecked={old?.verify ?? true} />
         </FormDialog>
     );
@@ -123,10 +172,11 @@ const COLUMNS: Column<Destination>[] = [
     { title: "Name", cell: ({ name }) => name },
     {
         title: "To",
-        cell: ({ to, server }) => (
+        cell: ({ type, to, server, proxy }) => (
             <>
                 {to?.join(", ") ?? server}
-                <small class="line">{to ? `Mail through ${server}` : "Webhook"}</small>
+                <small class="line">{to ? `Mail through ${server}` : TYPES[type].name}</small>
+                {proxy && <small class="line">Proxy {proxy}</small>}
             </>
         ),
     },
@@ -172,6 +222,9 @@ export function AlertsPage() {
         <>
             <PageHead title="Alerts">
                 {adding("Add mail", "mail")}
+                {adding("Add Teams", "teams")}
+                {adding("Add PagerDuty", "pagerduty")}
+                {adding("Add other service", "apprise")}
                 {adding("Add webhook", "webhook")}
             </PageHead>
             <EventTabs current="alerts" />

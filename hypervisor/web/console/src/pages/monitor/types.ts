@@ -41,7 +41,7 @@ export interface ClusterTasks {
 
 export interface Destination {
     name: string;
-    type: "mail" | "webhook";
+    type: "mail" | "webhook" | "teams" | "pagerduty" | "apprise";
     level: "info" | "warning" | "error";
     verify: boolean;
     to: string[] | null;
@@ -49,6 +49,9 @@ export interface Destination {
     server: string;
     security: string | null;
     user: string | null;
+    ehlo: string | null;
+    proxy: string | null;
+    has_proxy_login: boolean;
     waiting: number;
     sent_ms: number | null;
     error: string | null;

@@ -15,14 +15,37 @@
 
 // --- the order -----------------------------------------------------------------------------------
 
+// Of a salvage: its first section is damaged.
+static bool is_nameless(const struct backup_input *input)
+{
+    return input->snapshot == NULL;
+}
+
+// After a nameless backup comes the increment whose base is none of the others.
+static bool comes_at(const struct backup_chain *chain, const struct backup_input *input,
+                     size_t place)
+{
+    if (place == 0 || !is_nameless(&chain->inputs[place - 1]))
+        return backup_input_follows(input, place > 0 ? chain->inputs[place - 1].snapshot : "");
+    for (size_t i = 0; i < chain->count; i++) {
+        if (backup_input_follows(input, chain->inputs[i].snapshot ?: ""))
+            return false;
+    }
+    return true;
+}
+
 // Moves the backup that follows the one before `place` to that place.
 static bool find_next(struct backup_chain *chain, size_t place)
 {
     struct backup_input *inputs = chain->inputs;
-    size_t next = chain->count;
-    const char *base = place > 0 ? inputs[place - 1].snapshot : "", *advice = "";
+    size_t next = chain->count, nameless = chain->count;
+    const char *base = (place > 0 ? inputs[place - 1].snapshot : NULL) ?: "", *advice = "";
     for (size_t i = place; i < chain->count; i++) {
-        if (!backup_input_follows(&inputs[i], base)) {
+        if (is_nameless(&inputs[i])) {
+            nameless = i;
+            continue;
+        }
+        if (!comes_at(chain, &inputs[i], place)) {
             advice = *advice != '\0' ? advice : backup_input_advice(&inputs[i], base);
             continue;
         }
@@ -33,6 +56,7 @@ static bool find_next(struct backup_chain *chain, size_t place)
                                        inputs[next].stream.name);
         next = i;
     }
+    next = next < chain->count ? next : nameless;
     if (next == chain->count)
         return section_stream_fail(&inputs[place].stream,
                                    "this incremental backup needs snapshot %s, and the other "
@@ -45,15 +69,20 @@ static bool find_next(struct backup_chain *chain, size_t place)
 }
 
 bool backup_chain_open(struct backup_chain *chain, char *const *paths, size_t count,
-                       bool ignores_birth, struct text *why)
+                       bool ignores_birth, const struct backup_target *target)
 {
+    struct text *why = target->why;
     bool is_good = true;
     *chain = (struct backup_chain){.inputs = memory_new(count * sizeof(*chain->inputs))};
     descriptors_reserve((int)count);
     while (is_good && chain->count < count) {
         is_good = backup_input_open(&chain->inputs[chain->count], paths[chain->count], why);
-        if (!is_good && why->code == CODE_STREAM)
+        if (!is_good && why->code == CODE_STREAM && chain->damaged == NULL) {
             chain->damaged = paths[chain->count];
+            is_good = target->salvages;
+        }
+        if (is_good)
+            text_init(why, why->bytes, why->capacity);
         chain->inputs[chain->count++].ignores_birth = ignores_birth;
     }
     for (size_t i = 0; is_good && i < count; i++)
@@ -132,7 +161,7 @@ static bool read_one(struct backup_chain *chain, struct backup_input *input,
     if (!target->salvages) {
         is_done = backup_input_restore(input, target);
         is_damaged = !is_done && backup_input_is_damaged(target);
-    } else if (input->total_bytes == 0) {
+    } else if (lseek(input->stream.file, 0, SEEK_CUR) < 0) {
         is_done = section_stream_fail(&input->stream, "a salvage needs a file, not a pipe");
     } else {
         is_done = backup_salvage(input->stream.file, target, &is_damaged);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A full backup with its increments, as files. Functions return false with one sentence in the
-// `why` of backup_chain_open.
+// target's `why`.
 #pragma once
 
 #include "hypervisor/storage/backup_target.h"
@@ -12,9 +12,10 @@ struct backup_chain {
 };
 
 // Opens the files, which may be given in any order; "-" is standard input. Reads only their first
-// sections. Refuses a gap, a branch, and a backup of another chain. Close in any case.
+// sections. Refuses a gap, a branch, and a backup of another chain. For a salvage, one first
+// section may be damaged; that file has no `snapshot`, and is put into the gap. Close in any case.
 bool backup_chain_open(struct backup_chain *chain, char *const *paths, size_t count,
-                       bool ignores_birth, struct text *why);
+                       bool ignores_birth, const struct backup_target *target);
 void backup_chain_close(struct backup_chain *chain);
 
 // Reads the files to their ends, checks every checksum and range, and finishes the target.

@@ -224,6 +224,10 @@ bool backup_target_finish(struct backup_target *target)
     CLEANUP_FREE struct vm *vm = memory_new(sizeof(*vm));
     TEXT(problem, SENTENCE_BYTES);
     text_copy(home->directory, sizeof(home->directory), "/nonexistent");
+    if (target->count == 0) {
+        text_fail(target->why, CODE_STREAM, "no file of the backup can be read");
+        return false;
+    }
     if (!list_losses(target))
         return false;
     if ((target->directory == NULL || vm_find(home, target->directory, &problem)) &&

@@ -163,10 +163,10 @@ static int name_length(const char *snapshot)
 
 static void report_chain(const struct backup_chain *chain, const char *what)
 {
-    const char *newest = chain->inputs[chain->count - 1].snapshot;
+    const char *newest = chain->inputs[chain->count - 1].snapshot ?: "(unknown)";
     for (size_t i = 0; i + 1 < chain->count; i++) {
         const char *base = chain->inputs[i].snapshot;
-        if (file_identity_text_lacks_birth(base))
+        if (base != NULL && file_identity_text_lacks_birth(base))
             tool_warn("warning: an older release has recorded no time for snapshot "
                       "%.*s, so only its name and inode number tie it to the next backup",
                       name_length(base), base);
@@ -209,7 +209,7 @@ static int run_verify(const struct cli_call *call)
     if (cli_has(call, "json"))
         tool_outcome_keep();
     bool is_good = backup_chain_open(&reading.chain, call->operands, (size_t)call->operand_count,
-                                     cli_has(call, "ignore-time"), &why) &&
+                                     cli_has(call, "ignore-time"), &reading.target) &&
                    read_into(&reading, NULL, &why);
     if (is_good)
         report_chain(&reading.chain, "verified");
@@ -245,7 +245,7 @@ int tool_restore_backup(const struct cli_call *call)
                            call->operands[0]);
     bool is_done =
         backup_chain_open(&reading.chain, call->operands + 1, (size_t)call->operand_count - 1,
-                          cli_has(call, "ignore-time"), &why) &&
+                          cli_has(call, "ignore-time"), &reading.target) &&
         vm_name_resolve(call->operands[0], ".", directory, &why) && check_is_new(directory, &why) &&
         machine_directory_make(directory, read_into, &reading, &why);
     if (is_done) {

@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/storage/import/readers/charset.h"
 
+#include <fnmatch.h>
 #include <iconv.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 
 #define DEFAULT_CHARSET "WINDOWS-1252"
+#define UTF8_MARK       "\xef\xbb\xbf"
 
 enum { UTF8_BYTES_MAX = 4 };
 
@@ -19,11 +22,11 @@ enum { UTF8_BYTES_MAX = 4 };
 static const struct {
     const char *declared, *name;
 } charsets[] = {
-    {"", DEFAULT_CHARSET},       {"UTF-8", DEFAULT_CHARSET},    {"UTF8", DEFAULT_CHARSET},
-    {"UTF-16", DEFAULT_CHARSET}, {"US-ASCII", DEFAULT_CHARSET}, {"Shift_JIS", "CP932"},
-    {"windows-31j", "CP932"},    {"windows-932", "CP932"},      {"GB2312", "GBK"},
-    {"windows-936", "GBK"},      {"windows-949", "CP949"},      {"windows-949-2000", "CP949"},
-    {"ks_c_5601-1987", "CP949"}, {"windows-950", "BIG5"},       {"windows-874", "CP874"},
+    {"Shift_JIS", "CP932"},        {"windows-31j", "CP932"},
+    {"windows-932", "CP932"},      {"GB2312", "GBK"},
+    {"windows-936", "GBK"},        {"windows-949", "CP949"},
+    {"windows-949-2000", "CP949"}, {"ks_c_5601-1987", "CP949"},
+    {"windows-950", "BIG5"},       {"windows-874", "CP874"},
 };
 
 static bool is_open(iconv_t converter)
@@ -107,8 +110,16 @@ static bool convert(const char *name, const char *bytes, size_t length, char *to
     return is_valid;
 }
 
+static bool is_code_page(const char *declared)
+{
+    return *declared != '\0' &&
+           fnmatch("@(utf*|ucs*|unicode|*ascii)", declared, FNM_EXTMATCH | FNM_CASEFOLD) != 0;
+}
+
 static const char *find_name(const char *declared)
 {
+    if (!is_code_page(declared))
+        return DEFAULT_CHARSET;
     for (size_t i = 0; i < sizeof(charsets) / sizeof(charsets[0]); i++) {
         if (strcasecmp(declared, charsets[i].declared) == 0)
             return charsets[i].name;
@@ -116,14 +127,39 @@ static const char *find_name(const char *declared)
     return declared;
 }
 
+// False too if the encoding is not supported.
+static bool is_invalid_in(const char *name, const char *bytes, size_t length)
+{
+    iconv_t converter = iconv_open("UTF-8", name);
+    if (!is_open(converter))
+        return false;
+    iconv_close(converter);
+    CLEANUP_FREE char *scratch = memory_new(length * UTF8_BYTES_MAX + 1);
+    size_t written;
+    TEXT(ignored, 1);
+    return !convert(name, bytes, length, scratch, &written, &ignored);
+}
+
+// Valid UTF-8 alone proves nothing: short Chinese names in GBK often are.
+static bool is_meant_as_utf8(const char *bytes, size_t length, const char *declared)
+{
+    size_t ascii = 0;
+    while (ascii < length && (uint8_t)bytes[ascii] < 0x80)
+        ascii++;
+    bool is_marked =
+        length >= strlen(UTF8_MARK) && memcmp(bytes, UTF8_MARK, strlen(UTF8_MARK)) == 0;
+    return charset_is_utf8(bytes, length) &&
+           (ascii == length || is_marked || !is_code_page(declared) ||
+            is_invalid_in(find_name(declared), bytes, length));
+}
+
 char *charset_decode(const char *bytes, size_t length, const char *declared, struct text *why)
 {
-    static const char mark[] = "\xef\xbb\xbf";
     const char *wide = charset_detect_wide(bytes, length);
     char *string = memory_new(length * UTF8_BYTES_MAX + 1);
     size_t written = length;
     bool is_valid = true;
-    if (wide == NULL && charset_is_utf8(bytes, length))
+    if (wide == NULL && is_meant_as_utf8(bytes, length, declared))
         memcpy(string, bytes, length);
     else
         is_valid = convert(wide != NULL ? wide : find_name(declared), bytes, length, string,
@@ -138,8 +174,8 @@ char *charset_decode(const char *bytes, size_t length, const char *declared, str
         free(string);
         return NULL;
     }
-    if (strncmp(string, mark, strlen(mark)) == 0)
-        memmove(string, string + strlen(mark), end - strlen(mark) + 1);
+    if (strncmp(string, UTF8_MARK, strlen(UTF8_MARK)) == 0)
+        memmove(string, string + strlen(UTF8_MARK), end - strlen(UTF8_MARK) + 1);
     return string;
 }
 

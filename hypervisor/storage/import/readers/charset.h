@@ -13,14 +13,14 @@ void charset_preload(void);
 // "UTF-16LE" and the like, if a byte order mark or the zeros in the first characters show it.
 const char *charset_detect_wide(const char *bytes, size_t length);
 bool charset_is_utf8(const char *bytes, size_t length);
-// A string in UTF-8 without a byte order mark, which the caller frees. Wide characters and valid
-// UTF-8 are recognized whatever is `declared`, because editors convert a file and leave its
-// declaration. Other bytes are read as `declared`, or as windows-1252 if that is empty or UTF-8.
-// NULL with a sentence in `why`.
+// A string in UTF-8 without a byte order mark, which the caller frees. The bytes are read as
+// `declared`, unless they show that an editor has converted the file and left its declaration: by a
+// byte order mark, by wide characters, or by being valid only as UTF-8. If no code page is
+// declared, they are UTF-8, or failing that windows-1252. NULL with a sentence in `why`.
 char *charset_decode(const char *bytes, size_t length, const char *declared, struct text *why);
 
-// A file name from `declared` into UTF-8, also if it is valid UTF-8 by chance, as short Chinese
-// names often are; and the way back. The caller frees the result. NULL if it cannot be converted.
+// A file name from `declared` into UTF-8, and the way back. The caller frees the result. NULL if it
+// cannot be converted.
 char *charset_name_to_utf8(const char *name, const char *declared);
 char *charset_name_from_utf8(const char *name, const char *declared);
 

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
@@ -15,43 +16,59 @@
 
 enum { ENTRIES_MAX = 20000, KEY_BYTES = 128 };
 
-// The name is ASCII in every character set that needs one.
+// The name is ASCII in every character set that needs one. As for any key, the last line counts.
 static void find_encoding(const char *bytes, size_t length, struct text *name)
 {
     static const char key[] = ".encoding";
-    const char *end = bytes + length, *at = bytes;
-    for (; (size_t)(end - at) > strlen(key); at++) {
-        if ((at == bytes || isspace((unsigned char)at[-1])) &&
-            strncasecmp(at, key, strlen(key)) == 0)
-            break;
+    const char *end = bytes + length, *at = end;
+    bool begins_line = true;
+    for (const char *next = bytes; (size_t)(end - next) > strlen(key); next++) {
+        if (begins_line && strncasecmp(next, key, strlen(key)) == 0)
+            at = next + strlen(key);
+        begins_line =
+            *next == '\n' || *next == '\r' || (begins_line && isspace((unsigned char)*next));
     }
-    if ((size_t)(end - at) <= strlen(key))
-        return;
-    for (at += strlen(key); at < end && *at != '\0' && strchr(" \t=\"'", *at) != NULL;)
+    while (at < end && *at != '\0' && strchr(" \t=\"'", *at) != NULL)
         at++;
     for (; at < end && (isalnum((unsigned char)*at) || *at == '-' || *at == '_'); at++)
         text_add(name, "%c", *at);
 }
 
-// The bytes are those of the file's character set. The caller frees the result.
-static char *unescape(char *value, const char *encoding)
+// Consumes the ASCII characters at *from. Their escapes are bytes of the file's character set.
+static void add_unescaped(struct text *result, char **from, const char *encoding)
 {
-    char *to = value;
+    char *start = *from, *to = start, *at = start;
     TEXT(ignored, 1);
-    for (const char *at = value; *at != '\0'; at++) {
-        bool is_escape =
-            *at == '|' && isxdigit((unsigned char)at[1]) && isxdigit((unsigned char)at[2]);
+    for (; *at != '\0' && isascii(*at); at++) {
         char byte = *at;
-        if (is_escape) {
+        if (*at == '|' && isxdigit((unsigned char)at[1]) && isxdigit((unsigned char)at[2])) {
             byte = (char)strtoul((const char[]){at[1], at[2], '\0'}, NULL, 16);
             at += 2;
         }
         if (byte != '\0' && byte != '\r')
             *to++ = byte;
     }
-    size_t length = (size_t)(to - value);
-    char *decoded = charset_decode(value, length, encoding, &ignored);
-    return decoded != NULL ? decoded : memcpy(memory_new(length + 1), value, length);
+    *from = at;
+    CLEANUP_FREE char *decoded = charset_decode(start, (size_t)(to - start), encoding, &ignored);
+    if (decoded != NULL)
+        text_add(result, "%s", decoded);
+    else
+        text_add(result, "%.*s", (int)(to - start), start);
+}
+
+// `value` is UTF-8 already, and must not be decoded twice. The caller frees the result.
+static char *unescape(char *value, const char *encoding)
+{
+    size_t capacity = 2 * strlen(value) + 1;
+    struct text result;
+    text_init(&result, memory_new(capacity), capacity);
+    while (*value != '\0') {
+        if (isascii(*value))
+            add_unescaped(&result, &value, encoding);
+        else
+            text_add(&result, "%c", *value++);
+    }
+    return result.bytes;
 }
 
 static void trim_end(char *string)

@@ -135,6 +135,7 @@ static void find_encoding(const char *bytes, size_t length, struct text *name)
 {
     TEXT(head, 200);
     text_add(&head, "%.*s", length < head.capacity ? (int)length : (int)head.capacity, bytes);
+    head.bytes[strcspn(head.bytes, ">")] = '\0';
     const char *at = strstr(head.bytes, "encoding");
     if (at == NULL || strstr(head.bytes, "<?xml") == NULL)
         return;

@@ -127,7 +127,7 @@ static size_t seed_vmcx(uint8_t *bytes)
     const struct vmcx_object_disk object = {.type = VMCX_KEY_TABLE,
                                             .offset = le64_make(VMCX_OBJECTS_AT + TABLE_AT),
                                             .bytes = le32_make((uint32_t)length),
-                                            .is_allocated = 1};
+                                            .flags = 1};
     memset(bytes, 0, 1 + TABLE_AT + length);
     *bytes++ = VMCX_INPUT;
     memcpy(mempcpy(bytes, &objects, sizeof(objects)), &object, sizeof(object));

@@ -13,7 +13,7 @@
 #include "hypervisor/storage/import/readers/charset.h"
 #include "hypervisor/storage/import/readers/xml.h"
 
-enum { TABLES_MAX = 1024, OBJECT_TABLES_MAX = 64, ENTRIES_MAX = 50000, DEPTH_MAX = 32 };
+enum { TABLES_MAX = 1 << 16, OBJECT_TABLES_MAX = 64, ENTRIES_MAX = 50000, DEPTH_MAX = 32 };
 
 struct table {
     const uint8_t *bytes; // NULL: no table has this index
@@ -24,6 +24,8 @@ struct table {
 struct entry {
     uint64_t place, parent; // the table's index in the upper half, and the offset in it
     xmlNode *element;
+    uint32_t sequence;
+    bool is_node;
 };
 
 struct reader {
@@ -101,7 +103,7 @@ static bool add_table(struct reader *reader, const struct vmcx_object_disk *obje
     uint32_t length = le32_get(object->bytes);
     const struct vmcx_keys_disk *keys = locate(reader, le64_get(object->offset), length);
     if (keys == NULL || length < sizeof(*keys) || le16_get(keys->magic) != VMCX_KEYS_MAGIC ||
-        le16_get(keys->index) >= TABLES_MAX || !IS_INTACT(reader, keys))
+        le16_get(keys->index) == 0 || !IS_INTACT(reader, keys))
         return refuse(reader, "a key table is invalid");
     struct table *table = &reader->tables[le16_get(keys->index)];
     if (table->bytes == NULL || is_later(le16_get(keys->sequence), table->sequence))
@@ -122,13 +124,13 @@ static bool find_tables(struct reader *reader)
             return refuse(reader, "an object table is invalid");
         for (const struct vmcx_object_disk *at = objects; at < objects + le32_get(head->count);
              at++) {
-            if (at->type == 0 && at->is_allocated == 0)
+            if (at->type == VMCX_NO_OBJECT && at->flags == 0)
                 continue;
             if (!IS_INTACT(reader, at) || count == OBJECT_TABLES_MAX)
                 return refuse(reader, "an object table is invalid");
-            if (at->is_allocated != 0 && at->type == VMCX_OBJECT_TABLE)
+            if (at->type == VMCX_OBJECT_TABLE)
                 offsets[count++] = le64_get(at->offset);
-            if (at->is_allocated != 0 && at->type == VMCX_KEY_TABLE && !add_table(reader, at))
+            if (at->type == VMCX_KEY_TABLE && !add_table(reader, at))
                 return false;
         }
     }
@@ -142,7 +144,9 @@ static uint64_t measure_value(const struct vmcx_entry_disk *entry, uint64_t begi
 {
     enum { NODE_BYTES = 12 };
     if ((entry->flags & VMCX_VALUE_IS_ELSEWHERE) != 0)
-        return sizeof(struct vmcx_pointer_disk);
+        return entry->type == VMCX_STRING || entry->type == VMCX_BYTES
+                   ? sizeof(struct vmcx_pointer_disk)
+                   : UINT64_MAX;
     switch (entry->type) {
     case VMCX_SIGNED:
     case VMCX_UNSIGNED:
@@ -160,7 +164,8 @@ static uint64_t measure_value(const struct vmcx_entry_disk *entry, uint64_t begi
     }
 }
 
-// An invalid string stays empty. The mark tells charset_decode what the rest is.
+// An invalid string must not stay empty, which would mean a drive without a disk. The mark tells
+// charset_decode what the rest is.
 static bool add_string(struct reader *reader, xmlNode *element, const void *bytes, size_t length)
 {
     static const uint8_t mark[] = {0xff, 0xfe};
@@ -172,8 +177,8 @@ static bool add_string(struct reader *reader, xmlNode *element, const void *byte
     memcpy(mempcpy(marked, mark, sizeof(mark)), bytes, length);
     CLEANUP_FREE char *string =
         length > 0 ? charset_decode(marked, sizeof(mark) + length, "", &ignored) : NULL;
-    if (string != NULL)
-        xmlNodeAddContent(element, (const xmlChar *)string);
+    if (length > 0)
+        xmlNodeAddContent(element, (const xmlChar *)(string != NULL ? string : "?"));
     return true;
 }
 
@@ -189,7 +194,11 @@ static bool add_value(struct reader *reader, xmlNode *element, const struct vmcx
                               ? locate(reader, le64_get(pointer->offset), length)
                               : value + sizeof(le32_t),
                           length);
-    if (entry->type == VMCX_SIGNED || entry->type == VMCX_UNSIGNED)
+    if ((entry->type == VMCX_BYTES && length > 0) || entry->type == VMCX_REAL)
+        text_add(&text, "?"); // none is interpreted, but the plan lists what has a value
+    if (entry->type == VMCX_UNSIGNED)
+        text_add(&text, "%" PRIu64, beginning);
+    if (entry->type == VMCX_SIGNED)
         text_add(&text, "%" PRId64, (int64_t)beginning);
     if (entry->type == VMCX_FLAG)
         text_add(&text, "%s", length != 0 ? "True" : "False");
@@ -198,7 +207,6 @@ static bool add_value(struct reader *reader, xmlNode *element, const struct vmcx
     return true;
 }
 
-// No sample shows what the checksum of a long value covers, so that one is not verified.
 static bool add_entry(struct reader *reader, const struct vmcx_entry_disk *entry, uint64_t place)
 {
     const char *name = (const char *)(entry + 1);
@@ -211,15 +219,14 @@ static bool add_entry(struct reader *reader, const struct vmcx_entry_disk *entry
     size_t left = le32_get(entry->bytes) - head_bytes;
     memcpy(&beginning, value, left < sizeof(beginning) ? left : sizeof(beginning));
     uint64_t value_bytes = measure_value(entry, le64_get(beginning));
-    if (value_bytes > left || ((entry->flags & VMCX_VALUE_IS_ELSEWHERE) == 0 &&
-                               !is_intact(reader, entry, head_bytes + value_bytes,
-                                          offsetof(struct vmcx_entry_disk, checksum))))
+    if (value_bytes > left || !is_intact(reader, entry, head_bytes + value_bytes,
+                                         offsetof(struct vmcx_entry_disk, checksum)))
         return refuse(reader, "a value is invalid");
     xmlNode *element = xmlNewDocNode(reader->document, NULL, (const xmlChar *)name, NULL);
     xmlAddChild(xmlDocGetRootElement(reader->document), element);
     reader->entries[reader->entry_count++] = (struct entry){
         place, (uint64_t)le16_get(entry->parent_table) << 32 | le32_get(entry->parent_offset),
-        element};
+        element, le32_get(entry->sequence), entry->type == VMCX_NODE};
     return add_value(reader, element, entry, value, le64_get(beginning));
 }
 
@@ -231,7 +238,8 @@ static bool read_entries(struct reader *reader)
         for (size_t at = sizeof(struct vmcx_keys_disk); at + sizeof(*entry) <= table->length;
              at += le32_get(entry->bytes)) {
             entry = (const struct vmcx_entry_disk *)(table->bytes + at);
-            if (le32_get(entry->bytes) == 0)
+            // Entries should fill the table, but Microsoft's reader accepts an unused end too.
+            if (memory_is_zero(entry, table->length - at))
                 break;
             if (le32_get(entry->bytes) < sizeof(*entry) ||
                 le32_get(entry->bytes) > table->length - at)
@@ -259,14 +267,25 @@ static bool is_at_top(const struct entry *entry)
 static const struct entry *find_parent(const struct reader *reader, const struct entry *entry)
 {
     const struct entry wanted = {.place = entry->parent};
-    return bsearch(&wanted, reader->entries, reader->entry_count, sizeof(wanted), compare_places);
+    const struct entry *parent =
+        bsearch(&wanted, reader->entries, reader->entry_count, sizeof(wanted), compare_places);
+    return parent != NULL && parent->is_node ? parent : NULL;
+}
+
+static int compare_sequences(const void *one, const void *other)
+{
+    uint32_t a = ((const struct entry *)one)->sequence, b = ((const struct entry *)other)->sequence;
+    return a != b ? (a > b) - (a < b) : compare_places(one, other);
 }
 
 // All elements begin below the document's root, which frees them whatever happens here.
 static bool link_entries(const struct reader *reader)
 {
-    for (const struct entry *at = reader->entries; at < reader->entries + reader->entry_count;
-         at++) {
+    size_t count = reader->entry_count;
+    CLEANUP_FREE struct entry *ordered = memory_new((count + 1) * sizeof(*ordered));
+    memcpy(ordered, reader->entries, count * sizeof(*ordered));
+    qsort(ordered, count, sizeof(*ordered), compare_sequences);
+    for (const struct entry *at = ordered; at < ordered + count; at++) {
         const struct entry *top = at;
         for (unsigned depth = 0; top != NULL && !is_at_top(top); depth++)
             top = depth < DEPTH_MAX ? find_parent(reader, top) : NULL;

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The .vmcx file of Hyper-V 2016 and later. Microsoft has not published the format; the layout is
-// as the dissect.hypervisor project describes it. Each checksum is a CRC-32 of its structure with
-// that field zero.
+// The .vmcx file of Hyper-V 2016 and later, as support/hvs_file/FORMAT.md of Microsoft's OpenVMM
+// specifies it. Each checksum is a CRC-32 of its structure with that field zero.
 //
 //   0       header ─┬─► replay log
 //   0x1000  header ─┘   the one with the higher sequence number counts
@@ -25,7 +24,7 @@ enum {
     VMCX_VALUE_IS_ELSEWHERE = 1, // a flag: the entry holds a vmcx_pointer_disk
 };
 
-enum vmcx_object { VMCX_OBJECT_TABLE = 1, VMCX_KEY_TABLE };
+enum vmcx_object { VMCX_NO_OBJECT, VMCX_OBJECT_TABLE, VMCX_KEY_TABLE };
 
 enum vmcx_type {
     VMCX_FREE = 1,
@@ -56,11 +55,11 @@ struct vmcx_objects_disk {
 };
 
 struct __attribute__((packed)) vmcx_object_disk {
-    uint8_t type;         //  0
-    le32_t checksum;      //  1
-    le64_t offset;        //  5
-    le32_t bytes;         // 13
-    uint8_t is_allocated; // 17
+    uint8_t type;    //  0
+    le32_t checksum; //  1
+    le64_t offset;   //  5
+    le32_t bytes;    // 13
+    uint8_t flags;   // 17  they do not say whether it is in use
 };
 
 struct __attribute__((packed)) vmcx_keys_disk {
@@ -70,11 +69,11 @@ struct __attribute__((packed)) vmcx_keys_disk {
 
 struct __attribute__((packed)) vmcx_entry_disk {
     uint8_t type, flags;  //  0
-    le32_t bytes;         //  2  up to the next entry; 0 ends the table
+    le32_t bytes;         //  2  up to the next entry
     le16_t parent_table;  //  6  0: it is at the top
     le32_t parent_offset; //  8
     le32_t checksum;      // 12  covers the name and the value too
-    le32_t sequence;      // 16
+    le32_t sequence;      // 16  orders the children of a node
     uint8_t name_bytes;   // 20  the name follows with a zero, and then the value
 };
 

@@ -96,6 +96,9 @@ static void plan_processors(struct import_plan *plan)
     if (is_given(plan, "sockets") || is_given(plan, "cores") || is_given(plan, "threads")) {
         if (topology_check(hardware, vm->vcpu_count, &ignored))
             machine->vcpu_count = vm->vcpu_count;
+        else
+            source_omit(vm, "the number of vCPUs, %u, which does not fit the given topology",
+                        vm->vcpu_count);
     } else if (vm->cores > 0 && threads <= 2 && vm->vcpu_count % (vm->cores * threads) == 0 &&
                hardware_has_level(hardware, 2)) {
         machine->vcpu_count = vm->vcpu_count;

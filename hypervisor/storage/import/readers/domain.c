@@ -54,13 +54,22 @@ static void read_firmware(const xmlNode *os, struct source_vm *vm)
     const xmlNode *loader = xml_child(os, "loader");
     const char *template = xml_attribute(xml_child(os, "nvram"), "template");
     bool has_keys = strstr(template, ".ms.") != NULL || strstr(template, "secboot") != NULL;
+    bool is_capable = xml_has(loader, "secure", "yes");
     XML_FOR_EACH (feature, xml_child(os, "firmware"), "feature") {
         if (xml_has(feature, "name", "enrolled-keys"))
             has_keys = xml_has(feature, "enabled", "yes");
+        else if (xml_has(feature, "name", "secure-boot"))
+            is_capable = xml_has(feature, "enabled", "yes");
     }
     bool is_uefi = xml_has(os, "firmware", "efi") || xml_has(loader, "type", "pflash") ||
                    strcasestr(xml_text(loader), "ovmf") != NULL;
     vm->firmware = !is_uefi ? SOURCE_BIOS : has_keys ? SOURCE_SECURE_BOOT : SOURCE_UEFI;
+    if (!is_uefi && *xml_text(loader) != '\0')
+        source_omit(vm, "the firmware %s", xml_text(loader));
+    if (is_uefi)
+        xml_skip(loader);
+    if (is_uefi && is_capable && !has_keys)
+        source_omit(vm, "Secure Boot, for which the domain shows no enrolled keys; see --uefi");
     if (xml_child(os, "kernel") != NULL)
         source_omit(vm, "direct boot of the kernel %s", xml_child_text(os, "kernel"));
 }
@@ -115,10 +124,14 @@ static bool read_disk(const xmlNode *element, struct source_vm *vm, struct text 
     const char *name = xml_attribute(target, "dev"), *file = xml_attribute(source, "file");
     const char *format = xml_attribute(xml_child(element, "driver"), "type");
     if (xml_has(element, "device", "cdrom")) {
+        if (xml_has(xml_child(element, "boot"), "order", "1"))
+            source_omit(vm, "the boot order: the VM boots from its first disk");
+        xml_skip(element);
         source_add_cdrom(vm, name, file);
         return true;
     }
     if (xml_has(element, "device", "floppy")) {
+        xml_skip(element);
         source_omit(vm, "floppy drive %s%s%s", name, *file != '\0' ? " with " : "", file);
         return true;
     }
@@ -146,7 +159,9 @@ static bool read_disk(const xmlNode *element, struct source_vm *vm, struct text 
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
         if (xml_child(element, settings[i]) != NULL)
             source_omit(vm, "<%s> of the disk %s", settings[i], name);
+        xml_skip(xml_child(element, settings[i]));
     }
+    xml_list_unread(vm, UNREAD_LIBVIRT, element, "devices/disk", name);
     return true;
 }
 
@@ -175,8 +190,7 @@ static bool read_nic(const xmlNode *element, struct source_vm *vm, struct text *
     nic->is_disconnected = xml_has(xml_child(element, "link"), "state", "down");
     if (xml_next(tag, "tag") != NULL)
         source_omit(vm, "all VLANs of %s but the first", nic->label);
-    if (xml_child(element, "filterref") != NULL || xml_child(element, "bandwidth") != NULL)
-        source_omit(vm, "the packet filter or bandwidth limit of %s", nic->label);
+    xml_list_unread(vm, UNREAD_LIBVIRT, element, "devices/interface", nic->label);
     return true;
 }
 
@@ -189,7 +203,7 @@ static bool is_among(const xmlNode *element, const char *const *names)
 
 static bool read_devices(const xmlNode *devices, struct source_vm *vm, struct text *why)
 {
-    // The new VM has its own of these.
+    // The new VM has its own of these, so only their settings are listed.
     static const char *const replaced[] = {"emulator", "controller", "console", "serial",
                                            "input",    "graphics",   "video",   "memballoon",
                                            "rng",      "audio",      NULL};
@@ -198,11 +212,12 @@ static bool read_devices(const xmlNode *devices, struct source_vm *vm, struct te
             return false;
         if (xml_is(device, "interface") && !read_nic(device, vm, why))
             return false;
-        if (xml_is(device, "tpm"))
+        if (xml_is(device, "tpm")) {
             vm->has_tpm = true;
-        else if (!xml_is(device, "disk") && !xml_is(device, "interface") &&
-                 !is_among(device, replaced))
+        } else if (!xml_is_skipped(device) && !is_among(device, replaced)) {
             source_omit(vm, "the device <%s>", xml_name(device));
+            xml_skip(device);
+        }
     }
     return true;
 }
@@ -215,9 +230,19 @@ static void omit_settings(const xmlNode *root, struct source_vm *vm)
         "cputune", "numatune",  "memtune",     "memoryBacking",  "blkiotune", "genid",
         "sysinfo", "maxMemory", "commandline", "launchSecurity", NULL};
     XML_FOR_EACH (child, root, NULL) {
-        if (is_among(child, settings))
+        if (is_among(child, settings)) {
             source_omit(vm, "the settings in <%s>", xml_name(child));
+            xml_skip(child);
+        }
     }
+    const xmlNode *vcpu = xml_child(root, "vcpu"), *current = xml_child(root, "currentMemory");
+    if (strtoul(xml_text(vcpu), NULL, 10) > vm->vcpu_count)
+        source_omit(vm, "CPU hot-add, up to %s vCPUs", xml_text(vcpu));
+    if (current != NULL &&
+        (strcmp(xml_text(current), xml_child_text(root, "memory")) != 0 ||
+         !xml_has(current, "unit", xml_attribute(xml_child(root, "memory"), "unit"))))
+        source_omit(vm, "<currentMemory>: the VM gets all of <memory>");
+    xml_skip(current);
     if (xml_child(xml_child(root, "cpu"), "model") != NULL)
         source_omit(vm, "the CPU model %s", xml_child_text(xml_child(root, "cpu"), "model"));
 }
@@ -237,7 +262,7 @@ bool xml_read_domain(const xmlNode *root, struct source_vm *vm, struct text *why
         return false;
     }
     text_copy(vm->name, sizeof(vm->name), xml_child_text(root, "name"));
-    text_copy(vm->notes, sizeof(vm->notes), xml_child_text(root, "description"));
+    source_set_notes(vm, xml_child_text(root, "description"));
     text_copy(vm->guest, sizeof(vm->guest),
               xml_attribute(xml_find(xml_child(root, "metadata"), "os"), "id"));
     source_set_uuid(vm, xml_child_text(root, "uuid"));
@@ -246,6 +271,9 @@ bool xml_read_domain(const xmlNode *root, struct source_vm *vm, struct text *why
     vm->has_hyperv = xml_child(xml_child(root, "features"), "hyperv") != NULL;
     vm->names_boot_disk = true; // without <boot>, libvirt boots the first disk too
     read_firmware(os, vm);
+    if (!read_sizes(root, vm, why) || !read_devices(xml_child(root, "devices"), vm, why))
+        return false;
     omit_settings(root, vm);
-    return read_sizes(root, vm, why) && read_devices(xml_child(root, "devices"), vm, why);
+    xml_list_unread(vm, UNREAD_LIBVIRT, root, "", "");
+    return true;
 }

@@ -61,6 +61,7 @@ static bool read_drive(const xmlNode *drive, uint64_t rank, struct source_vm *vm
         source_omit(vm, "the I/O limit of %s", disk->label);
     if (strcasecmp(type, "VHD") != 0)
         text_copy(disk->obstacle, sizeof(disk->obstacle), "it is a physical disk");
+    xml_list_unread(vm, UNREAD_HYPERV, drive, "drive", disk->label);
     return true;
 }
 
@@ -86,7 +87,11 @@ static bool read_nic(const xmlNode *device, struct source_vm *vm, struct text *w
                         nic->label);
         else if (is_numbered(feature, "Feature_") && !xml_is(feature, OFFLOAD_FEATURE))
             source_omit(vm, "the switch port settings of %s", nic->label);
+        else
+            continue;
+        xml_skip(feature);
     }
+    xml_list_unread(vm, UNREAD_HYPERV, device, xml_name(device), nic->label);
     return true;
 }
 
@@ -115,12 +120,12 @@ static const xmlNode *find_device(const xmlNode *root, const xmlNode *entry)
     return xml_child(root, name.bytes);
 }
 
+// A device may have no setting but its entry in the manifest.
 static void omit_device(const xmlNode *entry, struct source_vm *vm)
 {
-    const char *name = xml_child_text(entry, "name");
-    if (strcasestr(name, "Fibre") != NULL || strcasestr(name, "Virtual PCI") != NULL ||
-        strcasestr(name, "GPU") != NULL || strcasestr(name, "3D") != NULL)
-        source_omit(vm, "device '%s'", name);
+    TEXT(key, SOURCE_NAME_BYTES);
+    text_add(&key, "manifest/%s", xml_child_text(entry, "name"));
+    unread_list(vm, UNREAD_HYPERV, key.bytes, xml_child_text(entry, "name"), "");
 }
 
 // The manifest has the devices in the order in which the guest finds them.
@@ -172,7 +177,7 @@ bool xml_read_hyperv(const xmlNode *root, struct source_vm *vm, struct text *why
         return false;
     }
     text_copy(vm->name, sizeof(vm->name), xml_child_text(properties, "name"));
-    text_copy(vm->notes, sizeof(vm->notes), xml_child_text(properties, "notes"));
+    source_set_notes(vm, xml_child_text(properties, "notes"));
     source_set_uuid(vm, xml_text(xml_find(root, "bios_guid")));
     bool is_secure = source_is_true(xml_text(xml_find(root, "secure_boot_enabled")));
     vm->firmware = strcmp(xml_child_text(properties, "subtype"), "1") != 0 ? SOURCE_BIOS
@@ -191,5 +196,6 @@ bool xml_read_hyperv(const xmlNode *root, struct source_vm *vm, struct text *why
                             &vm->vcpu_count, why))
         return false;
     vm->cores = vm->vcpu_count; // Hyper-V adds a socket only for another NUMA node
+    xml_list_unread(vm, UNREAD_HYPERV, root, "", "");
     return true;
 }

@@ -43,8 +43,10 @@ struct reader {
 // Older descriptors write <Section xsi:type="ovf:DiskSection_Type">.
 static bool is_section(const xmlNode *node, const char *name)
 {
+    if (!xml_is(node, "Section") && !xml_is(node, "Content"))
+        return xml_is(node, name);
     const char *type = strstr(xml_attribute(node, "type"), name);
-    return xml_is(node, name) || (type != NULL && strcmp(type + strlen(name), "_Type") == 0);
+    return type != NULL && strcmp(type + strlen(name), "_Type") == 0;
 }
 
 static const xmlNode *find_section(const xmlNode *parent, const char *name)
@@ -86,8 +88,10 @@ static const char *item_name(const xmlNode *item)
 static const char *vmware_setting(const struct reader *reader, const char *key)
 {
     XML_FOR_EACH (child, reader->hardware, NULL) {
-        if (xml_has(child, "key", key))
+        if (xml_has(child, "key", key)) {
+            xml_skip(child);
             return xml_attribute(child, "value");
+        }
     }
     return "";
 }
@@ -282,6 +286,7 @@ static bool read_disk(struct reader *reader, const xmlNode *item)
                   "it holds only the changes to another disk of the package (parentRef)");
     else if (*file == '\0' && disk->bytes == 0)
         text_copy(disk->obstacle, sizeof(disk->obstacle), "it has neither a file nor a capacity");
+    xml_list_unread(reader->vm, UNREAD_OVF, element, "DiskSection/Disk", disk->label);
     return true;
 }
 
@@ -368,8 +373,10 @@ static void read_lunvm_device(struct source_vm *vm, const xmlNode *item)
     struct source_disk *disk = &vm->disks[vm->disk_count - 1];
     disk->is_virtio = strcmp(model, "virtio") == 0;
     disk->order = strtoull(xml_attribute(device, "place"), NULL, 10);
-    if (strcmp(model, "virtio-scsi") == 0 || strcmp(model, "lsi") == 0)
-        disk->controller = *model == 'v' ? SOURCE_VIRTIO_SCSI : SOURCE_LSI_53C895A;
+    disk->controller = strcmp(model, "lsi") == 0       ? SOURCE_LSI_53C895A
+                       : strcmp(model, "lsi-sas") == 0 ? SOURCE_LSI_SAS
+                                                       : source_controller_of(model);
+    text_copy(disk->bus, sizeof(disk->bus), model);
 }
 
 static bool read_item(struct reader *reader, const xmlNode *item)
@@ -390,24 +397,26 @@ static bool read_item(struct reader *reader, const xmlNode *item)
     case TYPE_SCSI:
     case TYPE_OTHER_STORAGE:
     case TYPE_GRAPHICS:
+        xml_skip(xml_child(item, "AutomaticAllocation")); // they cannot be disconnected
         return true;
     case TYPE_CD:
     case TYPE_DVD:
         add_cdrom(vm, item);
-        return true;
+        break;
     case TYPE_FLOPPY:
         source_omit(vm, "floppy drive '%s'", item_name(item));
-        return true;
+        break;
     case TYPE_USB:
         source_omit(vm, "USB controllers and devices");
-        return true;
+        break;
     default:
         if (strcasecmp(subtype, "vmware.vtpm") == 0)
             vm->has_tpm = true;
         else if (strcasecmp(subtype, "vmware.vmci") != 0)
             source_omit(vm, "device '%s'", item_name(item));
-        return true;
     }
+    xml_skip(item);
+    return true;
 }
 
 // An item may give a bound of a range, or belong to some deployment options only.
@@ -483,15 +492,17 @@ static void read_vmware(const struct reader *reader)
         vm->firmware = is_secure ? SOURCE_SECURE_BOOT : SOURCE_UEFI;
     else if (*firmware != '\0')
         vm->firmware = SOURCE_BIOS;
+    if (is_secure && vm->firmware != SOURCE_SECURE_BOOT)
+        source_omit(vm, "Secure Boot, because the source does not ask for UEFI");
     const char *uuid =
         first_of(vmware_setting(reader, "uuid"), vmware_setting(reader, "uuid.bios"));
     vmware_set_uuid(vm, uuid, vmware_version(reader),
                     vmware_setting(reader, "acpi.smbiosVersion2.7"));
-    XML_FOR_EACH (child, reader->hardware, NULL)
-        vmware_omit_setting(vm, xml_attribute(child, "key"), xml_attribute(child, "value"));
     const xmlNode *first = xml_child(reader->system, "BootOrderSection");
     if (first != NULL)
-        vmware_omit_setting(vm, "bios.bootOrder", xml_attribute(first, "type"));
+        vmware_omit_setting(vm, "bios.bootOrder", xml_attribute(first, "type"), "");
+    XML_FOR_EACH (section, reader->system, "BootOrderSection")
+        xml_skip(section);
 }
 
 // Its NIC items lack the addresses. They are in the order of the enabled adapters.
@@ -514,11 +525,14 @@ static void read_virtualbox(const struct reader *reader)
     vm->cores = vm->vcpu_count;
     struct source_nic *nic = vm->nics;
     XML_FOR_EACH (adapter, xml_child(hardware, "Network"), "Adapter") {
-        if (!xml_has(adapter, "enabled", "true") || nic == vm->nics + vm->nic_count)
+        if (!xml_has(adapter, "enabled", "true"))
+            xml_skip(adapter);
+        if (xml_is_skipped(adapter) || nic == vm->nics + vm->nic_count)
             continue;
         source_set_mac(vm, nic, xml_attribute(adapter, "MACAddress"));
         if (xml_has(adapter, "type", "virtio"))
             text_copy(nic->model, sizeof(nic->model), "virtio");
+        xml_list_unread(vm, UNREAD_OVF, adapter, "Adapter", nic->label);
         nic++;
     }
 }
@@ -561,18 +575,6 @@ static bool find_system(struct reader *reader)
     return false;
 }
 
-static void omit_collections(const struct reader *reader)
-{
-    for (const xmlNode *at = reader->system->parent; at != reader->root; at = at->parent) {
-        if (find_section(at, "StartupSection") != NULL)
-            source_omit(reader->vm, "the vApp's start order");
-        if (find_section(at, "ResourceAllocationSection") != NULL)
-            source_omit(reader->vm, "the vApp's reservations and limits");
-        if (xml_child(find_section(at, "ProductSection"), "Property") != NULL)
-            source_omit(reader->vm, "the vApp's OVF properties");
-    }
-}
-
 static void choose_configuration(struct reader *reader)
 {
     const xmlNode *section = find_section(reader->root, "DeploymentOptionSection");
@@ -583,6 +585,7 @@ static void choose_configuration(struct reader *reader)
     }
     if (xml_next(xml_child(section, "Configuration"), "Configuration") != NULL)
         source_omit(reader->vm, "deployment options other than '%s'", reader->configuration);
+    xml_skip(section);
 }
 
 static void read_names(const struct reader *reader)
@@ -596,10 +599,76 @@ static void read_names(const struct reader *reader)
         vm->guest, sizeof(vm->guest),
         first_of(xml_attribute(guest, "osType"),
                  first_of(xml_child_text(guest, "OSType"), xml_child_text(guest, "Description"))));
-    text_copy(vm->notes, sizeof(vm->notes),
-              xml_child_text(find_section(reader->system, "AnnotationSection"), "Annotation"));
-    if (xml_find(reader->system, "Property") != NULL)
-        source_omit(vm, "OVF properties, with which the guest may expect to configure itself");
+    source_set_notes(
+        vm, xml_child_text(find_section(reader->system, "AnnotationSection"), "Annotation"));
+}
+
+// --- what is not kept ----------------------------------------------------------------------------
+
+static void omit_vmware_settings(struct source_vm *vm, const xmlNode *parent, const char *owner)
+{
+    XML_FOR_EACH (child, parent, NULL) {
+        if (xml_is_skipped(child) || *xml_attribute(child, "key") == '\0')
+            continue;
+        vmware_omit_setting(vm, xml_attribute(child, "key"), xml_attribute(child, "value"), owner);
+        xml_skip(child);
+    }
+}
+
+static void omit_hardware(const struct reader *reader)
+{
+    omit_vmware_settings(reader->vm, reader->hardware, "");
+    XML_FOR_EACH (item, reader->hardware, NULL) {
+        if (!is_in_effect(reader, item))
+            xml_skip(item);
+        if (xml_is_skipped(item))
+            continue;
+        omit_vmware_settings(reader->vm, item, item_name(item));
+        xml_list_unread(reader->vm, UNREAD_OVF, item, xml_name(item), item_name(item));
+    }
+}
+
+static void omit_section(const struct reader *reader, const xmlNode *section)
+{
+    static const char *const names[] = {"DiskSection", "NetworkSection", "OperatingSystemSection",
+                                        "ProductSection"};
+    struct source_vm *vm = reader->vm;
+    bool is_own = section->parent == reader->system;
+    const char *name = xml_name(section);
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        name = is_section(section, names[i]) ? names[i] : name;
+    XML_FOR_EACH (property, section, "Property") {
+        source_omit(vm, is_own
+                            ? "OVF properties, with which the guest may expect to configure itself"
+                            : "the vApp's OVF properties");
+        xml_skip(property);
+    }
+    XML_FOR_EACH (disk, is_section(section, "DiskSection") ? section : NULL, "Disk") {
+        if (!xml_is_skipped(disk) && vm->member_count == 1)
+            source_omit(vm, "the disk %s, which no drive holds", xml_attribute(disk, "diskId"));
+        xml_skip(disk);
+    }
+    if (!is_own && is_section(section, "StartupSection"))
+        source_omit(vm, "the vApp's start order");
+    else if (!is_own && is_section(section, "ResourceAllocationSection"))
+        source_omit(vm, "the vApp's reservations and limits");
+    else if (is_section(section, "VirtualHardwareSection") && section != reader->hardware)
+        source_omit(vm, "each VirtualHardwareSection but the first");
+    else if (!is_section(section, "VirtualSystem") &&
+             !is_section(section, "VirtualSystemCollection"))
+        xml_list_unread(vm, UNREAD_OVF, section, name, "");
+    xml_skip(section);
+}
+
+// Of the VM, the vApps around it and the envelope, but not of other VMs.
+static void omit_unread(const struct reader *reader)
+{
+    omit_hardware(reader);
+    for (const xmlNode *at = reader->system; at != reader->root->parent; at = at->parent) {
+        XML_FOR_EACH (section, at, NULL)
+            omit_section(reader, section);
+        xml_list_unread(reader->vm, UNREAD_OVF, at, "", "");
+    }
 }
 
 bool xml_read_ovf(const xmlNode *root, struct source_vm *vm, struct text *why)
@@ -613,7 +682,6 @@ bool xml_read_ovf(const xmlNode *root, struct source_vm *vm, struct text *why)
         return false;
     choose_configuration(&reader);
     read_names(&reader);
-    omit_collections(&reader);
     if (!merge_items(&reader))
         return false;
     XML_FOR_EACH (item, reader.hardware, NULL) {
@@ -626,11 +694,13 @@ bool xml_read_ovf(const xmlNode *root, struct source_vm *vm, struct text *why)
     if (find_section(reader.system, "BootDeviceSection") != NULL && !reader.boots_from_disk)
         source_omit(vm,
                     "the boot order of the BootDeviceSection: the VM boots from its first disk");
+    xml_skip(find_section(reader.system, "BootDeviceSection"));
     vm->has_local_clock = xml_has(xml_child(reader.hardware, "Board"), "clock", "local");
     vm->has_hyperv = xml_has(xml_child(reader.hardware, "Board"), "hyperv", "true");
     if (vm->memory_bytes == 0)
         source_omit(vm, "the memory size, which the source does not give");
     read_vmware(&reader);
     read_virtualbox(&reader);
+    omit_unread(&reader);
     return true;
 }

@@ -79,6 +79,13 @@ void source_omit(struct source_vm *vm, const char *format, ...)
               is_full ? "further devices and settings" : phrase.bytes);
 }
 
+void source_set_notes(struct source_vm *vm, const char *notes)
+{
+    text_copy(vm->notes, sizeof(vm->notes), notes);
+    if (strlen(notes) >= sizeof(vm->notes))
+        source_omit(vm, "the description beyond its first %d KiB", SOURCE_NOTES_BYTES >> 10);
+}
+
 void source_set_file(struct source_disk *disk, const char *file)
 {
     text_copy(disk->file, sizeof(disk->file), file);
@@ -144,6 +151,12 @@ bool source_is_true(const char *value)
 {
     return strcasecmp(value, "true") == 0 || strcasecmp(value, "yes") == 0 ||
            strcasecmp(value, "on") == 0 || strcmp(value, "1") == 0;
+}
+
+bool source_is_false(const char *value)
+{
+    return strcasecmp(value, "false") == 0 || strcasecmp(value, "no") == 0 ||
+           strcmp(value, "0") == 0;
 }
 
 // --- normalizing ---------------------------------------------------------------------------------

@@ -14,7 +14,7 @@ enum {
     SOURCE_DISKS_MAX = 256,
     SOURCE_NICS_MAX = 32,
     SOURCE_CDROMS_MAX = 8,
-    SOURCE_OMISSIONS_MAX = 64,
+    SOURCE_OMISSIONS_MAX = 1024,
     SOURCE_MEMBERS_MAX = 128, // VMs in a vApp
     SOURCE_VCPUS_MAX = 4096,
     SOURCE_WORD_BYTES = 64,
@@ -117,6 +117,8 @@ enum source_controller source_controller_of(const char *model);
 // Adds a phrase to the omissions, once.
 void source_omit(struct source_vm *vm, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+// What does not fit becomes an omission.
+void source_set_notes(struct source_vm *vm, const char *notes);
 // A name that is too long becomes the disk's obstacle.
 void source_set_file(struct source_disk *disk, const char *file);
 // An empty value changes nothing, and an invalid one becomes an omission.
@@ -128,6 +130,7 @@ bool source_parse_number(const char *name, const char *value, uint64_t unit, uin
 // The same for a number of vCPUs, cores or threads.
 bool source_parse_count(const char *name, const char *value, uint32_t *count, struct text *why);
 bool source_is_true(const char *value);
+bool source_is_false(const char *value); // an empty or misspelt value is neither
 
 // In either case, as the extension of a file is compared.
 bool source_has_ending(const char *string, const char *ending);

@@ -7,6 +7,8 @@
 #include <strings.h>
 
 #include "base/memory.h"
+#include "base/text.h"
+#include "hypervisor/storage/import/readers/unread.h"
 
 // The xCAT project has measured SMBIOS 2.7 from this version on, and with UEFI in all versions.
 enum { NEW_SMBIOS_VERSION = 12 };
@@ -48,10 +50,11 @@ void vmware_set_uuid(struct source_vm *vm, const char *uuid, unsigned long hardw
         source_omit(vm, "the SMBIOS manufacturer and serial numbers");
 }
 
-bool vmware_is_default(const char *value)
+static bool is_default(const char *value)
 {
-    static const char *const defaults[] = {"",    "0",      "-1",  "false",
-                                           "off", "normal", "all", "unlimited"};
+    static const char *const defaults[] = {"",     "0",         "-1",         "false",
+                                           "off",  "normal",    "all",        "unlimited",
+                                           "none", "noSharing", "sharingNone"};
     for (size_t i = 0; i < sizeof(defaults) / sizeof(defaults[0]); i++) {
         if (strcasecmp(value, defaults[i]) == 0)
             return true;
@@ -64,7 +67,43 @@ static bool begins_with(const char *string, const char *beginning)
     return strncasecmp(string, beginning, strlen(beginning)) == 0;
 }
 
-void vmware_omit_setting(struct source_vm *vm, const char *key, const char *value)
+// The drive or controller in "scsi0:1.mode" or "sched.scsi0:1.shares".
+static void find_device(const char *key, struct text *device)
+{
+    key += begins_with(key, "sched.") ? strlen("sched.") : 0;
+    text_add(device, "%.*s", (int)strcspn(key, "."), key);
+}
+
+static bool omit_of_drive(struct source_vm *vm, const char *key, const char *value,
+                          const char *owner)
+{
+    static const struct {
+        const char *key, *value, *before, *after;
+    } settings[] = {
+        {"*sharedBus", "*", "the bus sharing of", ": this VM gets its own copy of each disk on it"},
+        {"*:*.sharing", "*", "the sharing of", " with other VMs: this VM gets its own copy"},
+        {"backing.sharing", "*", "the sharing of", " with other VMs: this VM gets its own copy"},
+        {"*mode", "*nonpersistent", "the nonpersistent mode of",
+         ": the guest's changes will be kept"},
+        {"*mode", "independent*", "the independent mode of", ": snapshots will include it"},
+        {"sched.*:*.shares", "*", "the I/O shares or limit of", ""},
+        {"sched.*:*.throughputCap", "*", "the I/O shares or limit of", ""},
+    };
+    TEXT(device, SOURCE_WORD_BYTES);
+    find_device(key, &device);
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
+        if (fnmatch(settings[i].key, key, FNM_CASEFOLD) != 0 ||
+            fnmatch(settings[i].value, value, FNM_CASEFOLD) != 0)
+            continue;
+        if (!is_default(value))
+            source_omit(vm, "%s %s%s", settings[i].before, *owner != '\0' ? owner : device.bytes,
+                        settings[i].after);
+        return true;
+    }
+    return false;
+}
+
+static bool omit_of_vm(struct source_vm *vm, const char *key, const char *value)
 {
     static const struct {
         const char *pattern, *phrase;
@@ -92,7 +131,9 @@ void vmware_omit_setting(struct source_vm *vm, const char *key, const char *valu
         {"mem.hotadd", "memory hot-add"},
         {"memoryHotAddEnabled", "memory hot-add"},
         {"mks.enable3d", "3D graphics"},
-        {"RemoteDisplay.vnc.enabled", "VNC settings"},
+        {"enable3DSupport", "3D graphics"},
+        {"encryption.keySafe", "the encryption of the VM's files"},
+        {"RemoteDisplay.vnc.*", "VNC settings"},
         {"vm.genid", "VM generation ID"},
         {"disk.enableUUID", "the serial numbers of the disks"},
         {"smbios.reflectHost", "the host's SMBIOS data"},
@@ -100,11 +141,23 @@ void vmware_omit_setting(struct source_vm *vm, const char *key, const char *valu
          "the guestinfo data, with which the guest may expect to configure itself"},
     };
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
-        if (fnmatch(settings[i].pattern, key, FNM_CASEFOLD) == 0 && !vmware_is_default(value) &&
-            !begins_with(key, "guestinfo.detailed"))
+        if (fnmatch(settings[i].pattern, key, FNM_CASEFOLD) != 0 ||
+            begins_with(key, "guestinfo.detailed"))
+            continue;
+        if (!is_default(value))
             source_omit(vm, "%s", settings[i].phrase);
+        return true;
     }
-    if (strcasecmp(key, "bios.bootOrder") == 0 && *value != '\0' && !begins_with(value, "hdd") &&
-        !begins_with(value, "disk"))
-        source_omit(vm, "the boot order: the VM boots from its first disk");
+    return false;
+}
+
+void vmware_omit_setting(struct source_vm *vm, const char *key, const char *value,
+                         const char *owner)
+{
+    if (strcasecmp(key, "bios.bootOrder") == 0) {
+        if (*value != '\0' && !begins_with(value, "hdd") && !begins_with(value, "disk"))
+            source_omit(vm, "the boot order: the VM boots from its first disk");
+    } else if (!omit_of_vm(vm, key, value) && !omit_of_drive(vm, key, value, owner)) {
+        unread_list(vm, UNREAD_VMWARE, key, value, owner);
+    }
 }

@@ -16,6 +16,6 @@ void vmware_assign_cores(struct source_vm *vm, const char *cookie);
 // Once the firmware is known. `smbios` is the value of acpi.smbiosVersion2.7.
 void vmware_set_uuid(struct source_vm *vm, const char *uuid, unsigned long hardware_version,
                      const char *smbios);
-// Adds the omission for a key that the new VM has no counterpart of, unless it has its default.
-void vmware_omit_setting(struct source_vm *vm, const char *key, const char *value);
-bool vmware_is_default(const char *value);
+// As unread_list, but a well-known key is put into words, and is not listed with its default.
+void vmware_omit_setting(struct source_vm *vm, const char *key, const char *value,
+                         const char *owner);

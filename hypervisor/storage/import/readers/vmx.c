@@ -27,7 +27,11 @@ static const char *get(const struct reader *reader, const char *prefix, const ch
 
 static bool is_on(const struct reader *reader, const char *prefix, const char *name)
 {
-    return source_is_true(get(reader, prefix, name));
+    const char *value = get(reader, prefix, name);
+    if (*value != '\0' && !source_is_true(value) && !source_is_false(value))
+        source_omit(reader->vm, "the value '%.60s' of %s%s%s, which is taken for FALSE", value,
+                    prefix != NULL ? prefix : "", prefix != NULL ? "." : "", name);
+    return source_is_true(value);
 }
 
 static bool is_off(const struct reader *reader, const char *prefix, const char *name)
@@ -54,10 +58,12 @@ static bool add_drive(struct reader *reader, const char *device, const char *mod
     const char *type = get(reader, device, "devicetype"), *file = get(reader, device, "filename");
     if (strcasestr(type, "cdrom") != NULL || source_has_ending(file, ".iso")) {
         source_add_cdrom(vm, device, source_has_ending(file, ".iso") ? file : "");
+        vmx_file_skip_device(&reader->file, device);
         return true;
     }
     if (strcasestr(type, "passthru") != NULL && !source_has_ending(file, ".vmdk")) {
         source_omit(vm, "SCSI passthrough device %s", device);
+        vmx_file_skip_device(&reader->file, device);
         return true;
     }
     struct source_disk *disk = source_add_disk(vm, reader->why);
@@ -72,15 +78,6 @@ static bool add_drive(struct reader *reader, const char *device, const char *mod
     vmware_place_disk(vm, disk, get(reader, "bios", "hddorder"), device);
     if (!source_has_ending(file, ".vmdk"))
         text_copy(disk->obstacle, sizeof(disk->obstacle), "it names no .vmdk file");
-    if (strcasestr(get(reader, device, "mode"), "nonpersistent") != NULL)
-        source_omit(vm, "the nonpersistent mode of %s: the guest's changes will be kept", device);
-    if (strcasecmp(get(reader, device, "sharing"), "multi-writer") == 0)
-        source_omit(vm, "the sharing of %s with other VMs: this VM gets its own copy", device);
-    TEXT(scheduler, SOURCE_WORD_BYTES + 8);
-    text_add(&scheduler, "sched.%s", device);
-    if (!vmware_is_default(get(reader, scheduler.bytes, "shares")) ||
-        !vmware_is_default(get(reader, scheduler.bytes, "throughputcap")))
-        source_omit(vm, "the I/O shares or limit of %s", device);
     return true;
 }
 
@@ -91,7 +88,7 @@ static bool read_drive(struct reader *reader, const char *device)
     for (unsigned bus = 0; bus < sizeof(buses) / sizeof(buses[0]); bus++) {
         unsigned number = 0, unit = 0;
         const char *rest = skip_numbered(skip_numbered(device, buses[bus], &number), ":", &unit);
-        if (rest == NULL || *rest != '\0')
+        if (rest == NULL || *rest != '\0' || !is_on(reader, device, "present"))
             continue;
         TEXT(controller, SOURCE_WORD_BYTES);
         text_add(&controller, "%s%u", buses[bus], number);
@@ -101,6 +98,7 @@ static bool read_drive(struct reader *reader, const char *device)
         if (!is_off(reader, controller.bytes, "present"))
             return add_drive(reader, device, model, (bus * NUMBERS + number) * NUMBERS + unit);
         source_omit(reader->vm, "%s, whose controller is not present", device);
+        vmx_file_skip_device(&reader->file, device);
     }
     return true;
 }
@@ -155,7 +153,8 @@ static bool read_nics(struct reader *reader)
 
 // --- everything else -----------------------------------------------------------------------------
 
-static void omit_device(struct source_vm *vm, const char *device)
+// False if it is none of these.
+static bool omit_device(struct source_vm *vm, const char *device)
 {
     static const struct {
         const char *prefix, *phrase;
@@ -166,13 +165,18 @@ static void omit_device(struct source_vm *vm, const char *device)
     };
     unsigned number;
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
-        if (skip_numbered(device, kinds[i].prefix, &number) != NULL)
+        if (skip_numbered(device, kinds[i].prefix, &number) != NULL) {
             source_omit(vm, "%s %s", kinds[i].phrase, device);
+            return true;
+        }
     }
     if (strncmp(device, "usb", strlen("usb")) == 0 || strcmp(device, "ehci") == 0)
         source_omit(vm, "USB controllers and devices");
-    if (strcmp(device, "sound") == 0)
+    else if (strcmp(device, "sound") == 0)
         source_omit(vm, "sound device");
+    else
+        return false;
+    return true;
 }
 
 static bool read_devices(struct reader *reader)
@@ -185,16 +189,14 @@ static bool read_devices(struct reader *reader)
             continue;
         text_add(&device, "%.*s", (int)(strlen(entry->key) - strlen(ending)), entry->key);
         // A misspelt value must not make a disk disappear.
-        if (!source_is_true(entry->value) && strcasecmp(entry->value, "false") != 0 &&
-            strcasecmp(entry->value, "no") != 0 && strcmp(entry->value, "0") != 0) {
+        if (!source_is_true(entry->value) && !source_is_false(entry->value)) {
             text_fail(reader->why, CODE_SOURCE, "line %u: %.60s is '%.60s', not TRUE or FALSE",
                       entry->line, entry->key, entry->value);
             return false;
         }
-        if (!source_is_true(entry->value))
-            continue;
-        omit_device(reader->vm, device.bytes);
-        if (!read_drive(reader, device.bytes))
+        if (source_is_false(entry->value) || omit_device(reader->vm, device.bytes))
+            vmx_file_skip_device(&reader->file, device.bytes);
+        else if (!read_drive(reader, device.bytes))
             return false;
     }
     return read_nics(reader);
@@ -202,8 +204,12 @@ static bool read_devices(struct reader *reader)
 
 static void omit_settings(const struct reader *reader)
 {
-    for (size_t i = 0; i < reader->file.count; i++)
-        vmware_omit_setting(reader->vm, reader->file.entries[i].key, reader->file.entries[i].value);
+    vmware_omit_setting(reader->vm, "checkpoint.vmState", get(reader, "checkpoint", "vmstate"), "");
+    for (size_t i = 0; i < reader->file.count; i++) {
+        const struct vmx_entry *entry = &reader->file.entries[i];
+        if (!entry->is_read)
+            vmware_omit_setting(reader->vm, entry->spelling, entry->value, "");
+    }
 }
 
 // vSphere writes some characters of a name as %XX.
@@ -267,7 +273,7 @@ static bool read_vm(struct reader *reader)
     struct text *why = reader->why;
     copy_name(vm->name, get(reader, NULL, "displayname"));
     text_copy(vm->guest, sizeof(vm->guest), get(reader, NULL, "guestos"));
-    text_copy(vm->notes, sizeof(vm->notes), get(reader, NULL, "annotation"));
+    source_set_notes(vm, get(reader, NULL, "annotation"));
     text_copy(vm->encoding, sizeof(vm->encoding), get(reader, NULL, ".encoding"));
     vm->is_suspended = *get(reader, "checkpoint", "vmstate") != '\0';
     vm->is_shut_down = is_on(reader, NULL, "cleanshutdown");

@@ -121,15 +121,20 @@ static bool parse_line(struct vmx_file *file, char *line, unsigned number, const
     }
     *equals = '\0';
     trim_end(line);
-    for (char *at = line; *at != '\0'; at++) {
-        *at = (char)tolower((unsigned char)*at);
+    for (const char *at = line; *at != '\0'; at++) {
         if ((unsigned char)*at > 0x7e) { // a no-break space would hide the setting
             text_fail(why, CODE_SOURCE,
                       "line %u has a character in its key that is not ASCII: %.60s", number, line);
             return false;
         }
     }
-    file->entries[file->count++] = (struct vmx_entry){line, unescape(value, encoding), number};
+    file->entries[file->count++] =
+        (struct vmx_entry){.key = line,
+                           .spelling = memcpy(memory_new(strlen(line) + 1), line, strlen(line) + 1),
+                           .value = unescape(value, encoding),
+                           .line = number};
+    for (char *at = line; *at != '\0'; at++)
+        *at = (char)tolower((unsigned char)*at);
     return true;
 }
 
@@ -145,13 +150,19 @@ static int compare_entries(const void *one, const void *other)
     return order != 0 ? order : (a->line > b->line) - (a->line < b->line);
 }
 
+static void release(const struct vmx_entry *entry)
+{
+    free(entry->spelling);
+    free(entry->value);
+}
+
 static void keep_last_values(struct vmx_file *file)
 {
     size_t kept = 0;
     qsort(file->entries, file->count, sizeof(*file->entries), compare_entries);
     for (size_t i = 0; i < file->count; i++) {
         if (i + 1 < file->count && compare_keys(&file->entries[i], &file->entries[i + 1]) == 0)
-            free(file->entries[i].value);
+            release(&file->entries[i]);
         else
             file->entries[kept++] = file->entries[i];
     }
@@ -182,7 +193,7 @@ bool vmx_file_parse(struct vmx_file *file, const char *bytes, size_t length, str
 void vmx_file_deinit(struct vmx_file *file)
 {
     for (size_t i = 0; i < file->count; i++)
-        free(file->entries[i].value);
+        release(&file->entries[i]);
     free(file->entries);
     free(file->text);
 }
@@ -192,7 +203,19 @@ const char *vmx_file_get(const struct vmx_file *file, const char *prefix, const 
     TEXT(key, KEY_BYTES);
     text_add(&key, "%s%s%s", prefix != NULL ? prefix : "", prefix != NULL ? "." : "", name);
     const struct vmx_entry wanted = {.key = key.bytes};
-    const struct vmx_entry *entry =
+    struct vmx_entry *entry =
         bsearch(&wanted, file->entries, file->count, sizeof(wanted), compare_keys);
-    return entry != NULL ? entry->value : "";
+    if (entry == NULL)
+        return "";
+    entry->is_read = true;
+    return entry->value;
+}
+
+void vmx_file_skip_device(const struct vmx_file *file, const char *device)
+{
+    size_t length = strlen(device);
+    for (struct vmx_entry *entry = file->entries; entry < file->entries + file->count; entry++) {
+        if (strncmp(entry->key, device, length) == 0 && entry->key[length] == '.')
+            entry->is_read = true;
+    }
 }

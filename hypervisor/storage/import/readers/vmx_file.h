@@ -10,8 +10,10 @@ struct text;
 
 struct vmx_entry {
     const char *key; // in lower case
+    char *spelling;  // of the key in the file
     char *value;     // in UTF-8
     unsigned line;
+    bool is_read; // see unread.h
 };
 
 struct vmx_file {
@@ -23,5 +25,8 @@ struct vmx_file {
 // False with one sentence in `why`. Call vmx_file_deinit in any case.
 bool vmx_file_parse(struct vmx_file *file, const char *bytes, size_t length, struct text *why);
 void vmx_file_deinit(struct vmx_file *file);
-// The value of the key PREFIX.NAME, or NAME if `prefix` is NULL; "" if there is none.
+// The value of the key PREFIX.NAME, or NAME if `prefix` is NULL; "" if there is none. The entry
+// then counts as read.
 const char *vmx_file_get(const struct vmx_file *file, const char *prefix, const char *name);
+// All keys that begin with "DEVICE." count as read.
+void vmx_file_skip_device(const struct vmx_file *file, const char *device);

@@ -12,6 +12,10 @@
 
 #define BLANKS " \t\r\n"
 
+// libxml2 leaves `_private` to the application. In elements and attributes it points to one of
+// these.
+static const char read_mark = 'r', skipped_mark = 's';
+
 // --- navigation ----------------------------------------------------------------------------------
 
 // libxml2 leaves an undeclared prefix in the name.
@@ -77,6 +81,8 @@ static const char *trimmed_text(const xmlNode *node)
 
 const char *xml_text(const xmlNode *node)
 {
+    if (node != NULL && node->_private == NULL)
+        ((xmlNode *)node)->_private = (void *)&read_mark;
     return trimmed_text(node != NULL ? node->children : NULL);
 }
 
@@ -85,18 +91,67 @@ const char *xml_child_text(const xmlNode *node, const char *name)
     return xml_text(xml_child(node, name));
 }
 
+static xmlAttr *find_attribute(const xmlNode *node, const char *name)
+{
+    xmlAttr *at = node != NULL ? node->properties : NULL;
+    while (at != NULL && strcasecmp(local_name(at->name), name) != 0)
+        at = at->next;
+    return at;
+}
+
 const char *xml_attribute(const xmlNode *node, const char *name)
 {
-    for (const xmlAttr *at = node != NULL ? node->properties : NULL; at != NULL; at = at->next) {
-        if (strcasecmp(local_name(at->name), name) == 0)
-            return trimmed_text(at->children);
-    }
-    return "";
+    xmlAttr *attribute = find_attribute(node, name);
+    if (attribute == NULL)
+        return "";
+    attribute->_private = (void *)&read_mark;
+    return trimmed_text(attribute->children);
 }
 
 bool xml_has(const xmlNode *node, const char *name, const char *value)
 {
-    return strcasecmp(xml_attribute(node, name), value) == 0;
+    xmlAttr *attribute = find_attribute(node, name);
+    bool has = strcasecmp(trimmed_text(attribute != NULL ? attribute->children : NULL), value) == 0;
+    if (has && attribute != NULL)
+        attribute->_private = (void *)&read_mark;
+    return has;
+}
+
+// --- what was not read ---------------------------------------------------------------------------
+
+void xml_skip(const xmlNode *node)
+{
+    if (node != NULL)
+        ((xmlNode *)node)->_private = (void *)&skipped_mark;
+}
+
+bool xml_is_skipped(const xmlNode *node)
+{
+    return node == NULL || node->_private == &skipped_mark;
+}
+
+// The parsers limit the depth.
+void xml_list_unread(struct source_vm *vm, enum unread_format format, const xmlNode *node,
+                     const char *path, const char *owner)
+{
+    if (xml_is_skipped(node))
+        return;
+    const char *text = trimmed_text(node->children), *slash = *path != '\0' ? "/" : "";
+    bool is_flag = node->properties == NULL && xml_child(node, NULL) == NULL; // as <readonly/>
+    if (node->_private == NULL && *path != '\0' && (*text != '\0' || is_flag))
+        unread_list(vm, format, path, text, owner);
+    for (const xmlAttr *at = node->properties; at != NULL; at = at->next) {
+        TEXT(key, SOURCE_NAME_BYTES);
+        text_add(&key, "%s%s@%s", path, slash, local_name(at->name));
+        if (at->_private == NULL)
+            unread_list(vm, format, key.bytes, trimmed_text(at->children), owner);
+    }
+    XML_FOR_EACH (child, node, NULL) {
+        TEXT(key, SOURCE_NAME_BYTES);
+        text_add(&key, "%s%s%s", path, slash, xml_name(child));
+        xml_list_unread(vm, format, child, key.bytes, owner);
+    }
+    xml_skip(node);
 }
 
 // --- parsing -------------------------------------------------------------------------------------
@@ -194,6 +249,10 @@ bool source_read_xml(const char *bytes, size_t length, struct source_vm *vm, str
 void xml_move_to_front(const xmlNode *from, const xmlNode *to)
 {
     xmlNode *first = to->children;
+    XML_FOR_EACH (child, from, NULL) {
+        if (find_attribute(child, "key") == NULL)
+            xml_skip(xml_child(to, xml_name(child))); // it is overridden
+    }
     for (xmlNode *child = from->children, *next; child != NULL; child = next) {
         next = child->next;
         if (child->type == XML_ELEMENT_NODE)

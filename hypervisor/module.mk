@@ -42,7 +42,7 @@ lunvm-vnc_LDLIBS    := -lvncserver -lpng
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-import)
 lunvm-import_SOURCES   := hypervisor/tool/import/lunvm_import.c
 lunvm-import_LIBRARIES := hypervisor fs/protocol vhd base
-lunvm-import_LDLIBS    := -lxml2 -larchive -lz
+lunvm-import_LDLIBS    := -lxml2 -larchive
 
 PROGRAMS += $(if $(filter x86_64,$(TARGET_CPU)),lunvm-web)
 lunvm-web_SOURCES   := hypervisor/web/lunvm_web.c

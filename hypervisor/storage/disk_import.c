@@ -24,6 +24,7 @@
 #include "hypervisor/storage/qemu_convert.h"
 #include "hypervisor/storage/source_opener.h"
 #include "hypervisor/storage/vmdk/keys.h"
+#include "hypervisor/storage/vmdk/stream.h"
 #include "hypervisor/storage/vmdk_descriptor.h"
 #include "hypervisor/storage/vmware_locks.h"
 #include "hypervisor/vm/machine_files.h"
@@ -323,12 +324,14 @@ static void measure(struct job *job, const struct qemu_source *source)
 }
 
 static int survey_foreign(struct job *job, struct qemu_source *source,
-                          const struct vmdk_chain *chain)
+                          const struct vmdk_chain *chain, bool is_stream)
 {
     struct disk_imported *disk = job->disk;
+    struct disk_import survey = *job->import;
+    survey.counts_data = survey.counts_data || (is_stream && survey.reads_compressed);
     disk->clone_device = find_raw(source) != NULL ? find_raw(source)->identity[0] : 0;
     if (chain->count > 0)
-        return disk_survey_chain(job->import, chain, disk, job->why) ? 0 : -EIO;
+        return disk_survey_chain(&survey, chain, disk, job->why) ? 0 : -EIO;
     CLEANUP_FREE uint8_t *head = memory_new(VHD_PARTITIONS_BYTES);
     size_t length = disk->bytes < VHD_PARTITIONS_BYTES ? disk->bytes : VHD_PARTITIONS_BYTES;
     uint64_t data_bytes;
@@ -360,12 +363,15 @@ static int import_foreign(struct job *job, struct vhd_posix_opener *opener, stru
     if (result == 0 && qemu_chain_describe(&source, &chain) &&
         !vmdk_chain_load(&chain, 0, chain.count, job->why))
         result = -ERROR_IMAGE_BLOCK;
+    bool is_stream = result == 0 && chain.count == 0 && job->content == VHD_CONTENT_VMDK &&
+                     source.layer_count == 1 && source.layers->descriptor < 0 &&
+                     vmdk_stream_load(file, &chain);
     if (result == 0)
         result = check_foreign_state(job, file);
     if (result == 0)
         measure(job, &source);
     if (result == 0 && job->import->is_dry_run) {
-        result = survey_foreign(job, &source, &chain);
+        result = survey_foreign(job, &source, &chain, is_stream);
         qemu_source_close(&source);
         return result;
     }

@@ -1,18 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 // A sparse extent of a VMware disk. The input is its beginning, and zeroes follow. What loads must
 // lie inside the disk and the file, in ascending order.
+#include <zlib.h>
+
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/storage/vmdk/format.h"
 #include "hypervisor/storage/vmdk/sparse.h"
+#include "hypervisor/storage/vmdk/stream.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { FILE_BYTES = 1 << 20, DISK_SECTORS = 100003, SECTOR = VMDK_SECTOR_BYTES };
-enum { MARK_HOSTED, MARK_COWD, MARK_SE, MARK_ZEROES, MARK_REFUSED };
+enum { MARK_HOSTED, MARK_COWD, MARK_SE, MARK_ZEROES, MARK_REFUSED, MARK_STREAM };
 static const char *const marks[] = {
-    "data of a hosted extent",    "data of a vmfsSparse extent", "data of an SEsparse extent",
-    "a range that reads as zero", "an extent that is refused",   NULL,
+    "data of a hosted extent",
+    "data of a vmfsSparse extent",
+    "data of an SEsparse extent",
+    "a range that reads as zero",
+    "an extent that is refused",
+    "a compressed grain",
+    NULL,
 };
 
 struct input {
@@ -46,12 +54,23 @@ static uint64_t walk(const struct vmdk_chain *chain, unsigned kind)
     return reached;
 }
 
+static uint64_t read_stream(const struct vmdk_image *image)
+{
+    uint8_t last;
+    const struct vmdk_run *run = image->runs;
+    bool is_read = image->run_count > 0 &&
+                   vhd_file_read(run->file, run->file_offset + run->bytes - 1, &last, 1) == 0;
+    return 1u << (is_read ? MARK_STREAM : MARK_REFUSED);
+}
+
 static uint64_t run(const uint8_t *bytes, size_t length)
 {
     static const struct vhd_file_operations operations = {.read = read_input};
     struct input input = {{.operations = &operations, .size_bytes = FILE_BYTES}, bytes, length};
     CLEANUP_VMDK_CHAIN struct vmdk_chain chain = {0};
     TEXT(why, 512);
+    if (vmdk_stream_load(&input.file, &chain))
+        return read_stream(chain.images);
     vmdk_image_add_extent(
         vmdk_chain_add_parent(&chain, "input", 0, 0),
         (struct vmdk_extent){.file = &input.file, .bytes = (uint64_t)DISK_SECTORS * SECTOR});
@@ -59,6 +78,21 @@ static uint64_t run(const uint8_t *bytes, size_t length)
     if (vmdk_chain_is_readable(&chain) && vmdk_chain_load(&chain, 0, 1, &why))
         return walk(&chain, *bytes == 'K' ? MARK_HOSTED : *bytes == 'C' ? MARK_COWD : MARK_SE);
     return 1u << MARK_REFUSED;
+}
+
+static size_t seed_stream(struct vmdk_hosted_disk header, uint8_t (*sectors)[SECTOR])
+{
+    static const uint8_t grain[VMDK_STREAM_GRAIN_BYTES];
+    uLongf packed = UINT8_MAX;
+    header.flags = le32_make(VMDK_HOSTED_IS_COMPRESSED | VMDK_HOSTED_HAS_MARKERS);
+    header.compression = le16_make(VMDK_HOSTED_DEFLATE);
+    memcpy(header.line_ends, VMDK_HOSTED_LINE_ENDS, sizeof(header.line_ends));
+    memcpy(sectors[0], &header, sizeof(header));
+    CHECK(compress(sectors[2] + VMDK_GRAIN_HEAD_BYTES, &packed, grain, sizeof(grain)) == Z_OK);
+    sectors[2][offsetof(struct vmdk_marker_disk, bytes)] = (uint8_t)packed;
+    sectors[4][0] = 5;
+    sectors[5][0] = 2;
+    return 6 * sizeof(*sectors);
 }
 
 // Each has its directory in sector 4, and a table in sector 5.
@@ -88,6 +122,8 @@ static size_t seed(unsigned number, uint8_t *bytes)
                                     .grains = le64_make(128)};
     uint8_t(*sectors)[SECTOR] = (void *)bytes;
     memset(bytes, 0, FUZZ_INPUT_BYTES_MAX);
+    if (number == MARK_SE + 2)
+        return seed_stream(hosted, sectors);
     if (number == MARK_SE) {
         const le64_t entries[] = {le64_make(UINT64_C(3) << 60), le64_make(UINT64_C(1) << 60)};
         memcpy(bytes, &se, sizeof(se));

@@ -61,7 +61,7 @@ FUZZ_vmfs         := $(FUZZ_BASE) tests/vmfs/builder.c hypervisor/storage/vmdk/k
                      $(filter-out %/device.c %/copy.c %/chain.c,$(wildcard hypervisor/storage/vmfs/*.c))
 
 FUZZ_TARGETS      += vmdk
-FUZZ_vmdk         := $(FUZZ_BASE) vhd/file.c $(addprefix hypervisor/storage/vmdk/,chain.c sparse.c)
+FUZZ_vmdk         := $(FUZZ_BASE) vhd/file.c $(addprefix hypervisor/storage/vmdk/,chain.c sparse.c stream.c)
 
 FUZZ_TARGETS      += events
 FUZZ_events       := $(FUZZ_BASE) $(FUZZ_FORMAT) fs/format/event_block.c

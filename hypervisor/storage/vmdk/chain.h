@@ -63,7 +63,7 @@ void vmdk_chain_close(struct vmdk_chain *chain);
 // Before it is loaded: leaves only the first `bytes` of the base, whose tables are quickly read.
 void vmdk_chain_cut_base(struct vmdk_chain *chain, uint64_t bytes);
 
-// False if an extent is compressed, which only qemu-img reads.
+// False if an extent is compressed, which is for stream.h or qemu-img.
 bool vmdk_chain_is_readable(const struct vmdk_chain *chain);
 // Reads and verifies the tables of the images from `first` to before `end`, and that each image up
 // to `end` belongs to its parent. No guest data is read, and afterwards only an I/O error can keep

@@ -56,6 +56,17 @@ struct __attribute__((packed)) vmdk_hosted_disk {
     uint8_t unused[433];     // 79
 };
 
+// In a stream-optimized extent, a marker precedes each grain and each piece of metadata.
+enum { VMDK_STREAM_VERSION = 3, VMDK_STREAM_GRAIN_BYTES = 64 << 10 };
+enum vmdk_marker { VMDK_MARKER_END, VMDK_MARKER_TABLE, VMDK_MARKER_DIRECTORY, VMDK_MARKER_FOOTER };
+
+struct __attribute__((packed)) vmdk_marker_disk {
+    le64_t sector; // of a grain on the disk; otherwise the sectors that follow the marker
+    le32_t bytes;  // of a compressed grain, which begins at `type`; otherwise 0
+    le32_t type;
+};
+enum { VMDK_GRAIN_HEAD_BYTES = offsetof(struct vmdk_marker_disk, type) };
+
 // --- vmfsSparse ----------------------------------------------------------------------------------
 
 enum { VMDK_COWD_FLAGS = 3, VMDK_COWD_TABLE_ENTRIES = 4096 };

@@ -14,7 +14,7 @@
 
 #define CIM "http://schemas.dmtf.org/wbem/wscim/1/cim-schema/2/CIM_"
 
-// InstanceIDs. A controller's is that of its bus and number.
+// InstanceIDs. A controller's is that of its bus.
 enum { ID_CONTROLLERS = 10, ID_DISKS = 100, ID_CDROMS = 200, ID_NICS = 300, ID_TPM = 400 };
 enum { TYPE_SCSI = 6, TYPE_OTHER_STORAGE = 20 };
 enum { SCSI_OWN_UNIT = 7, UNITS = 15 }; // that a SCSI or NVMe controller has for disks
@@ -39,7 +39,8 @@ static const char *const nic_subtypes[CARD_MODELS] = {
 struct writer {
     FILE *out;
     const struct vm *vm;
-    unsigned units[HARDWARE_BUSES]; // that are taken
+    bool has_controller[HARDWARE_BUSES];
+    unsigned units[TYPE_OTHER_STORAGE + 1]; // that are taken, by the type of controller
     unsigned scsi_count;
 };
 
@@ -89,12 +90,14 @@ static void put_disk_sections(FILE *out, const struct ovf_disk *disks, unsigned 
         fprintf(out, "    <File ovf:href=\"%s\" ovf:id=\"file%u\" ovf:size=\"%" PRIu64 "\"/>\n",
                 disks[i].file, i, disks[i].file_bytes);
     fputs("  </References>\n  <DiskSection>\n    <Info>Virtual disks</Info>\n", out);
-    for (unsigned i = 0; i < count; i++)
+    for (unsigned i = 0; i < count; i++) {
+        bool is_in_mib = disks[i].bytes % (1 << 20) == 0; // Proxmox VE does not read a plain "byte"
         fprintf(out,
-                "    <Disk ovf:capacity=\"%" PRIu64 "\" ovf:capacityAllocationUnits=\"byte\" "
+                "    <Disk ovf:capacity=\"%" PRIu64 "\" ovf:capacityAllocationUnits=\"%s\" "
                 "ovf:diskId=\"disk%u\" ovf:fileRef=\"file%u\" ovf:format=\"http://www.vmware.com/"
                 "interfaces/specifications/vmdk.html#streamOptimized\"/>\n",
-                disks[i].bytes, i, i);
+                disks[i].bytes >> (is_in_mib ? 20 : 0), is_in_mib ? "byte * 2^20" : "byte", i, i);
+    }
     fputs("  </DiskSection>\n", out);
 }
 
@@ -149,16 +152,19 @@ static void put_size(FILE *out, const struct vm *vm)
 }
 
 // Opens the Item of a drive, after that of its controller if it is the first there. Returns the
-// controller's InstanceID.
+// controller's InstanceID. Proxmox VE names a disk by its unit and the type of its controller
+// alone, so controllers of one type share the numbers. AHCI has 30, and takes what fits no other.
 static unsigned begin_drive(struct writer *writer, enum hardware_bus bus)
 {
+    if (controllers[bus].type == 0 || writer->units[controllers[bus].type] >= UNITS)
+        bus = HARDWARE_BUS_AHCI;
     const struct controller *controller = &controllers[bus];
-    unsigned number = writer->units[bus] / UNITS, unit = writer->units[bus]++ % UNITS;
-    unsigned id = ID_CONTROLLERS + number * HARDWARE_BUSES + bus;
-    if (unit == 0) {
+    unsigned unit = writer->units[controller->type]++, id = ID_CONTROLLERS + bus;
+    if (!writer->has_controller[bus]) {
+        writer->has_controller[bus] = true;
         fprintf(writer->out, "      <Item>\n        <rasd:Address>%u</rasd:Address>\n",
-                controller->type == TYPE_SCSI ? writer->scsi_count++ : number);
-        put_identity(writer->out, vm_bus_names[bus], number, id);
+                controller->type == TYPE_SCSI ? writer->scsi_count++ : 0);
+        put_identity(writer->out, vm_bus_names[bus], 0, id);
         put_type(writer->out, controller->subtype, controller->type);
         fputs("      </Item>\n", writer->out);
     }
@@ -170,7 +176,7 @@ static unsigned begin_drive(struct writer *writer, enum hardware_bus bus)
 static void put_disk(struct writer *writer, unsigned index)
 {
     enum hardware_bus bus = hardware_disk_bus(&writer->vm->machine.hardware, index);
-    unsigned parent = begin_drive(writer, controllers[bus].type != 0 ? bus : HARDWARE_BUS_AHCI);
+    unsigned parent = begin_drive(writer, bus);
     fprintf(writer->out,
             "        <rasd:ElementName>disk%u</rasd:ElementName>\n"
             "        <rasd:HostResource>ovf:/disk/disk%u</rasd:HostResource>\n"

@@ -19,27 +19,18 @@
 
 enum {
     SECTOR = 512,
-    GRAIN_BYTES = 64 << 10,
+    GRAIN_BYTES = VMDK_STREAM_GRAIN_BYTES,
     GRAINS = VMDK_HOSTED_TABLE_ENTRIES,
     SPAN_BYTES = GRAINS * GRAIN_BYTES, // of one table
     PACKED_BYTES = GRAIN_BYTES + 2 * SECTOR,
     THREADS_MAX = 8,
-    STREAM_VERSION = 3,
     HEADS = 255,
     TRACK_SECTORS = 63,
     CYLINDERS_MAX = 65535,
 };
-enum marker_type { MARKER_END, MARKER_TABLE, MARKER_DIRECTORY, MARKER_FOOTER };
-
-struct __attribute__((packed)) marker_disk {
-    le64_t sector; // of a grain on the disk; otherwise the sectors that follow the marker
-    le32_t bytes;  // of a compressed grain, which begins at `type`; otherwise 0
-    le32_t type;
-};
-enum { GRAIN_HEAD_BYTES = offsetof(struct marker_disk, type) };
 
 struct grain {
-    size_t plain_bytes;  // 0: a hole
+    bool is_hole;
     size_t packed_bytes; // with its marker and padding; 0: it is left out
     uint8_t plain[GRAIN_BYTES], packed[PACKED_BYTES];
 };
@@ -83,12 +74,14 @@ static int skip_holes(struct vhd_image *image, uint64_t *offset, uint64_t end)
     return 0;
 }
 
-static int read_grains(struct stream *stream, bool *has_data)
+static int read_grains(struct stream *stream)
 {
     uint64_t left = stream->disk_bytes - stream->offset;
     uint64_t end = stream->offset + (left < SPAN_BYTES ? left : SPAN_BYTES);
-    for (size_t i = 0; i < GRAINS; i++)
-        stream->grains[i].plain_bytes = stream->grains[i].packed_bytes = 0;
+    for (size_t i = 0; i < GRAINS; i++) {
+        stream->grains[i].is_hole = true;
+        stream->grains[i].packed_bytes = 0;
+    }
     for (uint64_t at = stream->offset; at < end; at += GRAIN_BYTES) {
         int result = skip_holes(stream->image, &at, end);
         if (result < 0 || at == end)
@@ -96,9 +89,9 @@ static int read_grains(struct stream *stream, bool *has_data)
         at -= at % GRAIN_BYTES;
         struct grain *grain = &stream->grains[(at - stream->offset) / GRAIN_BYTES];
         size_t bytes = end - at < GRAIN_BYTES ? end - at : GRAIN_BYTES;
-        grain->plain_bytes = sectors_of(bytes) * SECTOR;
-        memset(grain->plain + bytes, 0, grain->plain_bytes - bytes);
-        *has_data = true;
+        grain->is_hole = false;
+        // The last grain is padded, but not the capacity, which would displace the backup GPT.
+        memset(grain->plain + bytes, 0, GRAIN_BYTES - bytes);
         result = vhd_image_read(stream->image, at, grain->plain, bytes);
         if (result < 0)
             return result;
@@ -111,16 +104,16 @@ static void *pack_grains(void *context)
     struct stream *stream = context;
     for (size_t i; (i = atomic_fetch_add(&stream->next, 1)) < GRAINS;) {
         struct grain *grain = &stream->grains[i];
-        uLongf bytes = PACKED_BYTES - GRAIN_HEAD_BYTES;
-        if (memory_is_zero(grain->plain, grain->plain_bytes))
+        uLongf bytes = PACKED_BYTES - VMDK_GRAIN_HEAD_BYTES;
+        if (grain->is_hole || memory_is_zero(grain->plain, GRAIN_BYTES))
             continue;
-        CHECK(compress2(grain->packed + GRAIN_HEAD_BYTES, &bytes, grain->plain, grain->plain_bytes,
+        CHECK(compress2(grain->packed + VMDK_GRAIN_HEAD_BYTES, &bytes, grain->plain, GRAIN_BYTES,
                         Z_BEST_SPEED) == Z_OK);
-        const struct marker_disk marker = {
+        const struct vmdk_marker_disk marker = {
             .sector = le64_make((stream->offset + i * GRAIN_BYTES) / SECTOR),
             .bytes = le32_make((uint32_t)bytes)};
-        memcpy(grain->packed, &marker, GRAIN_HEAD_BYTES);
-        size_t used = GRAIN_HEAD_BYTES + bytes;
+        memcpy(grain->packed, &marker, VMDK_GRAIN_HEAD_BYTES);
+        size_t used = VMDK_GRAIN_HEAD_BYTES + bytes;
         grain->packed_bytes = sectors_of(used) * SECTOR;
         memset(grain->packed + used, 0, grain->packed_bytes - used);
     }
@@ -154,27 +147,32 @@ static bool locate(const struct stream *stream, le32_t *sector)
 }
 
 // `bytes` are whole sectors.
-static bool put_marked(const struct stream *stream, enum marker_type type, const void *from,
+static bool put_marked(const struct stream *stream, enum vmdk_marker type, const void *from,
                        size_t bytes, le32_t *sector)
 {
     uint8_t first[SECTOR] = {0};
-    const struct marker_disk marker = {.sector = le64_make(bytes / SECTOR),
-                                       .type = le32_make(type)};
+    const struct vmdk_marker_disk marker = {.sector = le64_make(bytes / SECTOR),
+                                            .type = le32_make(type)};
     memcpy(first, &marker, sizeof(marker));
     return tar_write(stream->tar, first, sizeof(first), stream->why) && locate(stream, sector) &&
            tar_write(stream->tar, from, bytes, stream->why);
 }
 
-// A table without grains is left out, and its `entry` stays 0.
-static bool put_table(struct stream *stream, le32_t *entry)
+// Skips the holes at stream->offset in one step, and writes the table that follows them. A table
+// without grains is left out, and its entry stays 0.
+static bool put_next_table(struct stream *stream, le32_t *directory)
 {
     le32_t table[GRAINS] = {0};
-    bool has_data = false;
-    int result = read_grains(stream, &has_data);
-    if (result < 0)
+    int result = skip_holes(stream->image, &stream->offset, stream->disk_bytes);
+    if (result == 0 && stream->offset == stream->disk_bytes)
+        return true;
+    stream->offset -= stream->offset % SPAN_BYTES;
+    if (result == 0)
+        result = read_grains(stream);
+    if (result < 0) {
         text_fail(stream->why, code_of_errno(result), "cannot read it: %s", error_text(result));
-    if (result < 0 || !has_data)
-        return result == 0;
+        return false;
+    }
     pack_in_parallel(stream);
     for (size_t i = 0; i < GRAINS; i++) {
         const struct grain *grain = &stream->grains[i];
@@ -184,13 +182,14 @@ static bool put_table(struct stream *stream, le32_t *entry)
             return false;
     }
     return memory_is_zero(table, sizeof(table)) ||
-           put_marked(stream, MARKER_TABLE, table, sizeof(table), entry);
+           put_marked(stream, VMDK_MARKER_TABLE, table, sizeof(table),
+                      &directory[stream->offset / SPAN_BYTES]);
 }
 
 static struct vmdk_hosted_disk make_header(uint64_t sectors, uint64_t directory)
 {
     struct vmdk_hosted_disk header = {.magic = le32_make(VMDK_HOSTED_MAGIC),
-                                      .version = le32_make(STREAM_VERSION),
+                                      .version = le32_make(VMDK_STREAM_VERSION),
                                       .flags = le32_make(VMDK_HOSTED_HAS_LINE_ENDS |
                                                          VMDK_HOSTED_IS_COMPRESSED |
                                                          VMDK_HOSTED_HAS_MARKERS),
@@ -228,12 +227,12 @@ static bool put_front(const struct stream *stream, const char *name)
 static bool put_end(const struct stream *stream, const le32_t *directory, size_t bytes)
 {
     le32_t sector;
-    if (!put_marked(stream, MARKER_DIRECTORY, directory, bytes, &sector))
+    if (!put_marked(stream, VMDK_MARKER_DIRECTORY, directory, bytes, &sector))
         return false;
     const struct vmdk_hosted_disk footer =
         make_header(sectors_of(stream->disk_bytes), le32_get(sector));
-    return put_marked(stream, MARKER_FOOTER, &footer, sizeof(footer), &sector) &&
-           put_marked(stream, MARKER_END, NULL, 0, &sector);
+    return put_marked(stream, VMDK_MARKER_FOOTER, &footer, sizeof(footer), &sector) &&
+           put_marked(stream, VMDK_MARKER_END, NULL, 0, &sector);
 }
 
 bool vmdk_stream_write(struct vhd_image *image, const char *name, struct tar *tar, struct text *why)
@@ -251,10 +250,9 @@ bool vmdk_stream_write(struct vhd_image *image, const char *name, struct tar *ta
     bool is_put = put_front(&stream, name);
     progress_init(&progress);
     progress_begin(&progress, name, "B");
-    for (uint64_t i = 0; i < tables && is_put; i++) {
-        stream.offset = i * SPAN_BYTES;
+    for (; stream.offset < stream.disk_bytes && is_put; stream.offset += SPAN_BYTES) {
         progress_update(&progress, clock_now_ns(CLOCK_MONOTONIC), stream.offset, stream.disk_bytes);
-        is_put = put_table(&stream, &directory[i]);
+        is_put = put_next_table(&stream, directory);
     }
     progress_clear(&progress);
     return is_put && put_end(&stream, directory, directory_bytes);

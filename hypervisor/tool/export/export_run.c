@@ -2,6 +2,7 @@
 #include "hypervisor/tool/export/export_run.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -64,6 +65,41 @@ static bool open_disk(struct exporting *exporting, unsigned index)
 
 // --- what an OVA lacks ---------------------------------------------------------------------------
 
+// `handled` is a pattern for MEMBER=VALUE. All else is listed, also a setting that is added later.
+static void add_other_members(struct json_object *all, struct json_object *object,
+                              const char *handled, const char *nic)
+{
+    json_object_object_foreach(object, member, value)
+    {
+        TEXT(setting, 200);
+        TEXT(phrase, 200);
+        text_add(&setting, "%s=%s", member, json_object_get_string(value));
+        text_add(&phrase, "the setting %s%s%s", member, *nic != '\0' ? " of the NIC " : "", nic);
+        if (fnmatch(handled, setting.bytes, FNM_EXTMATCH) != 0)
+            json_append_text(all, phrase.bytes);
+    }
+}
+
+static void add_other_settings(struct json_object *all, const struct vm *vm)
+{
+    static const char handled[] =
+        // In the descriptor:
+        "@(@(memory_bytes|memory_added_bytes|vcpus|sockets|cores|disks|disk_bus|cards|uuid|clock|"
+        "hyperv|uefi|tpm|"
+        // Put into words by show_omissions:
+        "kernel|initrd|command_line|firmware|*cdrom|passthrough|threads|vsock|"
+        "memory_reserved_bytes|memory_limit_bytes|memory_shares|"
+        // The board, of which the other side has its own, and a default:
+        "version|hardware|engine|machine_type|display|disk_slots|former_*)=*|on_disk_loss=pause)";
+    CLEANUP_JSON struct json_object *description = vm_describe(vm);
+    add_other_members(all, description, handled, "");
+    for (unsigned i = 0; i < json_count(description, "cards"); i++) {
+        struct json_object *nic = json_element(description, "cards", i);
+        add_other_members(all, nic, "@(tap|bridge|vlan|mac|model|link|slot)=*",
+                          json_text(nic, "mac"));
+    }
+}
+
 static void show_omissions(const struct exporting *exporting)
 {
     const struct vm *vm = exporting->vm;
@@ -95,6 +131,7 @@ static void show_omissions(const struct exporting *exporting)
         if (omissions[i].applies)
             json_append_text(all, omissions[i].phrase);
     }
+    add_other_settings(all, vm);
     bool is_kept = tool_outcome_add("not_carried_over", json_object_get(all));
     for (size_t i = 0; i < json_length(all) && !is_kept; i++)
         tool_say("Not carried over: %s", json_object_get_string(json_at(all, i)));

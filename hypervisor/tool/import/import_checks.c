@@ -68,6 +68,10 @@ void import_plan_check_options(struct import_plan *plan)
         if (machine->cards[i].tap != NULL && !vm_check_tap_name(machine->cards[i].tap, &why))
             import_plan_add_problem(plan, "%s", why.bytes);
     }
+    for (unsigned i = 0; i < plan->nic_count && plan->is_for_libvirt; i++) {
+        if (plan->nics[i].card.slot != 0)
+            import_plan_add_problem(plan, "a NIC's slot= cannot be used with --libvirt");
+    }
     if (plan->adds_drivers && !import_drivers_check(plan->is_windows, &drivers))
         import_plan_add_problem(plan, "%s", drivers.bytes);
     if (vm->disk_count > MACHINE_DISKS_MAX && !plan->is_for_libvirt)

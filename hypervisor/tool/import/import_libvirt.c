@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
@@ -110,7 +109,6 @@ static void put_nic(FILE *out, const struct import_nic *nic)
 {
     const struct card_options *card = &nic->card;
     bool is_user = card->tap != NULL && strcmp(card->tap, CARD_USER) == 0;
-    bool was_e1000e = nic->source != NULL && strcasecmp(nic->source->model, "e1000e") == 0;
     TEXT(mac, 20);
     card_add_mac(&mac, card->mac);
     fprintf(out, "    <interface type='%s'>\n      <mac address='%s'/>\n",
@@ -122,10 +120,7 @@ static void put_nic(FILE *out, const struct import_nic *nic)
         put_between(out, "      <source bridge='", card->bridge, "'/>\n");
     else if (!is_user)
         put_between(out, "      <target dev='", card->tap, "' managed='no'/>\n");
-    fprintf(out, "      <model type='%s'/>\n",
-            card->model == CARD_VIRTIO ? "virtio"
-            : was_e1000e               ? "e1000e"
-                                       : "e1000");
+    fprintf(out, "      <model type='%s'/>\n", card_model_names[card->model]);
     if (card->vlan != 0)
         fprintf(out, "      <vlan>\n        <tag id='%u'/>\n      </vlan>\n", card->vlan);
     if (card->mtu != 0)

@@ -52,28 +52,15 @@ static bool is_for_each(const char *option)
 
 static int check_call(struct batch *batch)
 {
-    static const char *const for_one[] = {"name", "disk-file", "boot-disk", "uuid",
-                                          "net",  "disk",      "from"};
     static const struct value_rule rule = {
         .name = "--jobs", .min = 1, .max = JOBS_MAX, .example = "4"};
     const struct cli_call *call = batch->call;
     const char *jobs = cli_value(call, "jobs");
     TEXT(why, VALUE_WHY_BYTES);
     bool is_each = cli_has(call, "each");
-    if (!cli_has(call, "list") && !is_each)
-        return tool_refuse("--jobs needs --list");
-    if (is_each && (cli_has(call, "list") || cli_has(call, "vmfs")))
-        return tool_refuse("--each cannot be used with --list or --vmfs; see --place");
-    if (cli_has(call, "in-list") || cli_has(call, "files") || cli_has(call, "extract"))
-        return tool_refuse("--list cannot be used in a list, or with --files or --extract");
     if (!is_each && call->operand_count != (cli_has(call, "vmfs") ? 2 : 1))
         return tool_refuse("give one list: `lunvm import --list FILE`, or `lunvm import --vmfs "
                            "DEVICE --list FILE`");
-    for (size_t i = 0; i < sizeof(for_one) / sizeof(for_one[0]); i++) {
-        if (cli_has(call, for_one[i]) && !(is_each && is_for_each(for_one[i])))
-            return tool_refuse("--%s applies to one VM; put it on that VM's line of the list",
-                               for_one[i]);
-    }
     batch->job_count = JOBS_DEFAULT;
     if (jobs != NULL && !value_parse_number(jobs, &rule, &batch->job_count, &why))
         return tool_refuse("%s", why.bytes);

@@ -68,6 +68,12 @@ void import_result_announce(const struct import_result *result, size_t number, s
                    state_of(result));
     for (unsigned i = 0; i < json_count(plan, "not_carried_over"); i++)
         escape_fprintf(stderr, "    Not carried over: %s\n", text_at(plan, "not_carried_over", i));
+    for (unsigned k = 0; k < json_count(result->json, "plans"); k++) {
+        plan = json_element(result->json, "plans", k);
+        for (unsigned i = 0; i < json_count(plan, "not_carried_over"); i++)
+            escape_fprintf(stderr, "    Not carried over for %s: %s\n", json_text(plan, "name"),
+                           text_at(plan, "not_carried_over", i));
+    }
     for (unsigned i = 0; i < json_count(result->json, "notes"); i++)
         escape_fprintf(stderr, "    %s\n", text_at(result->json, "notes", i));
     for (unsigned i = 0; i < json_count(result->json, "errors"); i++)
@@ -76,33 +82,18 @@ void import_result_announce(const struct import_result *result, size_t number, s
 
 // --- the end -------------------------------------------------------------------------------------
 
-static bool is_network_used(const char *value, const struct import_result *results, size_t count)
-{
-    for (const struct import_result *result = results; result < results + count; result++) {
-        struct json_object *plan = plan_of(result);
-        if (plan == NULL) // its NICs are unknown
-            return true;
-        for (unsigned i = 0; i < json_count(plan, "nics"); i++) {
-            struct json_object *nic = json_element(plan, "nics", i);
-            if (import_network_matches(value, json_text(nic, "label"), json_text(nic, "network")))
-                return true;
-        }
-    }
-    return false;
-}
-
-// One VM need not have every network, so a misspelt name shows only here. A NIC that is left out
-// is in no plan.
+// One VM need not have every network, so a misspelt name shows only here.
 static void warn_of_unused_networks(const struct cli_call *call,
                                     const struct import_result *results, size_t count)
 {
-    for (const struct cli_given *given = call->given; given < call->given + call->given_count;
-         given++) {
-        if (strcmp(given->option->name, "network") == 0 &&
-            !source_has_ending(given->value, "none") &&
-            !is_network_used(given->value, results, count))
-            tool_say_warning("Warning: --network '%s' matches no NIC of any VM.", given->value);
+    CLEANUP_JSON struct json_object *used = json_object_new_array();
+    for (const struct import_result *result = results; result < results + count; result++) {
+        if (!has_succeeded(result) && plan_of(result) == NULL) // its NICs are unknown
+            return;
+        for (unsigned i = 0; i < json_count(result->json, "networks_used"); i++)
+            json_append_text(used, text_at(result->json, "networks_used", i));
     }
+    import_networks_warn_of_unused(call, 0, used);
 }
 
 // `owners` maps what only one VM can have to the line that has it.

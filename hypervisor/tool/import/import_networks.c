@@ -6,8 +6,10 @@
 #include <unistd.h>
 
 #include "base/cli/value.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/tool/import/import_options.h"
 #include "hypervisor/tool/import/import_plan.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/catalog/vm_names.h"
@@ -32,34 +34,66 @@ static bool is_for_all(const char *value)
     return value[strcspn(value, "=,")] != '=' || skip_name(value, "bridge") != NULL;
 }
 
-// The last value that names the NIC, or else its network, or else neither.
-static const char *find_target(const struct cli_call *call, const struct source_nic *nic)
+enum fit { FITS_NOT, FITS_ALL, FITS_NETWORK, FITS_LABEL };
+
+static enum fit fit_of(const char *value, const struct source_nic *nic)
 {
-    const char *by_label = NULL, *by_network = NULL, *for_all = NULL;
-    for (int i = 0; i < call->given_count; i++) {
-        const char *value = call->given[i].value;
-        if (strcmp(call->given[i].option->name, "network") != 0)
-            continue;
-        if (skip_name(value, nic->label) != NULL)
-            by_label = skip_name(value, nic->label);
-        else if (skip_name(value, nic->network) != NULL)
-            by_network = skip_name(value, nic->network);
-        else if (is_for_all(value))
-            for_all = value;
-    }
-    return by_label != NULL ? by_label : by_network != NULL ? by_network : for_all;
+    return skip_name(value, nic->label) != NULL     ? FITS_LABEL
+           : skip_name(value, nic->network) != NULL ? FITS_NETWORK
+           : is_for_all(value)                      ? FITS_ALL
+                                                    : FITS_NOT;
 }
 
-bool import_network_matches(const char *value, const char *label, const char *network)
+static bool is_network(const struct cli_given *given)
 {
-    return is_for_all(value) || skip_name(value, label) != NULL ||
-           skip_name(value, network) != NULL;
+    return strcmp(given->option->name, "network") == 0;
+}
+
+// Among the options from `first` on, the last of those that fit best; or NULL.
+static const char *find_value(const struct cli_call *call, int first, const struct source_nic *nic)
+{
+    const char *best = NULL;
+    for (int i = first; i < call->given_count; i++) {
+        if (is_network(&call->given[i]) &&
+            fit_of(call->given[i].value, nic) >= (best != NULL ? fit_of(best, nic) : FITS_ALL))
+            best = call->given[i].value;
+    }
+    return best;
+}
+
+// The VM's own line wins over the options of its list, however well those fit.
+static const char *take_target(const struct import_plan *plan, const struct source_nic *nic)
+{
+    const struct cli_call *call = plan->options.call;
+    const char *value = find_value(call, import_options_find_own(call), nic);
+    if (value == NULL)
+        value = find_value(call, 0, nic);
+    if (value == NULL)
+        return NULL;
+    json_append_text(plan->batch->networks, value);
+    enum fit fit = fit_of(value, nic);
+    return fit == FITS_ALL ? value
+                           : skip_name(value, fit == FITS_LABEL ? nic->label : nic->network);
+}
+
+void import_networks_warn_of_unused(const struct cli_call *call, int first,
+                                    struct json_object *used)
+{
+    for (int i = first; i < call->given_count; i++) {
+        bool is_unused = is_network(&call->given[i]);
+        for (size_t k = 0; k < json_length(used) && is_unused; k++)
+            is_unused = strcmp(json_object_get_string(json_at(used, k)), call->given[i].value) != 0;
+        if (is_unused)
+            tool_say_warning(
+                "Warning: --network '%s' matches no NIC of any VM, or other options override it.",
+                call->given[i].value);
+    }
 }
 
 static bool check_value(const struct source_vm *vm, const char *value, struct text *why)
 {
     for (const struct source_nic *nic = vm->nics; nic < vm->nics + vm->nic_count; nic++) {
-        if (import_network_matches(value, nic->label, nic->network))
+        if (fit_of(value, nic) != FITS_NOT)
             return true;
     }
     text_fail(why, CODE_IMPORT, "--network '%.200s' matches no NIC of the source, which has",
@@ -86,6 +120,8 @@ static enum card_model choose_model(const struct import_plan *plan, const struct
     if (import_plan_is_on_qemu(plan) && !plan->adds_drivers &&
         import_model_on_qemu(nic) != CARD_E1000)
         return import_model_on_qemu(nic);
+    if (plan->is_for_libvirt && !has_virtio && import_model_on_qemu(nic) == CARD_E1000E)
+        return CARD_E1000E;
     return has_virtio || strcasestr(nic->model, "virtio") != NULL ? CARD_VIRTIO : CARD_E1000;
 }
 
@@ -109,7 +145,7 @@ static bool add_nic(struct import_plan *plan, const struct source_nic *nic, bool
                     struct text *why)
 {
     struct source_vm *vm = &plan->source->vm;
-    const char *target = find_target(plan->options.call, nic);
+    const char *target = take_target(plan, nic);
     TEXT(settings, SETTINGS_BYTES);
     if (target == NULL && (nic->is_nat || is_host_bridge(nic->network)))
         target = nic->is_nat ? CARD_USER : nic->network;
@@ -131,10 +167,10 @@ static bool add_nic(struct import_plan *plan, const struct source_nic *nic, bool
         return false;
     const char *model = card_model_names[planned->card.model];
     if (nic->model[0] != '\0' && strncasecmp(nic->model, "virtio", strlen("virtio")) != 0 &&
-        strcasecmp(nic->model, model) != 0 &&
-        !(plan->is_for_libvirt && planned->card.model != CARD_VIRTIO &&
-          strcasecmp(nic->model, "e1000e") == 0))
+        strcasecmp(nic->model, model) != 0)
         source_omit(vm, "the NIC model %s: %s takes its place", nic->model, model);
+    if (nic->vlan != 0 && planned->card.vlan == 0)
+        source_omit(vm, "the VLAN %u of %s", nic->vlan, nic->label);
     if (planned->card.bridge[0] != '\0' && !is_host_bridge(planned->card.bridge))
         text_add(plan->source->notes, "This host has no bridge %s, so the VM cannot start here.\n",
                  planned->card.bridge);
@@ -200,14 +236,22 @@ static void check_addresses(struct import_plan *plan)
     }
 }
 
-// The options before --in-list are those of a whole list, whose networks one VM need not have.
-static int find_own_options(const struct cli_call *call)
+// A VM need not have the networks of its list or its vApp.
+static bool check_values(const struct import_plan *plan, struct text *why)
 {
-    for (int i = 0; i < call->given_count; i++) {
-        if (strcmp(call->given[i].option->name, "in-list") == 0)
-            return i;
+    const struct cli_call *call = plan->options.call;
+    for (int i = import_options_find_own(call); i < call->given_count; i++) {
+        if (!is_network(&call->given[i]))
+            continue;
+        if (cli_has(call, "net")) {
+            text_fail(why, CODE_IMPORT,
+                      "--net replaces the NICs of the source, so it cannot be used with --network");
+            return false;
+        }
+        if (plan->batch->count == 1 && !check_value(&plan->source->vm, call->given[i].value, why))
+            return false;
     }
-    return 0;
+    return true;
 }
 
 bool import_plan_nics(struct import_plan *plan, bool has_virtio, struct text *why)
@@ -216,16 +260,8 @@ bool import_plan_nics(struct import_plan *plan, bool has_virtio, struct text *wh
     struct machine_options *machine = &plan->options.machine;
     struct source_vm *vm = &plan->source->vm;
     bool is_replaced = cli_has(call, "net");
-    if (is_replaced && cli_has(call, "network") && !cli_has(call, "in-list")) {
-        text_fail(why, CODE_IMPORT,
-                  "--net replaces the NICs of the source, so it cannot be used with --network");
+    if (!check_values(plan, why))
         return false;
-    }
-    for (int i = find_own_options(call); i < call->given_count; i++) {
-        if (strcmp(call->given[i].option->name, "network") == 0 && plan->batch->count == 1 &&
-            !check_value(vm, call->given[i].value, why))
-            return false;
-    }
     for (unsigned i = 0; i < machine->card_count; i++)
         plan->nics[plan->nic_count++].card = machine->cards[i];
     for (unsigned i = 0; i < vm->nic_count; i++) {

@@ -52,9 +52,8 @@ int import_from_place(const struct cli_call *call, int (*import)(const struct cl
     TEXT(why, 2 * PATH_MAX);
     if (cli_has(call, "json"))
         tool_outcome_keep();
-    if (call->operand_count != 1 || cli_has(call, "vmfs") || cli_has(call, "disk") ||
-        cli_has(call, "allow-dir"))
-        return tool_refuse("--place needs one VM, and excludes --vmfs, --disk and --allow-dir");
+    if (call->operand_count != 1)
+        return tool_refuse("--place needs one VM");
     paths_add(&words, "lunvm");
     paths_add(&words, "import");
     for (int i = 0; i < call->given_count; i++) {

@@ -24,7 +24,8 @@ struct import_nic {
 // The VMs of a vApp are imported one after another. A single VM is a batch of one.
 struct import_batch {
     unsigned member, count;
-    struct json_object *plans; // NULL without --select all
+    struct json_object *plans;    // NULL without --select all
+    struct json_object *networks; // an array of the values of --network that have applied to a NIC
     // Of the earlier VMs in a dry run, which has not created them:
     struct paths targets, addresses;
     uint64_t space_bytes;
@@ -90,8 +91,9 @@ void import_plan_advise(const struct import_plan *plan);
 // import_networks.c. As import_plan_make, for the NICs. Without `has_virtio`, those that were not
 // virtio and that the engine lacks become e1000.
 bool import_plan_nics(struct import_plan *plan, bool has_virtio, struct text *why);
-// Whether a value of --network applies to such a NIC.
-bool import_network_matches(const char *value, const char *label, const char *network);
+// Warns of each --network, from the option `first` on, that is not in the array `used`.
+void import_networks_warn_of_unused(const struct cli_call *call, int first,
+                                    struct json_object *used);
 
 // import_report.c. As lines, or in the member "plan" or "plans" of the JSON result.
 void import_plan_show(const struct import_plan *plan);

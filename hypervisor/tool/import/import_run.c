@@ -19,6 +19,7 @@
 #include "hypervisor/storage/import/source_chain.h"
 #include "hypervisor/tool/import/import_command.h"
 #include "hypervisor/tool/import/import_drivers.h"
+#include "hypervisor/tool/import/import_options.h"
 #include "hypervisor/tool/import/import_plan.h"
 #include "hypervisor/tool/import/import_warm.h"
 #include "hypervisor/tool/tool.h"
@@ -34,36 +35,10 @@ enum { WHY_BYTES = 4 * PATH_MAX, NOTES_BYTES = 16 << 10, NAME_BYTES = 81 };
 
 // --- the command line ----------------------------------------------------------------------------
 
-static int check_libvirt_options(const struct cli_call *call)
-{
-    static const char *const kept[] = {
-        "name",     "network",      "disk-file", "dry-run",   "libvirt",     "virt-v2v",
-        "json",     "disk",         "from",      "allow-dir", "net",         "memory",
-        "vcpus",    "sockets",      "cores",     "threads",   "hyperv",      "clock",
-        "uuid",     "disk-bus",     "uefi",      "tpm",       "display",     "vmfs",
-        "checksum", "hosts-fenced", "boot-disk", "select",    "allow-stale", "warm",
-        "finish",   "in-list",      NULL};
-    for (int i = 0; i < call->given_count && cli_has(call, "libvirt"); i++) {
-        const char *const *name = kept;
-        while (*name != NULL && strcmp(*name, call->given[i].option->name) != 0)
-            name++;
-        if (*name == NULL)
-            return tool_refuse("--%s cannot be used with --libvirt; edit the domain afterwards",
-                               call->given[i].option->name);
-    }
-    return TOOL_EXIT_OK;
-}
-
 static int check_batch_options(const struct import_plan *plan)
 {
-    static const char *const of_one[] = {"disk-file", "boot-disk", "uuid", "net", "vsock"};
     const char *folder = cli_value(plan->options.call, "name");
     struct stat found;
-    for (size_t i = 0; i < sizeof(of_one) / sizeof(of_one[0]); i++) {
-        if (tool_is_given(&plan->options, of_one[i]))
-            return tool_refuse("--%s applies to one VM, so it cannot be used with --select all",
-                               of_one[i]);
-    }
     if (folder != NULL && (stat(folder, &found) != 0 || !S_ISDIR(found.st_mode)))
         return tool_refuse("with --select all, --name is an existing directory for the VMs");
     return TOOL_EXIT_OK;
@@ -81,13 +56,14 @@ static int open_source(struct import_plan *plan, const struct import_store *stor
     for (int i = 0; i < call->operand_count && options->disk_count == 0 && options->from == NULL;
          i++)
         has_vm = has_vm || import_is_whole_vm(call->operands[i]);
-    if (store != NULL && options->disk_count > 0)
-        return tool_refuse("--disk cannot be added to a whole VM; use `lunvm attach` afterwards");
     if (store == NULL && (has_vm || options->disk_count > 0) && call->operand_count > 1)
         return tool_refuse("unexpected '%s': give one VM, and its new name with --name",
                            call->operands[1]);
     if (cli_has(call, "select") && !has_vm)
         return tool_refuse("--select is only for an OVF or OVA file");
+    source->stage = cli_has(call, "warm")     ? SOURCE_RUNNING
+                    : cli_has(call, "finish") ? SOURCE_STOPPED
+                                              : SOURCE_COLD;
     source->accepts_stale = cli_has(call, "allow-stale");
     source->member_name = plan->batch->plans == NULL ? cli_value(call, "select") : NULL;
     source->member_number = plan->batch->plans != NULL ? plan->batch->member + 1 : 0;
@@ -399,6 +375,9 @@ static int act(struct import_plan *plan)
     if (status != TOOL_EXIT_OK)
         return status;
     say_notes(plan->source->notes, plan->said_bytes);
+    if (is_first_stage && import_options_need_finish(plan->options.call))
+        tool_say("The settings for the new VM were checked, but not stored. Give them again with "
+                 "--finish.");
     reach(is_first_stage ? "copied" : "imported");
     status = tool_is_given(&plan->options, "start") ? start(plan) : TOOL_EXIT_OK;
     import_warm_conclude(plan); // after the start, which need not wait for it
@@ -437,12 +416,8 @@ static int finish_again(const struct import_plan *plan)
 static int run(struct import_plan *plan, const struct import_store *store)
 {
     TEXT(why, WHY_BYTES);
-    int status = check_libvirt_options(plan->options.call);
+    int status = plan->batch->plans != NULL ? check_batch_options(plan) : TOOL_EXIT_OK;
     plan->is_dry_run = tool_is_given(&plan->options, "dry-run");
-    if (status == TOOL_EXIT_OK && plan->batch->plans != NULL)
-        status = check_batch_options(plan);
-    if (status == TOOL_EXIT_OK)
-        status = import_warm_choose_stage(plan);
     if (status == TOOL_EXIT_OK)
         status = open_source(plan, store);
     if (status != TOOL_EXIT_OK)
@@ -493,12 +468,17 @@ int import_run(const struct cli_call *call, const struct import_store *store)
     const char *selection = cli_value(call, "select");
     CLEANUP_JSON struct json_object *plans =
         selection != NULL && strcasecmp(selection, "all") == 0 ? json_object_new_array() : NULL;
-    struct import_batch batch = {.count = 1, .plans = plans};
+    CLEANUP_JSON struct json_object *networks = json_object_new_array();
+    struct import_batch batch = {.count = 1, .plans = plans, .networks = networks};
     int status = TOOL_EXIT_OK;
     for (; batch.member < batch.count && status != TOOL_EXIT_USAGE; batch.member++) {
         int of_member = run_member(call, store, &batch);
         status = of_member != TOOL_EXIT_OK ? of_member : status;
     }
+    if (status == TOOL_EXIT_OK)
+        import_networks_warn_of_unused(call, import_options_find_own(call), networks);
+    if (cli_has(call, "in-list"))
+        tool_outcome_add("networks_used", json_object_get(networks));
     paths_deinit(&batch.targets);
     paths_deinit(&batch.addresses);
     return status;

@@ -15,9 +15,6 @@
 
 enum { WATCH_STEP_MS = 250 };
 
-static const char *const own_options[] = {"vmfs",     "files",        "extract",
-                                          "checksum", "hosts-fenced", NULL};
-
 // --- the command line ----------------------------------------------------------------------------
 
 static bool is_among(const char *word, const char *const *words)
@@ -25,14 +22,6 @@ static bool is_among(const char *word, const char *const *words)
     while (*words != NULL && strcmp(*words, word) != 0)
         words++;
     return *words != NULL;
-}
-
-bool import_vmfs_is_asked(const struct cli_call *call)
-{
-    for (int i = 0; i < call->given_count; i++)
-        if (is_among(call->given[i].option->name, own_options))
-            return true;
-    return false;
 }
 
 bool import_vmfs_makes_no_vm(const struct cli_call *call)
@@ -50,24 +39,8 @@ static int check_call(const struct cli_call *call)
 {
     static const char *const algorithms[] = {"sha256", "sha1", "md5", "none", NULL};
     const char *algorithm = cli_value(call, "checksum");
-    for (int i = 0; i < call->given_count; i++) {
-        const char *name = call->given[i].option->name;
-        if (is_among(name, own_options) && !cli_has(call, "vmfs"))
-            return tool_refuse("--%s needs --vmfs", name);
-        bool lists_mounted =
-            strcmp(name, "warm") == 0 && !cli_has(call, "files") && !cli_has(call, "extract");
-        if (!is_among(name, own_options) && strcmp(name, "json") != 0 && !lists_mounted &&
-            import_vmfs_makes_no_vm(call))
-            return tool_refuse("--%s applies to the import of a VM: `lunvm import --vmfs DEVICE "
-                               "VM`, without --files or --extract",
-                               name);
-    }
-    if (is_warm(call) && (cli_has(call, "checksum") || cli_has(call, "hosts-fenced")))
-        return tool_refuse("--checksum and --hosts-fenced do not apply to a warm import");
     if (call->operand_count > 2)
         return tool_refuse("unexpected '%s': give the device and one VM", call->operands[2]);
-    if (cli_has(call, "files") && cli_has(call, "extract"))
-        return tool_refuse("--files and --extract exclude each other");
     if (cli_has(call, "extract") && call->operand_count < 2)
         return tool_refuse("name the file or directory to extract after the device; / is all");
     if (algorithm != NULL && !is_among(algorithm, algorithms))

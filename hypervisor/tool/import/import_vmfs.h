@@ -8,8 +8,6 @@
 
 struct json_object;
 
-// Whether the call has one of the options that import_vmfs handles or refuses.
-bool import_vmfs_is_asked(const struct cli_call *call);
 // Whether it only lists or extracts.
 bool import_vmfs_makes_no_vm(const struct cli_call *call);
 int import_vmfs(const struct cli_call *call);

@@ -28,20 +28,6 @@ struct stage {
     struct text *why;
 };
 
-int import_warm_choose_stage(struct import_plan *plan)
-{
-    const struct cli_call *call = plan->options.call;
-    struct source *source = plan->source;
-    if (cli_has(call, "warm") && cli_has(call, "finish"))
-        return tool_refuse("--warm and --finish exclude each other");
-    if (cli_has(call, "start") && (cli_has(call, "warm") || cli_has(call, "libvirt")))
-        return tool_refuse("--start cannot be used with --warm or --libvirt");
-    source->stage = cli_has(call, "warm")     ? SOURCE_RUNNING
-                    : cli_has(call, "finish") ? SOURCE_STOPPED
-                                              : SOURCE_COLD;
-    return TOOL_EXIT_OK;
-}
-
 // --- planning ------------------------------------------------------------------------------------
 
 static struct stage *stage_new(struct import_plan *plan, struct text *why)

@@ -6,8 +6,6 @@
 
 #include "hypervisor/tool/import/import_plan.h"
 
-// Sets the stage of the source, before that is opened. Returns the exit status.
-int import_warm_choose_stage(struct import_plan *plan);
 // For any import, once the plan is made: adds the problems of its stage. For a dry run that
 // includes all that the copy would find.
 void import_warm_inspect(struct import_plan *plan);

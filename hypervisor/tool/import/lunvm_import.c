@@ -4,6 +4,7 @@
 #include "hypervisor/tool/export/export_command.h"
 #include "hypervisor/tool/export/export_run.h"
 #include "hypervisor/tool/import/import_list.h"
+#include "hypervisor/tool/import/import_options.h"
 #include "hypervisor/tool/import/import_place.h"
 #include "hypervisor/tool/import/import_run.h"
 #include "hypervisor/tool/import/import_vmfs.h"
@@ -22,21 +23,27 @@ static const struct cli_program program = {
 
 static int import_one(const struct cli_call *call)
 {
-    return import_vmfs_is_asked(call) ? import_vmfs(call) : import_run(call, NULL);
+    int status = import_options_check(call);
+    if (status != TOOL_EXIT_OK)
+        return status;
+    if (cli_has(call, "place"))
+        return import_from_place(call, import_one);
+    return cli_has(call, "vmfs") ? import_vmfs(call) : import_run(call, NULL);
 }
 
 static int run(const struct cli_call *call)
 {
-    if (cli_has(call, "list") || cli_has(call, "each") || cli_has(call, "jobs")) {
+    if (cli_has(call, "list") || cli_has(call, "each")) {
         command_event_begin(lunvm_import_list_rows, call);
-        return import_list(call);
+        int status = import_options_check(call);
+        return status == TOOL_EXIT_OK ? import_list(call) : status;
     }
     if (!import_vmfs_makes_no_vm(call))
         command_event_begin(cli_has(call, "warm") ? lunvm_warm_import_rows : lunvm_command_rows,
                             call);
     if (call->command == &tool_export_command)
         return export_run(call);
-    return cli_has(call, "place") ? import_from_place(call, import_one) : import_one(call);
+    return import_one(call);
 }
 
 int main(int argc, char **argv)

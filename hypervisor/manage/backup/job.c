@@ -207,6 +207,17 @@ bool backup_job_is_running(const struct backup_job *job)
                                  record_file(&job->record, BACKUP_JOB_LOCK).name);
 }
 
+void backup_job_post(const struct backup_job *job, enum event_level level, const char *kind,
+                     const char *what, const char *detail)
+{
+    TEXT(message, EVENT_MESSAGE_BYTES);
+    text_add(&message, "the backup job %s %s%s", job->record.name, what, detail);
+    event_post(
+        job->record.folder.path,
+        &(struct event_post){
+            .kind = kind, .message = message.bytes, .user = "", .origin = "", .level = level});
+}
+
 // --- times ---------------------------------------------------------------------------------------
 
 static uint64_t interval_of(const struct backup_job *job)

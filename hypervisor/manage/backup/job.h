@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 #include "base/host/paths.h"
+#include "fs/protocol/event_post.h"
 #include "hypervisor/manage/backup/retention.h"
 #include "hypervisor/manage/places/place.h"
 #include "hypervisor/store/record.h"
@@ -122,6 +123,10 @@ struct job_series *backup_job_find_series(const struct backup_job *job, const ch
 // The name of a series' directory in the place. `identity` is as in struct job_vm.
 void backup_job_name_series(const struct backup_job *job, const char *identity, uint64_t number,
                             struct text *name);
+
+// Records the event "the backup job NAME `what``detail`".
+void backup_job_post(const struct backup_job *job, enum event_level level, const char *kind,
+                     const char *what, const char *detail);
 
 bool backup_job_is_running(const struct backup_job *job);
 // The start of the interval that `now` is in.

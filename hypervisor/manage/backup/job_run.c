@@ -12,15 +12,15 @@
 #include "base/host/stop_request.h"
 #include "base/json.h"
 #include "base/plural.h"
-#include "fs/protocol/event_post.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/backup/job_due.h"
 #include "hypervisor/manage/backup/job_snapshots.h"
 #include "hypervisor/manage/backup/series.h"
 #include "hypervisor/manage/backup/vm_backup.h"
 #include "hypervisor/manage/places/place.h"
 #include "hypervisor/manage/plan/child.h"
 
-enum { LEFT_TO_OTHERS_S = 300, ERROR_BYTES = 1024 };
+enum { ERROR_BYTES = 1024 };
 
 struct run {
     struct backup_job *job;
@@ -38,53 +38,6 @@ struct run {
 static uint64_t now_s(void)
 {
     return clock_now_s(CLOCK_REALTIME);
-}
-
-static void post(const struct backup_job *job, enum event_level level, const char *kind,
-                 const char *what, const char *detail)
-{
-    TEXT(message, EVENT_MESSAGE_BYTES);
-    text_add(&message, "the backup job %s %s%s", job->record.name, what, detail);
-    event_post(
-        job->record.folder.path,
-        &(struct event_post){
-            .kind = kind, .message = message.bytes, .user = "", .origin = "", .level = level});
-}
-
-// --- volumes that this host lacks ----------------------------------------------------------------
-
-static bool needs_labels(const struct job_settings *settings)
-{
-    return settings->tags.count + settings->folders.count > 0;
-}
-
-static bool chooses_at_each_run(const struct job_settings *settings)
-{
-    return settings->all || needs_labels(settings);
-}
-
-// Whether a VM of the last run may still be the job's, and this host cannot see it.
-static bool is_out_of_reach(const struct backup_job *job, const struct job_vm *earlier)
-{
-    const struct job_settings *settings = &job->settings;
-    return chooses_at_each_run(settings) && !mount_type_is_below_volume(earlier->directory) &&
-           (strcmp(settings->choice, job->state.choice) == 0 ||
-            paths_find_holder(&settings->volumes, earlier->directory) != NULL);
-}
-
-static bool has_all_volumes(const struct backup_job *job)
-{
-    const struct job_settings *settings = &job->settings;
-    CLEANUP_PATHS struct paths mounted = {.count = 0};
-    bool has_all = true;
-    mount_type_list_volumes(&mounted);
-    for (size_t i = 0; chooses_at_each_run(settings) && i < settings->volumes.count; i++)
-        has_all &= paths_have(&mounted, settings->volumes.each[i]);
-    for (size_t i = 0; i < settings->vms.count; i++)
-        has_all &= mount_type_is_below_volume(job_vm_at(&settings->vms, i)->directory);
-    for (size_t i = 0; i < job->state.vms.count; i++)
-        has_all &= !is_out_of_reach(job, job_vm_at(&job->state.vms, i));
-    return has_all;
 }
 
 // --- the VMs -------------------------------------------------------------------------------------
@@ -135,7 +88,7 @@ static void warn(const struct run *run, const struct candidate *vm, enum event_l
     TEXT(sentence, ERROR_BYTES);
     text_add(&sentence, "%s: %s: %s", basename(vm->directory), what, detail);
     run->options->warn(sentence.bytes);
-    post(run->job, level, kind, "has a problem with ", sentence.bytes);
+    backup_job_post(run->job, level, kind, "has a problem with ", sentence.bytes);
 }
 
 static void report_findings(const struct run *run, const struct vm_backup *backup)
@@ -196,7 +149,8 @@ static void sweep(struct run *run)
                          run->options->is_scheduled ? SWEEP_IF_DUE : SWEEP_IF_DELETED, &why))
         return;
     run->options->warn(why.bytes);
-    post(run->job, EVENT_WARNING, "backup.leftover", "has not deleted old backups: ", why.bytes);
+    backup_job_post(run->job, EVENT_WARNING, "backup.leftover",
+                    "has not deleted old backups: ", why.bytes);
 }
 
 static void back_up(struct run *run, struct candidate *vm, struct job_vm *result)
@@ -242,7 +196,8 @@ static void add_missing(struct run *run, const struct layout_list *before)
     }
     for (size_t i = 0; i < before->count; i++) {
         const struct job_vm *earlier = job_vm_at(before, i);
-        if (is_out_of_reach(job, earlier) && job_vm_find_same(&job->state.vms, earlier) == NULL)
+        if (backup_job_cannot_reach(job, earlier) &&
+            job_vm_find_same(&job->state.vms, earlier) == NULL)
             miss_vm(run, add_result(run, before, earlier));
     }
     text_copy(job->state.choice, sizeof(job->state.choice), job->settings.choice);
@@ -270,7 +225,7 @@ static void choose_vms(struct run *run)
         TEXT(ignored, 1); // the next run tries again
         if (selection_includes(settings, vm))
             add_result_of(run, &before, vm);
-        else if (needs_labels(settings) && vm->problem != NULL)
+        else if (selection_needs_labels(settings) && vm->problem != NULL)
             fail_vm(run, add_result_of(run, &before, vm), vm->problem);
         else
             job_snapshots_drop(settings, vm, NULL, &ignored);
@@ -363,7 +318,7 @@ static void report_failure(const struct run *run, int lock, const char *error)
     if (fstat(lock, &status) == 0 && status.st_mtim.tv_sec == period && status.st_mtim.tv_nsec == 0)
         return;
     futimens(lock, (const struct timespec[]){{.tv_nsec = UTIME_OMIT}, {.tv_sec = period}});
-    post(run->job, EVENT_ERROR, "backup.failed", "has failed: ", error);
+    backup_job_post(run->job, EVENT_ERROR, "backup.failed", "has failed: ", error);
 }
 
 // Closes `lock`.
@@ -390,7 +345,7 @@ static bool run_locked(struct backup_job *job, int lock, const struct backup_run
     if (is_done)
         futimens(lock, NULL);
     if (is_done && had_failed)
-        post(job, EVENT_INFO, "backup.recovered", "has succeeded again", "");
+        backup_job_post(job, EVENT_INFO, "backup.recovered", "has succeeded again", "");
     if (!is_done && options->is_scheduled) // otherwise the command's own event says it
         report_failure(&run, lock, why->bytes);
     close(lock); // the store waits for it before it moves the job
@@ -398,20 +353,6 @@ static bool run_locked(struct backup_job *job, int lock, const struct backup_run
         update_names(job->record.name, &run.all);
     selection_release(&run.all);
     return is_done;
-}
-
-static bool is_due(const struct backup_job *job, uint64_t since_s)
-{
-    uint64_t now = now_s();
-    return job->settings.enabled && now >= backup_job_next_time(job, now) + since_s;
-}
-
-// A host that lacks the place or a volume leaves the job to the others for a while. If none of them
-// takes it, this one records why it cannot run.
-static bool is_for_this_host(const struct backup_job *job)
-{
-    return is_due(job, LEFT_TO_OTHERS_S) ||
-           (is_due(job, 0) && has_all_volumes(job) && repository_is_in_reach(job->settings.place));
 }
 
 static int lock_job(const struct backup_job *job, struct text *why)
@@ -432,7 +373,7 @@ bool backup_job_run(const char *name, const struct backup_run_options *options, 
     BACKUP_JOB(job);
     if (!backup_job_load(&job, name, why) || !record_check_original(&job.record, why))
         return false;
-    if (options->is_scheduled && !is_for_this_host(&job))
+    if (options->is_scheduled && !backup_job_is_for_this_host(&job))
         return true;
     CLEANUP_CLOSE int lock = lock_job(&job, why);
     if (lock == -EAGAIN)
@@ -440,7 +381,7 @@ bool backup_job_run(const char *name, const struct backup_run_options *options, 
     // Another host may just have run it.
     if (lock < 0 || !backup_job_load(&job, name, why))
         return false;
-    if (options->is_scheduled && !is_due(&job, 0))
+    if (options->is_scheduled && !backup_job_is_due(&job, 0))
         return true;
     int held = lock;
     lock = -1;
@@ -465,52 +406,6 @@ bool backup_job_prune(const char *name, const struct backup_run_options *options
     *count = run.deleted_count;
     selection_release(&run.all);
     return is_done;
-}
-
-// --- all jobs ------------------------------------------------------------------------------------
-
-// Every host notices it, and the first one records it.
-static void report_overdue(const struct backup_job *job, bool is_running, uint64_t now)
-{
-    time_t due = (time_t)backup_job_due_time(job, now);
-    struct stat status;
-    TEXT(detail, EVENT_MESSAGE_BYTES);
-    TEXT(ignored, 1);
-    CLEANUP_CLOSE int late = json_folder_lock(
-        &job->record.folder, record_file(&job->record, BACKUP_JOB_LATE).name, false, &ignored);
-    if (late < 0 || fstat(late, &status) != 0 ||
-        (status.st_mtim.tv_sec == due && status.st_mtim.tv_nsec == 0))
-        return;
-    futimens(late, (const struct timespec[]){{.tv_nsec = UTIME_OMIT}, {.tv_sec = due}});
-    if (is_running)
-        text_add(&detail, "its run on %s has lasted for longer than its interval", job->state.node);
-    else
-        text_add(&detail, "no host has run it for %llu minutes after its time",
-                 (unsigned long long)(now - backup_job_next_time(job, now)) / 60);
-    post(job, EVENT_WARNING, "backup.overdue", "is overdue: ", detail.bytes);
-}
-
-bool backup_jobs_list_due(struct paths *names, struct text *why)
-{
-    CLEANUP_PATHS struct paths all = {.count = 0};
-    bool is_whole = record_list(&backup_job_records, &all, why);
-    for (size_t i = 0; i < all.count; i++) {
-        BACKUP_JOB(job);
-        uint64_t now = now_s();
-        TEXT(ignored, 1);
-        if (!backup_job_load(&job, all.each[i], is_whole ? why : &ignored)) {
-            is_whole = false;
-            continue;
-        }
-        if (job.record.is_on_copy) // rule 105
-            continue;
-        bool is_running = backup_job_is_running(&job);
-        if (backup_job_is_overdue(&job, is_running, now))
-            report_overdue(&job, is_running, now);
-        if (!is_running && job.settings.enabled && now >= backup_job_next_time(&job, now))
-            paths_add(names, all.each[i]);
-    }
-    return is_whole;
 }
 
 // The lock file stays, because another host may have opened it already.

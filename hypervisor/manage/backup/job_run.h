@@ -7,7 +7,6 @@
 #include <stddef.h>
 
 struct json_object;
-struct paths;
 struct text;
 
 struct backup_run_options {
@@ -25,7 +24,5 @@ bool backup_job_run(const char *name, const struct backup_run_options *options, 
 // Only deletes what the job's retention does not keep. `*count` gets the number of those backups.
 bool backup_job_prune(const char *name, const struct backup_run_options *options, size_t *count,
                       struct text *why);
-// Adds the jobs that are due, and records an event for each that has become overdue.
-bool backup_jobs_list_due(struct paths *names, struct text *why);
 // Removes the job and its snapshots, unless it runs. Its backups stay.
 bool backup_job_remove(const char *name, struct text *why);

@@ -129,6 +129,11 @@ bool selection_settle(const struct layout_list *vms, const struct candidates *al
 
 // --- choosing ------------------------------------------------------------------------------------
 
+bool selection_needs_labels(const struct job_settings *settings)
+{
+    return settings->tags.count + settings->folders.count > 0;
+}
+
 bool selection_includes(const struct job_settings *settings, const struct candidate *vm)
 {
     if (job_vm_find(&settings->excluded_vms, vm->id.text) != NULL)

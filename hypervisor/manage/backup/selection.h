@@ -41,5 +41,7 @@ bool selection_settle(const struct layout_list *vms, const struct candidates *al
 // Fills a new struct job_vm.
 void selection_describe(const struct candidate *vm, struct job_vm *entry);
 
+// Whether the job chooses by tag or folder.
+bool selection_needs_labels(const struct job_settings *settings);
 // The settings' VMs have been settled. A folder includes those below it. An exclusion outranks all.
 bool selection_includes(const struct job_settings *settings, const struct candidate *vm);

@@ -9,7 +9,7 @@
 #include "base/json.h"
 #include "base/plural.h"
 #include "fs/protocol/promises/promise.h"
-#include "hypervisor/manage/backup/job.h"
+#include "hypervisor/manage/backup/job_due.h"
 #include "hypervisor/manage/backup/job_run.h"
 #include "hypervisor/manage/backup/selection.h"
 #include "hypervisor/tool/backup/backup_work.h"

@@ -11,12 +11,13 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/records/record_folder.h"
 
-#define VM(...)          LAYOUT_MEMBER(struct job_vm, __VA_ARGS__)
-#define SETTING(...)     LAYOUT_MEMBER(struct job_settings, __VA_ARGS__)
-#define SERIES(...)      LAYOUT_MEMBER(struct job_series, __VA_ARGS__)
-#define DISK(...)        LAYOUT_MEMBER(struct job_disk, __VA_ARGS__)
-#define NAMED(name, ...) LAYOUT_NAMED(name, struct job_settings, __VA_ARGS__)
-#define STATE(...)       LAYOUT_MEMBER(struct job_state, __VA_ARGS__)
+#define VM(...)            LAYOUT_MEMBER(struct job_vm, __VA_ARGS__)
+#define FIGURE(name, type) LAYOUT_NAMED(#name, struct job_vm, figures.name, type)
+#define SETTING(...)       LAYOUT_MEMBER(struct job_settings, __VA_ARGS__)
+#define SERIES(...)        LAYOUT_MEMBER(struct job_series, __VA_ARGS__)
+#define DISK(...)          LAYOUT_MEMBER(struct job_disk, __VA_ARGS__)
+#define NAMED(name, ...)   LAYOUT_NAMED(name, struct job_settings, __VA_ARGS__)
+#define STATE(...)         LAYOUT_MEMBER(struct job_state, __VA_ARGS__)
 
 #define VERSION_2 "/2"
 
@@ -24,10 +25,12 @@ const struct layout job_named_layout =
     LAYOUT(struct job_vm, VM(id, LAYOUT_TEXT), VM(identity, LAYOUT_TEXT),
            VM(directory, LAYOUT_STRING, .is_required = true));
 
-const struct layout job_result_layout =
-    LAYOUT(struct job_vm, VM(id, LAYOUT_TEXT), VM(identity, LAYOUT_TEXT),
-           VM(directory, LAYOUT_STRING, .is_required = true), VM(success, LAYOUT_NUMBER),
-           VM(error, LAYOUT_STRING));
+const struct layout job_result_layout = LAYOUT(
+    struct job_vm, VM(id, LAYOUT_TEXT), VM(identity, LAYOUT_TEXT),
+    VM(directory, LAYOUT_STRING, .is_required = true), VM(success, LAYOUT_NUMBER),
+    VM(error, LAYOUT_STRING), FIGURE(failure, LAYOUT_NUMBER), FIGURE(duration_ms, LAYOUT_NUMBER),
+    FIGURE(bytes, LAYOUT_NUMBER), FIGURE(restored_bytes, LAYOUT_NUMBER),
+    FIGURE(good, LAYOUT_OPTIONAL), FIGURE(damaged, LAYOUT_OPTIONAL));
 
 const struct layout job_series_layout =
     LAYOUT(struct job_series, SERIES(vm_id, LAYOUT_TEXT), SERIES(place, LAYOUT_TEXT),
@@ -62,9 +65,10 @@ const struct layout job_settings_layout = LAYOUT(
 
 static const struct layout state_layout = LAYOUT(
     struct job_state, STATE(version, LAYOUT_NUMBER), STATE(id, LAYOUT_TEXT),
-    STATE(attempt, LAYOUT_NUMBER), STATE(success, LAYOUT_NUMBER), STATE(node, LAYOUT_TEXT),
-    STATE(error, LAYOUT_STRING), STATE(unfinished, LAYOUT_FLAG), STATE(freezing, LAYOUT_STRING),
-    STATE(choice, LAYOUT_TEXT), STATE(vms, LAYOUT_LIST, .item = &job_result_layout),
+    STATE(attempt, LAYOUT_NUMBER), STATE(success, LAYOUT_NUMBER), STATE(failure, LAYOUT_NUMBER),
+    STATE(duration_ms, LAYOUT_NUMBER), STATE(node, LAYOUT_TEXT), STATE(error, LAYOUT_STRING),
+    STATE(unfinished, LAYOUT_FLAG), STATE(freezing, LAYOUT_STRING), STATE(choice, LAYOUT_TEXT),
+    STATE(vms, LAYOUT_LIST, .item = &job_result_layout),
     STATE(series, LAYOUT_LIST, .item = &job_series_layout));
 
 void backup_job_close(struct backup_job *job)

@@ -25,6 +25,14 @@
 
 enum { BACKUP_JOB_RETRY_S = 900, BACKUP_JOB_OVERDUE_S = 900, BACKUP_ID_BYTES = 65 };
 
+// What runs have recorded of a VM, so that a report needs no place.
+struct job_figures {
+    uint64_t failure;
+    // Of the last good backup. A restore of it allocates about `restored_bytes`.
+    uint64_t duration_ms, bytes, restored_bytes;
+    struct layout_optional good, damaged; // backups of its series
+};
+
 // A VM that the settings name, or that the last run had.
 struct job_vm {
     struct json_object *stored;
@@ -33,6 +41,7 @@ struct job_vm {
     char *directory;                         // where it was last
     uint64_t success;                        // only in the state, as the next
     char *error;                             // or NULL
+    struct job_figures figures;
 };
 
 struct job_disk {
@@ -73,7 +82,8 @@ struct job_state {
     struct json_object *stored;
     uint64_t version;
     char id[PLACE_ID_BYTES]; // of the settings
-    uint64_t attempt, success;
+    uint64_t attempt, success, failure;
+    uint64_t duration_ms; // of the last run that has ended
     char node[HOST_NAME_MAX + 1];
     char *error; // or NULL
     bool unfinished;

@@ -14,6 +14,7 @@
 #include "base/plural.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/backup/job_due.h"
+#include "hypervisor/manage/backup/job_figures.h"
 #include "hypervisor/manage/backup/job_snapshots.h"
 #include "hypervisor/manage/backup/series.h"
 #include "hypervisor/manage/backup/vm_backup.h"
@@ -53,6 +54,7 @@ static struct job_vm *add_result(const struct run *run, const struct layout_list
     layout_string_set(&result->directory, vm->directory);
     if (earlier != NULL) {
         result->success = earlier->success;
+        result->figures = earlier->figures;
         layout_string_set(&result->error, earlier->error);
     }
     return result;
@@ -71,6 +73,7 @@ static struct job_vm *add_result_of(const struct run *run, const struct layout_l
 static void fail_vm(struct run *run, struct job_vm *result, const char *error)
 {
     layout_string_set(&result->error, error);
+    result->figures.failure = now_s();
     text_add(run->failures, "%s%s: %s", run->failed_count++ > 0 ? "; " : "",
              basename(result->directory), error);
 }
@@ -158,6 +161,7 @@ static void back_up(struct run *run, struct candidate *vm, struct job_vm *result
     TEXT(leftover, ERROR_BYTES);
     TEXT(why, ERROR_BYTES);
     struct vm_backup backup = prepare(run, vm, result, &leftover);
+    uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
     bool is_done = vm_backup_make(&backup, &why);
     if (backup.made != NULL)
         run->options->report(vm->directory, backup.made);
@@ -168,6 +172,7 @@ static void back_up(struct run *run, struct candidate *vm, struct job_vm *result
     if (is_done) {
         result->success = json_number(backup.made, "time");
         layout_string_set(&result->error, NULL);
+        job_figures_measure(&backup, clock_now_ms(CLOCK_MONOTONIC) - begun_ms);
     } else if (!stop_request_has_come(&run->stop)) {
         fail_vm(run, result, why.bytes);
     }
@@ -261,6 +266,7 @@ static bool back_up_all(struct run *run, struct text *why)
             back_up(run, vm, result);
     }
     sweep(run);
+    job_figures_count(run->job, run->repository);
     if (run->failed_count > 0)
         text_fail(why, CODE_BACKUP, "%u of %u VM%s %s no new backup: %s", run->failed_count,
                   run->count, plural_s(run->count), plural(run->failed_count, "has", "have"),
@@ -334,11 +340,15 @@ static bool run_locked(struct backup_job *job, int lock, const struct backup_run
                       .begun = now_s(),
                       .failures = &failures};
     bool had_failed = job->state.error != NULL;
+    uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
     stop_request_init(&run.stop);
     begin(&run);
     bool is_done = back_up_all(&run, why);
     if (is_done)
         job->state.success = run.begun;
+    else
+        job->state.failure = now_s();
+    job->state.duration_ms = clock_now_ms(CLOCK_MONOTONIC) - begun_ms;
     layout_string_set(&job->state.error, is_done ? NULL : why->bytes);
     job->state.unfinished = false;
     is_done = backup_job_save_state(job, is_done ? why : &ignored) && is_done;
@@ -402,7 +412,10 @@ bool backup_job_prune(const char *name, const struct backup_run_options *options
     bool is_done = backup_job_load(&job, name, why) && open_and_survey(&run, why);
     selection_settle(&job.settings.vms, &run.all);
     selection_settle(&job.state.vms, &run.all);
-    is_done = is_done && prune_all(&run, SWEEP_ALWAYS, why) && backup_job_save_state(&job, why);
+    is_done = is_done && prune_all(&run, SWEEP_ALWAYS, why);
+    if (is_done)
+        job_figures_count(&job, &repository);
+    is_done = is_done && backup_job_save_state(&job, why);
     *count = run.deleted_count;
     selection_release(&run.all);
     return is_done;

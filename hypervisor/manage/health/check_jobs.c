@@ -217,6 +217,7 @@ void check_backups(struct json_object *report, const char *host)
     bool has_work = false;
     if (jobs == NULL)
         return;
+    json_object_object_add(report, "backup_list", json_object_get(jobs));
     judge_backups(report, jobs, clock_now_s(CLOCK_REALTIME));
     for (size_t i = 0; i < json_length(jobs); i++)
         has_work |= json_flag(json_at(jobs, i), "enabled");

@@ -54,7 +54,8 @@ void check_annexes(struct json_object *report, const char *host);
 void check_schedules(struct json_object *report, const char *host);
 // Adds "replicas", each with "directory" and "time".
 void check_replicas(struct json_object *report, const char *host);
-// Adds "backups", each with "directory", "vm_id", "job" and "time", for the enabled jobs.
+// Adds "backups", each with "directory", "vm_id", "job" and "time", for the enabled jobs, and
+// "backup_list", as `lunvm backup-job list` has it.
 void check_backups(struct json_object *report, const char *host);
 void check_alerts(struct json_object *report, const char *host);
 void check_store(struct json_object *report, const char *host);

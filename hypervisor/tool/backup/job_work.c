@@ -35,6 +35,20 @@ static const char *state_of(const struct backup_job *job, uint64_t now)
     return job->state.success != 0 ? "ok" : "new";
 }
 
+static void add_if_known(struct json_object *row, const char *name, bool is_known, uint64_t value)
+{
+    json_object_object_add(row, name, is_known ? json_object_new_uint64(value) : NULL);
+}
+
+static void add_figures(struct json_object *member, const struct job_figures *figures)
+{
+    work_add_time(member, "last_failure", figures->failure);
+    add_if_known(member, "last_duration_ms", figures->duration_ms != 0, figures->duration_ms);
+    add_if_known(member, "last_bytes", figures->duration_ms != 0, figures->bytes);
+    add_if_known(member, "good_backups", figures->good.is_set, figures->good.value);
+    add_if_known(member, "damaged_backups", figures->damaged.is_set, figures->damaged.value);
+}
+
 static void add_member(struct json_object *members, const struct backup_job *job,
                        const struct job_vm *vm, bool is_missing)
 {
@@ -50,6 +64,7 @@ static void add_member(struct json_object *members, const struct backup_job *job
     json_add_text(member, "series", series.bytes);
     work_add_time(member, "last_success", result != NULL ? result->success : 0);
     json_add_text(member, "error", result != NULL ? result->error : NULL);
+    add_figures(member, result != NULL ? &result->figures : &(struct job_figures){.failure = 0});
 }
 
 // For one VM it says nothing about the others, which its user may not be allowed to see.
@@ -142,6 +157,8 @@ static void describe(struct json_object *row, const struct backup_job *job, bool
     json_add_text(row, "node", job->state.node[0] != '\0' ? job->state.node : NULL);
     if (is_of_one)
         return;
+    work_add_time(row, "last_failure", job->state.failure);
+    add_if_known(row, "last_duration_ms", job->state.duration_ms != 0, job->state.duration_ms);
     json_add_flag(row, "all", settings->all);
     add_texts(row, "tags", &settings->tags);
     add_texts(row, "folders", &settings->folders);

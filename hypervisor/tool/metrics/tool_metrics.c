@@ -21,6 +21,7 @@ enum {
     HEALTH_WAIT_MS = 1000,
     HEALTH_LIMIT_MS = HEALTH_WAIT_MS + HEALTH_TRAVEL_MS + 500, // lunvm-web waits for 4 s
     LABELS_BYTES = 2 * PATH_MAX,
+    US_PER_MS = 1000,
     NS_PER_US = 1000
 };
 
@@ -48,6 +49,15 @@ enum vm_metric {
     FT_PAUSE,
     FT_COMMIT,
     FT_LOSSES,
+    JOB_ENABLED,
+    JOB_SUCCESS,
+    JOB_FAILURE,
+    JOB_DURATION,
+    BACKUP_SUCCESS,
+    BACKUP_FAILURE,
+    BACKUP_DURATION,
+    BACKUP_BYTES,
+    BACKUPS,
     VM_METRICS
 };
 
@@ -93,6 +103,24 @@ static const struct metric table[VM_METRICS] = {
                    "Time from those checkpoints to their acknowledgements."},
     [FT_LOSSES] = {"lunvm_ft_standbys_lost_total", METRIC_COUNTER,
                    "Standbys that a VM has lost since it came to this host."},
+    [JOB_ENABLED] = {"lunvm_backup_job_enabled", METRIC_GAUGE,
+                     "1 if a backup job runs on its schedule."},
+    [JOB_SUCCESS] = {"lunvm_backup_job_last_success_timestamp_seconds", METRIC_GAUGE,
+                     "Start of a job's last successful run, or 0."},
+    [JOB_FAILURE] = {"lunvm_backup_job_last_failure_timestamp_seconds", METRIC_GAUGE,
+                     "End of a job's last failed run, or 0."},
+    [JOB_DURATION] = {"lunvm_backup_job_last_duration_seconds", METRIC_GAUGE,
+                      "Duration of a job's last run."},
+    [BACKUP_SUCCESS] = {"lunvm_backup_last_success_timestamp_seconds", METRIC_GAUGE,
+                        "Time of a VM's last successful backup by a job, or 0."},
+    [BACKUP_FAILURE] = {"lunvm_backup_last_failure_timestamp_seconds", METRIC_GAUGE,
+                        "Time of a VM's last failed backup by a job, or 0."},
+    [BACKUP_DURATION] = {"lunvm_backup_last_duration_seconds", METRIC_GAUGE,
+                         "Duration of a VM's last successful backup."},
+    [BACKUP_BYTES] = {"lunvm_backup_last_size_bytes", METRIC_GAUGE,
+                      "Data that this backup has added to its place."},
+    [BACKUPS] = {"lunvm_backups", METRIC_GAUGE,
+                 "Good and damaged backups of a VM after its job's last run."},
 };
 
 // --- the cluster ---------------------------------------------------------------------------------
@@ -174,6 +202,50 @@ static void add_warnings(struct metrics *metrics)
                     METRIC_LABELS("kind", json_text(warning, "kind"), "vm", basename(directory),
                                   "directory", directory),
                     1);
+    }
+}
+
+static void add_backups_of_vm(struct metrics *metrics, const char *job, struct json_object *vm)
+{
+    static const char *const states[][2] = {{"good", "good_backups"},
+                                            {"damaged", "damaged_backups"}};
+    const char *directory = json_text(vm, "directory"), *name = basename(directory);
+    const char *const *labels =
+        METRIC_LABELS("backup_job", job, "vm", name, "directory", directory);
+    if (json_flag(vm, "missing")) // another VM may have its labels now
+        return;
+    metrics_add(metrics, BACKUP_SUCCESS, labels, json_number(vm, "last_success"));
+    metrics_add(metrics, BACKUP_FAILURE, labels, json_number(vm, "last_failure"));
+    if (json_object_object_get(vm, "last_bytes") != NULL) {
+        metrics_add_us(metrics, BACKUP_DURATION, labels,
+                       json_number(vm, "last_duration_ms") * US_PER_MS);
+        metrics_add(metrics, BACKUP_BYTES, labels, json_number(vm, "last_bytes"));
+    }
+    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+        if (json_object_object_get(vm, states[i][1]) != NULL)
+            metrics_add(metrics, BACKUPS,
+                        METRIC_LABELS("backup_job", job, "vm", name, "directory", directory,
+                                      "state", states[i][0]),
+                        json_number(vm, states[i][1]));
+    }
+}
+
+// The label "job" is Prometheus's own.
+static void add_backups(struct metrics *metrics)
+{
+    uint64_t age_ms;
+    CLEANUP_JSON struct json_object *last = parts_read_last("backups", &age_ms);
+    for (unsigned i = 0; i < json_count(last, "backup_list"); i++) {
+        struct json_object *job = json_element(last, "backup_list", i);
+        const char *const *labels = METRIC_LABELS("backup_job", json_text(job, "name"));
+        metrics_add(metrics, JOB_ENABLED, labels, json_flag(job, "enabled"));
+        metrics_add(metrics, JOB_SUCCESS, labels, json_number(job, "last_success"));
+        metrics_add(metrics, JOB_FAILURE, labels, json_number(job, "last_failure"));
+        if (json_object_object_get(job, "last_duration_ms") != NULL)
+            metrics_add_us(metrics, JOB_DURATION, labels,
+                           json_number(job, "last_duration_ms") * US_PER_MS);
+        for (unsigned j = 0; j < json_count(job, "vms"); j++)
+            add_backups_of_vm(metrics, json_text(job, "name"), json_element(job, "vms", j));
     }
 }
 
@@ -267,6 +339,7 @@ static int run_metrics(const struct cli_call *call)
     add_health(metrics, health);
     add_inventory(metrics);
     add_warnings(metrics);
+    add_backups(metrics);
     for (size_t i = 0; i < json_object_array_length(rows); i++)
         add_local_vm(metrics, json_object_array_get_idx(rows, i));
     json_object_put(rows);

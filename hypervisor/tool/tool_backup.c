@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "fs/protocol/file_identity.h"
+#include "hypervisor/manage/backup/backup_mark.h"
 #include "hypervisor/manage/backup/series.h"
 #include "hypervisor/storage/backup_chain.h"
 #include "hypervisor/storage/backup_contents.h"
@@ -251,6 +252,8 @@ int tool_restore_backup(const struct cli_call *call)
     if (is_done) {
         command_event_note_vm(directory);
         report_chain(&reading.chain, reading.chain.damaged != NULL ? "salvaged" : "restored");
+        backup_mark_restored(directory, reading.chain.inputs[0].about, false,
+                             &reading.target.warnings);
         tool_warn_of_labels(directory);
     }
     return end_reading(&reading, is_done);

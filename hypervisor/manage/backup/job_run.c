@@ -13,6 +13,7 @@
 #include "base/json.h"
 #include "base/plural.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/backup/backup_mark.h"
 #include "hypervisor/manage/backup/job_due.h"
 #include "hypervisor/manage/backup/job_figures.h"
 #include "hypervisor/manage/backup/job_snapshots.h"
@@ -156,6 +157,18 @@ static void sweep(struct run *run)
                     "has not deleted old backups: ", why.bytes);
 }
 
+// Unless it `renews`, the administrator's word that the VM needs no backups stands.
+static void mark(const struct backup_job *job, const struct candidate *vm, bool renews)
+{
+    struct backup_mark found;
+    TEXT(why, ERROR_BYTES);
+    if (backup_mark_read(vm->directory, &found, &why) &&
+        (!found.is_set || (renews && strcmp(found.job, job->record.name) != 0)))
+        backup_mark_write(vm->directory, job->record.name, &why);
+    if (why.length > 0)
+        backup_job_post(job, EVENT_WARNING, "backup.unmarked", "has a problem: ", why.bytes);
+}
+
 static void back_up(struct run *run, struct candidate *vm, struct job_vm *result)
 {
     TEXT(leftover, ERROR_BYTES);
@@ -172,6 +185,7 @@ static void back_up(struct run *run, struct candidate *vm, struct job_vm *result
     if (is_done) {
         result->success = json_number(backup.made, "time");
         layout_string_set(&result->error, NULL);
+        mark(run->job, vm, run->job->settings.enabled);
         job_figures_measure(&backup, clock_now_ms(CLOCK_MONOTONIC) - begun_ms);
     } else if (!stop_request_has_come(&run->stop)) {
         fail_vm(run, result, why.bytes);
@@ -218,14 +232,43 @@ static void forget_deleted(const struct run *run)
     }
 }
 
+// Release 0.3.0 marks no VM, so only the state says which ones it has backed up.
+static void mark_earlier(const struct backup_job *job, const struct candidates *all)
+{
+    selection_settle(&job->state.vms, all);
+    for (size_t i = 0; i < job->state.vms.count; i++) {
+        const struct job_vm *earlier = job_vm_at(&job->state.vms, i);
+        const struct candidate *vm = selection_find(all, earlier->id);
+        if (vm != NULL && earlier->success != 0)
+            mark(job, vm, false);
+    }
+}
+
+// Its directory has become a replica. The VM is a condition at the other site.
+static void report_failed_over(const struct run *run, const struct job_vm *earlier)
+{
+    struct persistent_id id;
+    TEXT(sentence, ERROR_BYTES);
+    if (job_vm_find_same(&run->job->state.vms, earlier) != NULL ||
+        selection_find(&run->all, earlier->id) != NULL ||
+        persistent_id_read_path(earlier->directory, &id) != 0 || strcmp(id.text, earlier->id) != 0)
+        return;
+    text_add(&sentence,
+             "%s is no longer a VM of this site; after a fail-over it needs a backup job at the "
+             "other site",
+             earlier->directory);
+    run->options->warn(sentence.bytes);
+    backup_job_post(run->job, EVENT_WARNING, "backup.left", "has lost a VM: ", sentence.bytes);
+}
+
 static void choose_vms(struct run *run)
 {
     struct backup_job *job = run->job;
     const struct job_settings *settings = &job->settings;
+    mark_earlier(job, &run->all);
     struct layout_list before = job->state.vms;
     job->state.vms = (struct layout_list){.count = 0};
     run->has_news = selection_settle(&settings->vms, &run->all);
-    selection_settle(&before, &run->all);
     for (const struct candidate *vm = run->all.each; vm < run->all.each + run->all.count; vm++) {
         TEXT(ignored, 1); // the next run tries again
         if (selection_includes(settings, vm))
@@ -238,8 +281,10 @@ static void choose_vms(struct run *run)
     add_missing(run, &before);
     forget_deleted(run);
     run->count = (unsigned)job->state.vms.count;
-    for (size_t i = 0; i < before.count; i++)
+    for (size_t i = 0; i < before.count; i++) {
+        report_failed_over(run, job_vm_at(&before, i));
         layout_release(&job_result_layout, job_vm_at(&before, i));
+    }
     free(before.items);
 }
 
@@ -437,6 +482,7 @@ bool backup_job_remove(const char *name, struct text *why)
         return lock == -EAGAIN && refuse_running(&job, why);
     CANDIDATES(all);
     bool is_done = selection_survey(&all, why);
+    mark_earlier(&job, &all);
     for (size_t i = 0; is_done && i < all.count; i++)
         is_done = job_snapshots_drop(&job.settings, &all.each[i], NULL, why);
     return is_done && record_remove(record, why) &&

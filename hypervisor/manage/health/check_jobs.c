@@ -219,6 +219,7 @@ void check_backups(struct json_object *report, const char *host)
         return;
     json_object_object_add(report, "backup_list", json_object_get(jobs));
     judge_backups(report, jobs, clock_now_s(CLOCK_REALTIME));
+    check_marks(report, host, jobs);
     for (size_t i = 0; i < json_length(jobs); i++)
         has_work |= json_flag(json_at(jobs, i), "enabled");
     if (has_work)

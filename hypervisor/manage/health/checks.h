@@ -68,6 +68,11 @@ void judge_replicas(struct json_object *report, struct json_object *rows,
 void judge_backups(struct json_object *report, struct json_object *jobs, uint64_t now);
 void judge_alerts(struct json_object *report, struct json_object *list);
 
+// --- check_marks.c -------------------------------------------------------------------------------
+
+// A step of check_backups.
+void check_marks(struct json_object *report, const char *host, struct json_object *jobs);
+
 // --- facts.c -------------------------------------------------------------------------------------
 
 // What `lunfs` or `lunvm`, the first of `arguments`, prints; the caller's. After a failure it is

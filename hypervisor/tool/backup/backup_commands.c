@@ -144,6 +144,8 @@ const struct cli_command tool_backup_job_command = {
                    tool_outcome_options),
         SUBCOMMAND("remove", BACKUP_JOB_REMOVE, "JOB", "Remove a job, and keep its backups",
                    tool_outcome_options),
+        SUBCOMMAND("unprotect", BACKUP_JOB_UNPROTECT, "NAME...",
+                   "Confirm that VMs no longer need backups", tool_outcome_options),
         SUBCOMMAND("list", BACKUP_JOB_LIST, "[NAME]", "List the jobs, or those of one VM",
                    cli_json_options),
         SUBCOMMAND("run", BACKUP_JOB_RUN, "JOB", "Run a job now", run_options,

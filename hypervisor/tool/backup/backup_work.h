@@ -23,6 +23,7 @@ int work_job_change(const struct cli_call *call);
 
 // job_work.c
 int work_job_remove(const struct cli_call *call);
+int work_job_unprotect(const struct cli_call *call);
 int work_job_list(const struct cli_call *call);
 int work_job_run(const struct cli_call *call);
 int work_job_run_due(const struct cli_call *call);

@@ -9,6 +9,7 @@
 #include "base/json.h"
 #include "base/plural.h"
 #include "fs/protocol/promises/promise.h"
+#include "hypervisor/manage/backup/backup_mark.h"
 #include "hypervisor/manage/backup/job_due.h"
 #include "hypervisor/manage/backup/job_run.h"
 #include "hypervisor/manage/backup/selection.h"
@@ -281,4 +282,37 @@ int work_job_remove(const struct cli_call *call)
     TEXT(why, WORK_WHY_BYTES);
     return backup_job_remove(call->operands[0], &why) ? TOOL_EXIT_OK
                                                       : tool_fail_why(CODE_BACKUP, &why);
+}
+
+// --- unprotect -----------------------------------------------------------------------------------
+
+static bool check_not_in_job(const char *name, const struct candidates *vms, struct text *why)
+{
+    BACKUP_JOB(job);
+    if (!backup_job_load(&job, name, why))
+        return false;
+    selection_settle(&job.settings.vms, vms);
+    for (size_t i = 0; job.settings.enabled && i < vms->count; i++) {
+        if (!selection_includes(&job.settings, &vms->each[i]))
+            continue;
+        text_fail(why, CODE_BACKUP, "the job %s backs up %s; take the VM out of that job first",
+                  name, vms->each[i].directory);
+        return false;
+    }
+    return true;
+}
+
+int work_job_unprotect(const struct cli_call *call)
+{
+    CLEANUP_PATHS struct paths jobs = {.count = 0};
+    CANDIDATES(vms);
+    TEXT(why, WORK_WHY_BYTES);
+    bool is_done = record_list(&backup_job_records, &jobs, &why);
+    for (int i = 0; is_done && i < call->operand_count; i++)
+        is_done = survey_one(call->operands[i], &vms, &why);
+    for (size_t i = 0; is_done && i < jobs.count; i++)
+        is_done = check_not_in_job(jobs.each[i], &vms, &why);
+    for (size_t i = 0; is_done && i < vms.count; i++)
+        is_done = backup_mark_write(vms.each[i].directory, "", &why);
+    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_BACKUP, &why);
 }

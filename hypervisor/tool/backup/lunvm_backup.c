@@ -26,6 +26,7 @@ static int (*const works[BACKUP_COMMAND_COUNT])(const struct cli_call *) = {
     [BACKUP_JOB_ADD] = work_job_change,
     [BACKUP_JOB_SET] = work_job_change,
     [BACKUP_JOB_REMOVE] = work_job_remove,
+    [BACKUP_JOB_UNPROTECT] = work_job_unprotect,
     [BACKUP_JOB_LIST] = work_job_list,
     [BACKUP_JOB_RUN] = work_job_run,
     [BACKUP_JOB_RUN_DUE] = work_job_run_due,

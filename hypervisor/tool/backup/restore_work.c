@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "base/plural.h"
 #include "fs/protocol/command_event.h"
+#include "hypervisor/manage/backup/backup_mark.h"
 #include "hypervisor/manage/backup/series.h"
 #include "hypervisor/tool/backup/backup_work.h"
 #include "hypervisor/tool/tool.h"
@@ -172,6 +173,7 @@ int work_catalog_restore(const struct cli_call *call)
     command_event_note_vm(directory);
     if (!machine_directory_make(directory, fill, &restoring, &why))
         return fail_reading(&series, restoring.last, &target);
+    backup_mark_restored(directory, series.catalog, restoring.is_copy, &target.warnings);
     tool_warn_of_labels(directory);
     tool_say("%s backup %s of %s as %s",
              is_damaged(&series, restoring.last) ? "salvaged" : "restored", call->operands[1],

@@ -64,6 +64,8 @@ const struct command_event_row lunvm_command_rows[] = {
     {"backup-job add", "backup.add", "create", "created", "the backup job %1", HOST, NULL},
     {"backup-job set", "backup.set", "change", "changed", "the backup job %1", HOST, NULL},
     {"backup-job remove", "backup.remove", "remove", "removed", "the backup job %1", HOST, NULL},
+    {"backup-job unprotect", "backup.unprotect", "end", "ended", "the backups of %1[ and %2]", HOST,
+     NULL},
     {"backup-job run", "backup.run", "run", "ran", "the backup job %1", HOST, NULL},
     {"backup-job prune", "backup.prune", "prune", "pruned", "the backups of the job %1", HOST,
      NULL},

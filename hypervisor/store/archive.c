@@ -173,16 +173,21 @@ static bool add_all(struct archive *archive, const struct store *store, struct t
     return true;
 }
 
+static struct json_object *encode(struct archive *archive, const char *store_id)
+{
+    text_copy(archive->format, sizeof(archive->format), FORMAT);
+    text_copy(archive->store, sizeof(archive->store), store_id);
+    archive->version = RECORD_VERSION;
+    archive->saved_ms = clock_now_ms(CLOCK_REALTIME);
+    return layout_write(&archive_layout, archive);
+}
+
 // False with errno.
 static bool write_archive(struct archive *archive, const char *store_id, int folder,
                           const char *name)
 {
     struct draft_content content = {.mode = S_IRUSR | S_IWUSR};
-    text_copy(archive->format, sizeof(archive->format), FORMAT);
-    text_copy(archive->store, sizeof(archive->store), store_id);
-    archive->version = RECORD_VERSION;
-    archive->saved_ms = clock_now_ms(CLOCK_REALTIME);
-    CLEANUP_JSON struct json_object *value = layout_write(&archive_layout, archive);
+    CLEANUP_JSON struct json_object *value = encode(archive, store_id);
     content.bytes = json_object_to_json_string_length(
         value, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE, &content.length);
     return draft_replace(folder, name, &content) == 0;
@@ -226,6 +231,16 @@ bool archive_save(const char *path, struct json_object *others, size_t *count, s
     *count = archive.settings.count;
     archive.others = json_object_get(others);
     return write_archive(&archive, store.sign.store, folder, name) || fail_on(path, why);
+}
+
+struct json_object *archive_collect(struct json_object *others, struct text *why)
+{
+    STORE(store);
+    ARCHIVE(archive);
+    archive.others = json_object_get(others);
+    return store_open(&store, why) && add_all(&archive, &store, why)
+               ? encode(&archive, store.sign.store)
+               : NULL;
 }
 
 static bool is_chosen(const struct record_kind *kind, enum archive_choice choice)

@@ -16,6 +16,8 @@ struct text;
 
 // Replaces the file atomically, with mode 0600. `*count` gets the number of settings.
 bool archive_save(const char *path, struct json_object *others, size_t *count, struct text *why);
+// What that file would have, which is the caller's, or NULL.
+struct json_object *archive_collect(struct json_object *others, struct text *why);
 
 // Both give a phrase in `problem` with false.
 typedef bool archive_checker(const struct record_kind *kind, struct json_object *value,

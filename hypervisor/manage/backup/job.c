@@ -67,6 +67,7 @@ static const struct layout state_layout = LAYOUT(
     struct job_state, STATE(version, LAYOUT_NUMBER), STATE(id, LAYOUT_TEXT),
     STATE(attempt, LAYOUT_NUMBER), STATE(success, LAYOUT_NUMBER), STATE(failure, LAYOUT_NUMBER),
     STATE(duration_ms, LAYOUT_NUMBER), STATE(node, LAYOUT_TEXT), STATE(error, LAYOUT_STRING),
+    STATE(settings_error, LAYOUT_STRING), STATE(predecessors, LAYOUT_TEXTS),
     STATE(unfinished, LAYOUT_FLAG), STATE(freezing, LAYOUT_STRING), STATE(choice, LAYOUT_TEXT),
     STATE(vms, LAYOUT_LIST, .item = &job_result_layout),
     STATE(series, LAYOUT_LIST, .item = &job_series_layout));

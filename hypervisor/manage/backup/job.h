@@ -85,7 +85,9 @@ struct job_state {
     uint64_t attempt, success, failure;
     uint64_t duration_ms; // of the last run that has ended
     char node[HOST_NAME_MAX + 1];
-    char *error; // or NULL
+    char *error;               // or NULL
+    char *settings_error;      // why the last run has not stored the cluster's settings, or NULL
+    struct paths predecessors; // the lost clusters from which the job was taken over
     bool unfinished;
     char *freezing;              // the directory of the VM whose snapshot is being taken, or NULL
     char choice[PLACE_ID_BYTES]; // that `vms` come from

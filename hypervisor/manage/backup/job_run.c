@@ -295,6 +295,21 @@ static bool open_and_survey(struct run *run, struct text *why)
            selection_survey(&run->all, why);
 }
 
+// A run that fails is repeated, and its backups would displace older ones. So this fails none.
+static void store_settings(struct run *run)
+{
+    TEXT(why, ERROR_BYTES);
+    TEXT(sentence, ERROR_BYTES);
+    if (stop_request_has_come(&run->stop))
+        return;
+    bool is_stored = backup_job_save_state(run->job, &why) &&
+                     run->options->store_settings(run->repository, &why);
+    layout_string_set(&run->job->state.settings_error, is_stored ? NULL : why.bytes);
+    text_add(&sentence, "the cluster's settings were not backed up: %s", why.bytes);
+    if (!is_stored)
+        run->options->warn(sentence.bytes);
+}
+
 static bool back_up_all(struct run *run, struct text *why)
 {
     const struct job_settings *settings = &run->job->settings;
@@ -312,6 +327,7 @@ static bool back_up_all(struct run *run, struct text *why)
     }
     sweep(run);
     job_figures_count(run->job, run->repository);
+    store_settings(run);
     if (run->failed_count > 0)
         text_fail(why, CODE_BACKUP, "%u of %u VM%s %s no new backup: %s", run->failed_count,
                   run->count, plural_s(run->count), plural(run->failed_count, "has", "have"),

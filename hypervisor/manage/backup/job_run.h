@@ -7,6 +7,7 @@
 #include <stddef.h>
 
 struct json_object;
+struct repository;
 struct text;
 
 struct backup_run_options {
@@ -17,6 +18,8 @@ struct backup_run_options {
     void (*report)(const char *directory, struct json_object *backup);
     // Gets what has gone wrong without failing the run.
     void (*warn)(const char *sentence);
+    // Of a run: stores the cluster's settings in the place, after the job's state has been saved.
+    bool (*store_settings)(struct repository *repository, struct text *why);
 };
 
 // These return false with one sentence in `why`.

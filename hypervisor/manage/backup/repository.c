@@ -13,6 +13,7 @@ void repository_close(struct repository *repository)
     json_folder_close(&repository->folder);
     cleanup_close_descriptor(&repository->lock);
     json_object_put(repository->series);
+    json_object_put(repository->listed);
     json_object_put(repository->written);
     place_release(&repository->place);
 }

@@ -55,6 +55,7 @@ struct repository {
     // Of restic:
     struct restic restic;        // the caller may set its `stop` before it is opened
     struct json_object *series;  // by series and by backup, what restic_snapshots_list has given
+    struct json_object *listed;  // all of that, also what is no backup
     struct json_object *written; // the manifest of the bands that were written last
     int lock;                    // shared; exclusive during a sweep
 };
@@ -79,5 +80,8 @@ bool repository_sweep(struct repository *repository, enum repository_sweep when,
 // For repository_open, once the place is loaded.
 bool restic_repository_open(struct repository *repository, enum repository_use use,
                             struct text *why);
+// Snapshots that are no backups. They stay if another command uses the repository.
+bool restic_repository_forget(struct repository *repository, const struct paths *restic_ids,
+                              struct text *why);
 // restic's ID of a backup, or NULL.
 const char *restic_repository_find(const struct series *series, const char *backup);

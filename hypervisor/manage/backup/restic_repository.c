@@ -36,6 +36,8 @@ static bool list(struct repository *repository, struct text *why)
     CLEANUP_JSON struct json_object *all = restic_snapshots_list(&repository->restic, why);
     if (all == NULL)
         return false;
+    json_object_put(repository->listed);
+    repository->listed = json_object_get(all);
     json_object_put(repository->series);
     repository->series = json_object_new_object();
     for (size_t i = 0; i < json_length(all); i++)
@@ -253,6 +255,16 @@ static bool sweep(struct repository *repository, enum repository_sweep when, str
     if (!is_alone)
         return when != SWEEP_ALWAYS;
     bool is_done = sweep_alone(repository, when, why);
+    set_lock(repository, F_OFD_SETLKW, F_RDLCK);
+    return is_done;
+}
+
+bool restic_repository_forget(struct repository *repository, const struct paths *restic_ids,
+                              struct text *why)
+{
+    if (!set_lock(repository, F_OFD_SETLK, F_WRLCK))
+        return true;
+    bool is_done = restic_snapshots_forget(&repository->restic, restic_ids, why);
     set_lock(repository, F_OFD_SETLKW, F_RDLCK);
     return is_done;
 }

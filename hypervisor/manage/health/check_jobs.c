@@ -201,6 +201,12 @@ void judge_backups(struct json_object *report, struct json_object *jobs, uint64_
                 report,
                 &(struct condition){.kind = KIND_BACKUP_FAILED, .source = BACKUPS, .detail = error},
                 "the backup job %s has failed", name);
+        else if (json_string(job, "settings_error") != NULL)
+            report_add(report,
+                       &(struct condition){.kind = KIND_SETTINGS_BACKUP_FAILED,
+                                           .source = BACKUPS,
+                                           .detail = json_text(job, "settings_error")},
+                       "the backup job %s has not stored the cluster's settings", name);
         if (has_state(job, "overdue"))
             report_add(report, &(struct condition){.kind = KIND_BACKUP_OVERDUE, .source = BACKUPS},
                        "the backup job %s is overdue: no host has run it", name);

@@ -116,6 +116,7 @@ void health_combine(struct json_object *report, const struct health_host *hosts,
             judge_volumes(report, &hosts[i], json_object_object_get(hosts[j].answer, "volumes"));
     }
     vm_links_add_protection(report);
+    json_object_object_del(report, "backup_list"); // only for the metrics
     report_merge(all, report);
     for (unsigned i = 0; i < count; i++) {
         if (hosts[i].answer != report)

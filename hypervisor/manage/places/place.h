@@ -56,7 +56,7 @@ struct place_wish {
     enum place_kind kind;
     const char *where, *ssh_config;
     const char *key_file, *credentials, *ca_file; // of restic
-    bool must_exist;                              // no repository is created
+    bool must_exist;                              // no repository is created or written to
     void (*say)(const char *sentence);            // gets a new key
     void (*warn)(const char *sentence);
 };

@@ -207,5 +207,5 @@ bool place_restic_define(struct place *place, const struct place_wish *wish, str
     const char *id = json_text(config, "id");
     (void)snprintf(place->id, sizeof(place->id), "%08x%08x", crc32c(0, id, strlen(id)),
                    crc32c(0, place->path, strlen(place->path)));
-    return place_try_restic(&restic, is_new ? NULL : wish->warn, why);
+    return wish->must_exist || place_try_restic(&restic, is_new ? NULL : wish->warn, why);
 }

@@ -43,6 +43,15 @@ bool settings_file_save(const char *path, bool skips_ha, size_t *count, struct t
     return true;
 }
 
+struct json_object *settings_collect(struct text *why)
+{
+    CLEANUP_JSON struct json_object *others = json_object_new_object();
+    return check_reachable(why) && saved_jobs_collect(others, why) &&
+                   saved_protection_collect(others, why)
+               ? archive_collect(others, why)
+               : NULL;
+}
+
 // --- checking ------------------------------------------------------------------------------------
 
 static bool fits(const struct layout *layout, struct json_object *value, struct text *problem)
@@ -82,6 +91,13 @@ static bool check_record(const struct record_kind *kind, struct json_object *val
     return layout == NULL || fits(layout, value, problem);
 }
 
+bool settings_check(struct json_object *file, struct text *problem)
+{
+    struct json_object *others = json_object_object_get(file, ARCHIVE_OTHERS);
+    return archive_check(file, check_record, problem) && saved_jobs_check(others, problem) &&
+           saved_protection_check(others, problem);
+}
+
 // `*file` is the caller's.
 static bool parse(const struct user_text *text, struct json_object **file, struct text *problem)
 {
@@ -92,9 +108,7 @@ static bool parse(const struct user_text *text, struct json_object **file, struc
         text_add(problem, "it is cut off or is not JSON, in line %u", parsed.line);
         return false;
     }
-    struct json_object *others = json_object_object_get(*file, ARCHIVE_OTHERS);
-    return archive_check(*file, check_record, problem) && saved_jobs_check(others, problem) &&
-           saved_protection_check(others, problem);
+    return settings_check(*file, problem);
 }
 
 static bool read_file(const char *path, struct json_object **file, struct text *why)
@@ -116,10 +130,16 @@ bool settings_file_restore(const char *path, const struct archive_restoring *how
                            struct text *why)
 {
     CLEANUP_JSON struct json_object *file = NULL;
+    return read_file(path, &file, why) && settings_restore(path, file, how, skips_ha, why);
+}
+
+bool settings_restore(const char *path, struct json_object *file,
+                      const struct archive_restoring *how, bool skips_ha, struct text *why)
+{
     CLEANUP_JSON struct json_object *present = json_object_new_object();
     struct restoring restoring = {.say = how->say};
     TEXT(ignored, 1); // what cannot be read is not changed, and is reported then
-    if (!read_file(path, &file, why) || !check_reachable(why))
+    if (!check_reachable(why))
         return false;
     saved_jobs_collect(present, &ignored);
     if (!skips_ha)

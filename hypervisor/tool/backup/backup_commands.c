@@ -158,6 +158,32 @@ const struct cli_command tool_backup_job_command = {
 
 // --- the catalog ---------------------------------------------------------------------------------
 
+static const struct cli_option recover_options[] = {
+    {.name = "take-over", .help = "The original is gone: continue its jobs, alerts and rules"},
+    {.name = "rehearse", .help = "Restore nothing that acts outside this cluster or starts VMs"},
+    {.name = "dry-run", .help = "Only check, and list the VMs"},
+    {.name = "key-file", .value = "FILE", .help = "The password of a repository of restic"},
+    {.name = "credentials", .value = "FILE", .help = "With S3: as for 'place add'"},
+    {.name = "ca-file", .value = "FILE", .help = "With S3: the certificate of a private CA"},
+    {.name = "ssh-config", .value = "FILE", .help = "With SFTP: configuration file for ssh"},
+    {.name = "volume",
+     .value = "[OLD=]MOUNT",
+     .repeats = true,
+     .help = "The volume for the VMs of OLD, or of all volumes that are not mounted"},
+    {.name = "vm",
+     .value = "VM",
+     .repeats = true,
+     .help = "Restore only the VM with this name or ID"},
+    {.name = "cluster",
+     .value = "ID",
+     .help = "One of several clusters in the place; none restores all VMs and no settings"},
+    {.name = "generation", .value = "N", .help = "Use older settings (default: the newest)"},
+    {.name = "users", .help = "Replace this cluster's own users and permissions"},
+    {.name = "no-ha", .help = "Leave out the settings of high availability"},
+    {.name = "ignore-space", .help = "Begin although the VMs may not fit"},
+    {0},
+};
+
 static const struct cli_option restore_options[] = {
     {.name = "copy",
      .help = "Give it new MAC addresses and a new UUID, so that it can run beside the original"},
@@ -182,6 +208,9 @@ const struct cli_command tool_catalog_command = {
                    cli_json_options),
         SUBCOMMAND("show", BACKUP_CATALOG_SHOW, "PLACE SERIES",
                    "List the backups of a series, or of the VMs with this name", cli_json_options),
+        SUBCOMMAND("recover", BACKUP_CATALOG_RECOVER, "ADDRESS",
+                   "Restore the VMs and settings of a lost cluster", recover_options,
+                   tool_outcome_options),
         SUBCOMMAND("verify", BACKUP_CATALOG_VERIFY, "PLACE BACKUP",
                    "Restore a backup without writing anything", tool_outcome_options),
         SUBCOMMAND("restore", BACKUP_CATALOG_RESTORE, "PLACE BACKUP NEW",

@@ -29,6 +29,9 @@ int work_job_run(const struct cli_call *call);
 int work_job_run_due(const struct cli_call *call);
 int work_job_prune(const struct cli_call *call);
 
+// recover_work.c
+int work_catalog_recover(const struct cli_call *call);
+
 // catalog_work.c
 int work_catalog_list(const struct cli_call *call);
 int work_catalog_show(const struct cli_call *call);

@@ -13,6 +13,7 @@
 #include "hypervisor/manage/backup/job_due.h"
 #include "hypervisor/manage/backup/job_run.h"
 #include "hypervisor/manage/backup/selection.h"
+#include "hypervisor/manage/recovery/manifest.h"
 #include "hypervisor/tool/backup/backup_work.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_revision.h"
@@ -160,6 +161,7 @@ static void describe(struct json_object *row, const struct backup_job *job, bool
         return;
     work_add_time(row, "last_failure", job->state.failure);
     add_if_known(row, "last_duration_ms", job->state.duration_ms != 0, job->state.duration_ms);
+    json_add_text(row, "settings_error", job->state.settings_error);
     json_add_flag(row, "all", settings->all);
     add_texts(row, "tags", &settings->tags);
     add_texts(row, "folders", &settings->folders);
@@ -239,6 +241,7 @@ int work_job_run(const struct cli_call *call)
 {
     return run(call->operands[0], &(struct backup_run_options){.wants_full = cli_has(call, "full"),
                                                                .report = report,
+                                                               .store_settings = manifest_store,
                                                                .warn = work_warn});
 }
 
@@ -246,6 +249,7 @@ static bool run_scheduled(const char *name)
 {
     return run(name, &(struct backup_run_options){.is_scheduled = true,
                                                   .report = report,
+                                                  .store_settings = manifest_store,
                                                   .warn = work_warn}) == TOOL_EXIT_OK;
 }
 

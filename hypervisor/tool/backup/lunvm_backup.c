@@ -33,6 +33,7 @@ static int (*const works[BACKUP_COMMAND_COUNT])(const struct cli_call *) = {
     [BACKUP_JOB_PRUNE] = work_job_prune,
     [BACKUP_CATALOG_LIST] = work_catalog_list,
     [BACKUP_CATALOG_SHOW] = work_catalog_show,
+    [BACKUP_CATALOG_RECOVER] = work_catalog_recover,
     [BACKUP_CATALOG_VERIFY] = work_catalog_verify,
     [BACKUP_CATALOG_RESTORE] = work_catalog_restore,
     [BACKUP_CATALOG_DELETE] = work_catalog_delete,

@@ -69,6 +69,8 @@ const struct command_event_row lunvm_command_rows[] = {
     {"backup-job run", "backup.run", "run", "ran", "the backup job %1", HOST, NULL},
     {"backup-job prune", "backup.prune", "prune", "pruned", "the backups of the job %1", HOST,
      NULL},
+    {"catalog recover", "backup.recover", "recover", "recovered", "a cluster from its backups",
+     HOST | SECRET, "!dry-run"},
     {"catalog verify", "backup.verify", "verify", "verified", "backup %2 in %1", HOST, NULL},
     {"catalog restore", "backup.restore", "restore", "restored", "backup %2 as %3", HOST, NULL},
     {"catalog delete", "backup.delete", "delete", "deleted", "the backups %2 in %1", HOST, NULL},

@@ -1,0 +1,239 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/manage/recovery/generations.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/param.h>
+
+#include "base/cleanup.h"
+#include "base/host/clock.h"
+#include "base/host/draft.h"
+#include "base/host/node_name.h"
+#include "base/json.h"
+#include "base/memory.h"
+#include "base/siphash.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/storage/restic/restic_reader.h"
+#include "hypervisor/storage/restic/restic_snapshots.h"
+
+#define FOLDER "settings"
+#define MEMBER "manifest.json"
+
+// Old ones are deleted several at a time, because that takes a start of restic.
+enum { KEPT_MIN = 5, KEPT_MAX = 10, MANIFEST_BYTES_MAX = 32 << 20, DEPTH_MAX = 20, DECIMAL = 10 };
+
+void generations_release(struct generations *all)
+{
+    free(all->each);
+}
+
+void generation_digest(struct json_object *value, char digest[GENERATION_DIGEST_BYTES])
+{
+    const char *text = json_object_to_json_string_ext(value, JSON_C_TO_STRING_PLAIN);
+    (void)snprintf(digest, GENERATION_DIGEST_BYTES, "%016" PRIx64,
+                   siphash24((const uint8_t[16]){0}, text, strlen(text)));
+}
+
+// --- reading -------------------------------------------------------------------------------------
+
+// Without `creates`, one that is missing stays closed.
+static bool open_folder(const struct repository *repository, bool creates,
+                        struct json_folder *folder, struct text *why)
+{
+    return (!creates && faccessat(repository->folder.descriptor, FOLDER, F_OK, 0) != 0 &&
+            errno == ENOENT) ||
+           json_folder_open(folder, &repository->folder, FOLDER, creates, why);
+}
+
+static struct json_object *load_file(const struct json_folder *folder, const char *name,
+                                     struct text *why)
+{
+    CLEANUP_JSON struct json_object *file = NULL;
+    char checksum[GENERATION_DIGEST_BYTES];
+    if (!json_folder_load(folder, name, &file, why))
+        return NULL;
+    generation_digest(json_object_object_get(file, "manifest"), checksum);
+    if (strcmp(checksum, json_text(file, "checksum")) == 0)
+        return json_object_get(file);
+    text_fail(why, CODE_FILE, "%s/%s is damaged", folder->path, name);
+    return NULL;
+}
+
+static struct json_object *load_snapshot(const struct restic *restic, const char *id,
+                                         struct text *why)
+{
+    CLEANUP_READER struct restic_reader reader = {.restic = restic};
+    if (!restic_reader_open(&reader, id, true, why))
+        return NULL;
+    uint64_t size = json_number(json_element(reader.manifest, "files", 0), "size");
+    const struct backup_file file = {MEMBER, MIN(size, MANIFEST_BYTES_MAX)};
+    CLEANUP_FREE char *bytes = memory_new(file.size + 1);
+    size_t count = 0;
+    for (size_t offset = 0; offset < file.size; offset += BAND_BYTES)
+        count += restic_reader_read(&reader, &file, offset, bytes + offset,
+                                    MIN(BAND_BYTES, file.size - offset));
+    struct json_object *manifest =
+        count == size ? json_parse(bytes, count, DEPTH_MAX, 0).value : NULL;
+    if (manifest == NULL)
+        text_fail(why, CODE_FILE, "restic cannot read its snapshot %.8s", id);
+    return manifest;
+}
+
+struct json_object *generation_read(const struct repository *repository,
+                                    const struct generation *generation, struct text *why)
+{
+    JSON_FOLDER(folder);
+    if (repository->type == &restic_repository)
+        return load_snapshot(&repository->restic, generation->file, why);
+    CLEANUP_JSON struct json_object *file = open_folder(repository, false, &folder, why)
+                                                ? load_file(&folder, generation->file, why)
+                                                : NULL;
+    return json_object_get(json_object_object_get(file, "manifest"));
+}
+
+// --- listing -------------------------------------------------------------------------------------
+
+// NULL unless `name` is CLUSTER.NUMBER.json, of a cluster that is wanted.
+static struct generation *enter(struct generations *all, const char *cluster, const char *name,
+                                const char *file)
+{
+    struct generation found = {.number = 0};
+    char *ending;
+    text_copy(found.cluster, sizeof(found.cluster), name);
+    if (!persistent_id_parse(found.cluster, found.cluster) || name[PERSISTENT_ID_BYTES - 1] != '.')
+        return NULL;
+    found.number = strtoull(name + PERSISTENT_ID_BYTES, &ending, DECIMAL);
+    if (strcmp(ending, ".json") != 0 || (cluster != NULL && strcmp(cluster, found.cluster) != 0))
+        return NULL;
+    text_copy(found.file, sizeof(found.file), file);
+    all->each = memory_resize(all->each, all->count + 1, sizeof(*all->each));
+    all->each[all->count] = found;
+    return &all->each[all->count++];
+}
+
+static void decode(struct json_object *about, struct generation *generation)
+{
+    generation->time = json_number(about, "time");
+    text_copy(generation->node, sizeof(generation->node), json_text(about, "node"));
+    text_copy(generation->digest, sizeof(generation->digest), json_text(about, "digest"));
+    text_copy(generation->predecessors, sizeof(generation->predecessors),
+              json_text(about, "predecessors"));
+}
+
+static bool list_files(const struct repository *repository, const char *cluster,
+                       struct generations *all, struct text *why)
+{
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    JSON_FOLDER(folder);
+    if (!open_folder(repository, false, &folder, why) ||
+        (folder.descriptor >= 0 && !json_folder_list(&folder, &names, why)))
+        return false;
+    for (size_t i = 0; i < names.count; i++) {
+        struct generation *generation = enter(all, cluster, names.each[i], names.each[i]);
+        TEXT(ignored, 1); // generation_read says it
+        if (generation == NULL)
+            continue;
+        CLEANUP_JSON struct json_object *file = load_file(&folder, names.each[i], &ignored);
+        decode(json_object_object_get(file, "about"), generation);
+    }
+    return true;
+}
+
+// Two jobs that run at once can use one number.
+static int newest_first(const void *one, const void *other)
+{
+    const struct generation *a = one, *b = other;
+    if (a->number != b->number)
+        return a->number > b->number ? -1 : 1;
+    return (a->time < b->time) - (a->time > b->time);
+}
+
+bool generations_list(const struct repository *repository, const char *cluster,
+                      struct generations *all, struct text *why)
+{
+    if (repository->type != &restic_repository && !list_files(repository, cluster, all, why))
+        return false;
+    for (size_t i = 0; i < json_length(repository->listed); i++) {
+        struct json_object *about = json_at(repository->listed, i);
+        struct generation *generation =
+            enter(all, cluster, json_text(about, "settings"), json_text(about, "restic_id"));
+        if (generation != NULL)
+            decode(about, generation);
+    }
+    if (all->count > 0)
+        qsort(all->each, all->count, sizeof(*all->each), newest_first);
+    return true;
+}
+
+// --- adding --------------------------------------------------------------------------------------
+
+static bool add_file(const struct repository *repository, struct json_object *about,
+                     struct json_object *manifest, const struct paths *expired, struct text *why)
+{
+    CLEANUP_JSON struct json_object *file = json_folder_new_value();
+    char checksum[GENERATION_DIGEST_BYTES];
+    JSON_FOLDER(folder);
+    generation_digest(manifest, checksum);
+    json_add_text(file, "checksum", checksum);
+    json_object_object_add(file, "about", json_object_get(about));
+    json_object_object_add(file, "manifest", json_object_get(manifest));
+    CLEANUP_CLOSE int lock = open_folder(repository, true, &folder, why)
+                                 ? json_folder_lock(&folder, "lock", true, why)
+                                 : -1;
+    if (lock < 0 || !json_folder_save(&folder, json_text(about, "settings"), file, why))
+        return false;
+    CLEANUP_JSON struct json_object *stored = load_file(&folder, json_text(about, "settings"), why);
+    TEXT(ignored, 1); // the next generation tries again
+    for (size_t i = 0; stored != NULL && i < expired->count; i++)
+        json_folder_remove(&folder, expired->each[i], &ignored);
+    return stored != NULL;
+}
+
+static bool add_snapshot(struct repository *repository, struct json_object *about,
+                         struct json_object *manifest, const struct paths *expired,
+                         struct text *why)
+{
+    const char *text = json_object_to_json_string_ext(manifest, JSON_C_TO_STRING_NOSLASHESCAPE);
+    CLEANUP_CLOSE int file = memfd_create(MEMBER, MFD_CLOEXEC);
+    struct backup_member member = {MEMBER, file, strlen(text), .is_generated = true};
+    const struct backup_contents contents = {.members = &member, .count = 1};
+    CLEANUP_BANDS struct bands bands = {.count = 0};
+    TEXT(ignored, 1); // the next generation tries again
+    if (file < 0 || draft_write(file, text, member.size) != 0) {
+        text_fail(why, CODE_HOST_RESOURCES, "cannot hold them in memory: %s", strerror(errno));
+        return false;
+    }
+    if (!bands_plan(&bands, &contents, NULL, why) ||
+        !restic_snapshots_add(&repository->restic, &bands, NULL, about, why))
+        return false;
+    restic_repository_forget(repository, expired, &ignored);
+    return true;
+}
+
+bool generations_add(struct repository *repository, struct generation *next,
+                     struct json_object *manifest, struct text *why)
+{
+    CLEANUP_JSON struct json_object *about = json_object_new_object();
+    CLEANUP_PATHS struct paths expired = {.count = 0};
+    GENERATIONS(own);
+    TEXT(name, NAME_MAX);
+    if (!generations_list(repository, next->cluster, &own, why))
+        return false;
+    if (own.count > 0 && strcmp(own.each->digest, next->digest) == 0)
+        return true;
+    text_add(&name, "%s.%" PRIu64 ".json", next->cluster, own.count > 0 ? own.each->number + 1 : 1);
+    node_name_own(next->node);
+    json_add_text(about, "settings", name.bytes);
+    json_add_number(about, "time", clock_now_s(CLOCK_REALTIME));
+    json_add_text(about, "node", next->node);
+    json_add_text(about, "digest", next->digest);
+    json_add_text(about, "predecessors", next->predecessors);
+    for (size_t i = KEPT_MIN - 1; own.count >= KEPT_MAX && i < own.count; i++)
+        paths_add(&expired, own.each[i].file);
+    return repository->type == &restic_repository
+               ? add_snapshot(repository, about, manifest, &expired, why)
+               : add_file(repository, about, manifest, &expired, why);
+}

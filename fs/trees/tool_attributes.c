@@ -18,7 +18,8 @@
 #include "fs/protocol/persistent_id.h"
 #include "fs/trees/tool_path.h"
 
-#define WRITE_BITS_NAME "user.lunfs.write_bits" // in octal
+#define BACKUP_MARK_NAME "trusted.lunvm.backup-job"
+#define WRITE_BITS_NAME  "user.lunfs.write_bits" // in octal
 
 enum { WRITE_BITS = S_IWUSR | S_IWGRP | S_IWOTH };
 
@@ -118,6 +119,12 @@ static bool is_not_acl_or_grant(const char *name)
     return !has_prefix(name, "system.") && !has_prefix(name, "trusted.lunvm.grant.");
 }
 
+// Nor does a revert change whether a VM needs backups. A replica that is promoted has no mark yet.
+static bool is_not_acl_grant_or_mark(const char *name)
+{
+    return is_not_acl_or_grant(name) && strcmp(name, BACKUP_MARK_NAME) != 0;
+}
+
 static bool grants_nothing(const char *name)
 {
     return has_prefix(name, "user.") || has_prefix(name, "trusted.");
@@ -167,7 +174,9 @@ int tool_attributes_copy(int from, const struct stat *status, int to)
 // Removing an ACL leaves its mask as the group's permissions, so the mode is set before that.
 int tool_attributes_update(int from, int to, const struct tool_access *access)
 {
-    if (copy_xattrs(from, to, is_not_acl_or_grant) != 0 || set_permissions(to, access) != 0)
+    bool has_mark = getxattr(tool_path_of_fd(to).bytes, BACKUP_MARK_NAME, NULL, 0) >= 0;
+    if (copy_xattrs(from, to, has_mark ? is_not_acl_grant_or_mark : is_not_acl_or_grant) != 0 ||
+        set_permissions(to, access) != 0)
         return -1;
     return access->acl.count == 0 ? drop_acl(to, ACL_ACCESS_NAME) : 0;
 }

@@ -106,7 +106,7 @@ static struct generation *enter(struct generations *all, const char *cluster, co
     if (!persistent_id_parse(found.cluster, found.cluster) || name[PERSISTENT_ID_BYTES - 1] != '.')
         return NULL;
     found.number = strtoull(name + PERSISTENT_ID_BYTES, &ending, DECIMAL);
-    if (strcmp(ending, ".json") != 0 || (cluster != NULL && strcmp(cluster, found.cluster) != 0))
+    if (strcmp(ending, ".json") != 0 || (*cluster != '\0' && strcmp(cluster, found.cluster) != 0))
         return NULL;
     text_copy(found.file, sizeof(found.file), file);
     all->each = memory_resize(all->each, all->count + 1, sizeof(*all->each));
@@ -213,22 +213,23 @@ static bool add_snapshot(struct repository *repository, struct json_object *abou
     return true;
 }
 
-bool generations_add(struct repository *repository, struct generation *next,
+bool generations_add(struct repository *repository, const struct generation *next,
                      struct json_object *manifest, struct text *why)
 {
     CLEANUP_JSON struct json_object *about = json_object_new_object();
     CLEANUP_PATHS struct paths expired = {.count = 0};
+    char node[HOST_NAME_MAX + 1];
     GENERATIONS(own);
     TEXT(name, NAME_MAX);
     if (!generations_list(repository, next->cluster, &own, why))
         return false;
-    if (own.count > 0 && strcmp(own.each->digest, next->digest) == 0)
+    if (own.count > 0 && strcmp(own.each[0].digest, next->digest) == 0)
         return true;
     text_add(&name, "%s.%" PRIu64 ".json", next->cluster, own.count > 0 ? own.each->number + 1 : 1);
-    node_name_own(next->node);
+    node_name_own(node);
     json_add_text(about, "settings", name.bytes);
     json_add_number(about, "time", clock_now_s(CLOCK_REALTIME));
-    json_add_text(about, "node", next->node);
+    json_add_text(about, "node", node);
     json_add_text(about, "digest", next->digest);
     json_add_text(about, "predecessors", next->predecessors);
     for (size_t i = KEPT_MIN - 1; own.count >= KEPT_MAX && i < own.count; i++)

@@ -33,7 +33,7 @@ void generations_release(struct generations *all);
     __attribute__((cleanup(generations_release))) struct generations name = {.count = 0}
 
 void generation_digest(struct json_object *value, char digest[GENERATION_DIGEST_BYTES]);
-// Of one cluster, or with NULL of all. It does not start restic.
+// Of one cluster, or with "" of all. It does not start restic.
 bool generations_list(const struct repository *repository, const char *cluster,
                       struct generations *all, struct text *why);
 // The manifest, which is the caller's.
@@ -41,5 +41,5 @@ struct json_object *generation_read(const struct repository *repository,
                                     const struct generation *generation, struct text *why);
 // Unless the newest one has that digest. The caller sets `cluster`, `digest` and `predecessors`.
 // Deletes the cluster's oldest ones.
-bool generations_add(struct repository *repository, struct generation *next,
+bool generations_add(struct repository *repository, const struct generation *next,
                      struct json_object *manifest, struct text *why);

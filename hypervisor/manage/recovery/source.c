@@ -127,7 +127,7 @@ static bool choose_manifest(struct recovery *recovery, const char *own, struct t
     TEXT(numbers, NAME_MAX);
     if (wish->cluster != NULL && strcmp(wish->cluster, RECOVERY_NO_CLUSTER) == 0)
         return true;
-    if (!generations_list(recovery->repository, NULL, &all, why))
+    if (!generations_list(recovery->repository, "", &all, why))
         return false;
     if (all.count == 0 && wish->cluster == NULL && wish->generation == 0)
         return true;

@@ -36,7 +36,8 @@ def salvage():
     shutil.rmtree(result, ignore_errors=True)
     by_catalog = ["catalog", "restore", "vault", Path(names[-1]).stem, result]
     by_files = ["restore", result, *chance.sample(names, len(names))]
-    subprocess.run(["lunvm", *chance.choice([by_catalog, by_files]), "--salvage"], check=True, stdout=subprocess.DEVNULL)
+    command = chance.choice([by_catalog, by_files])
+    subprocess.run(["lunvm", *command, "--salvage"], check=True, stdout=subprocess.DEVNULL)
 
 
 def count_lost():

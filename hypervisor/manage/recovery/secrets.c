@@ -37,7 +37,7 @@ static bool has_only(struct json_object *object, const char *harmless)
 static void remove_destinations(struct json_object *all, struct paths *omissions)
 {
     for (size_t i = json_length(all); i-- > 0;) {
-        if (has_only(json_at(all, i), " name type level to from server security "))
+        if (has_only(json_at(all, i), " name type level to from server security ehlo "))
             continue;
         omit(omissions, "alert destination", json_text(json_at(all, i), "name"),
              "add it again with `lunvm alert add`");

@@ -56,6 +56,18 @@ void series_record_damage_of_file(const char *path, const char *problem)
         write_mark(folder, name, problem);
 }
 
+// restic's list lacks what it could not read at that moment. Its snapshots are named by their
+// contents, so one that is listed again is unchanged.
+static void note_presence(struct json_object *backup, bool is_listed)
+{
+    if (!is_listed && *json_text(backup, "problem") == '\0')
+        json_add_flag(backup, "absent", true);
+    if (is_listed && json_flag(backup, "absent")) {
+        json_object_object_del(backup, "absent");
+        json_add_text(backup, "problem", NULL);
+    }
+}
+
 void series_check(struct series *series)
 {
     for (size_t i = 0; i < series_count(series); i++) {
@@ -65,6 +77,8 @@ void series_check(struct series *series)
             series->folder.descriptor, series_file(json_text(backup, "id"), SERIES_DAMAGE).name,
             O_RDONLY, 0);
         CLEANUP_FREE char *found = mark >= 0 ? child_read(mark, SERIES_WHY_BYTES, NULL) : NULL;
+        if (!series->repository->type->has_chains)
+            note_presence(backup, problem == NULL);
         if (problem != NULL || found != NULL)
             set_problem(series, backup, problem ?: found);
     }

@@ -219,10 +219,12 @@ bool series_save(const struct series *series, struct text *why)
     return json_folder_save(&series->folder, SERIES_CATALOG, series->catalog, why);
 }
 
+// The catalog takes the doubt over, so that the file can tell of damage that is found meanwhile.
 bool series_announce(struct series *series, const char *backup, struct text *why)
 {
     json_append_text(member(series, "discard"), backup);
-    return series_save(series, why);
+    return series_save(series, why) && (!json_flag(series->catalog, "doubted") ||
+                                        json_folder_remove(&series->folder, SERIES_DOUBT, why));
 }
 
 void series_discard(struct series *series, size_t first, size_t count)
@@ -275,6 +277,7 @@ bool series_clean(struct series *series, struct text *why)
 bool series_remove(struct series *series, struct text *why)
 {
     if (!json_folder_remove(&series->folder, SERIES_CATALOG, why) ||
+        !json_folder_remove(&series->folder, SERIES_DOUBT, why) ||
         !json_folder_remove(&series->folder, LOCK, why))
         return false;
     close(series->lock); // NFS keeps a name for an open file

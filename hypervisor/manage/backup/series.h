@@ -3,6 +3,7 @@
 //
 //   SERIES/catalog.json   "job", "vm", "vm_id", "identity", "directory", "backups", "discard"
 //          lock           held while the catalog is changed
+//          doubted        with restic: a reader has found damage in this series or another
 //          ID.backup      on a share: a stream of storage/backup.h
 //          ID.times       with restic: the times of its bands
 //          ID.damaged     what a reader has found. It needs no lock, and outlives the catalog.
@@ -25,6 +26,7 @@
 #define SERIES_STREAM  ".backup"
 #define SERIES_TIMES   ".times"
 #define SERIES_DAMAGE  ".damaged"
+#define SERIES_DOUBT   "doubted"
 #define SERIES_NO_BASE "the backup that it depends on is missing"
 
 enum { SERIES_WHY_BYTES = 2 * PATH_MAX + 1024 };

@@ -34,13 +34,35 @@ static void write_mark(int folder, const char *backup, const char *problem)
         fsync(file);
 }
 
+// Any series can share the data, and the damaged backup may be deleted before the next run.
+static void doubt_all(const struct json_folder *catalogs)
+{
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    TEXT(ignored, 1); // the reader reports the damage in any case
+    json_folder_list(catalogs, &names, &ignored);
+    for (size_t i = 0; i < names.count; i++) {
+        TEXT(path, PATH_MAX);
+        if (!series_is_id(names.each[i]))
+            continue;
+        text_add(&path, "%s/" SERIES_DOUBT, names.each[i]);
+        CLEANUP_CLOSE int file =
+            path_beneath_open(catalogs->descriptor, path.bytes, O_WRONLY | O_CREAT, 0600);
+        if (file >= 0)
+            fsync(file);
+    }
+}
+
+// A job that keeps failing must not make the others read everything at each run.
 void series_record_damage(struct series *series, size_t index, const char *problem)
 {
     TEXT(ignored, 1); // the reader reports the damage in any case
+    bool is_known = series->lock >= 0 && json_flag(series->catalog, "doubted");
     set_problem(series, series_at(series, index), problem);
     if (series->folder.descriptor >= 0 ||
         json_folder_open(&series->folder, &series->repository->folder, series->id, true, &ignored))
         write_mark(series->folder.descriptor, json_text(series_at(series, index), "id"), problem);
+    if (!series->repository->type->has_chains && !is_known)
+        doubt_all(&series->repository->folder);
 }
 
 void series_record_damage_of_file(const char *path, const char *problem)
@@ -70,6 +92,8 @@ static void note_presence(struct json_object *backup, bool is_listed)
 
 void series_check(struct series *series)
 {
+    if (faccessat(series->folder.descriptor, SERIES_DOUBT, F_OK, 0) == 0)
+        json_add_flag(series->catalog, "doubted", true);
     for (size_t i = 0; i < series_count(series); i++) {
         struct json_object *backup = series_at(series, i);
         const char *problem = series->repository->type->glance(series, backup);

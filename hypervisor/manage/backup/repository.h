@@ -57,6 +57,7 @@ struct repository {
     struct json_object *series;  // by series and by backup, what restic_snapshots_list has given
     struct json_object *listed;  // all of that, also what is no backup
     struct json_object *written; // the manifest of the bands that were written last
+    bool has_read_index;         // from the repository, not from the cache
     int lock;                    // shared; exclusive during a sweep
 };
 

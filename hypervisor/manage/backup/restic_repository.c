@@ -165,20 +165,22 @@ static bool write_backup(const struct series *series, const struct backup_order 
     return true;
 }
 
+// A host without our cache can restore nothing if one file of the index is damaged. The index is
+// large and the same for all VMs, so a run fetches it once.
 static bool read_backup(const struct series *series, size_t index, bool only_new,
                         struct backup_target *target, bool *is_damaged)
 {
-    const struct repository *repository = series->repository;
+    struct repository *repository = series->repository;
+    bool uses_cache = only_new ? repository->has_read_index : target->directory != NULL;
     const char *restic_id =
         restic_repository_find(series, json_text(series_at(series, index), "id"));
     CLEANUP_READER struct restic_reader reader = {.restic = &repository->restic};
     if (restic_id == NULL)
         text_fail(target->why, CODE_NO_BACKUP, MISSING);
     bool is_done =
-        restic_id != NULL &&
-        restic_reader_open(&reader, restic_id, only_new || target->directory != NULL,
-                           target->why) &&
+        restic_id != NULL && restic_reader_open(&reader, restic_id, uses_cache, target->why) &&
         restic_reader_restore(&reader, only_new ? repository->written : reader.manifest, target);
+    repository->has_read_index |= is_done && !uses_cache;
     *is_damaged = restic_reader_has_found_damage(&reader);
     return is_done;
 }

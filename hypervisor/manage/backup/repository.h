@@ -4,6 +4,7 @@
 // returns false has put one sentence into `why`.
 #pragma once
 
+#include "fs/protocol/persistent_id.h"
 #include "hypervisor/manage/places/place.h"
 #include "hypervisor/storage/backup_target.h"
 #include "hypervisor/storage/restic/restic.h"
@@ -57,8 +58,9 @@ struct repository {
     struct json_object *series;  // by series and by backup, what restic_snapshots_list has given
     struct json_object *listed;  // all of that, also what is no backup
     struct json_object *written; // the manifest of the bands that were written last
-    bool has_read_index;         // from the repository, not from the cache
-    int lock;                    // shared; exclusive during a sweep
+    char volume_uuid[PERSISTENT_ID_BYTES]; // of the catalogs
+    bool has_read_index;                   // from the repository, not from the cache
+    int lock;                              // shared; exclusive during a sweep
 };
 
 void repository_close(struct repository *repository);

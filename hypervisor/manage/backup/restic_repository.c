@@ -9,6 +9,7 @@
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "fs/protocol/run_lock.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/backup/series.h"
 #include "hypervisor/storage/restic/restic_reader.h"
@@ -51,6 +52,15 @@ static bool set_lock(const struct repository *repository, int command, short typ
            0;
 }
 
+static void identify_volume(struct repository *repository)
+{
+    struct text text;
+    uint8_t uuid[16];
+    text_init(&text, repository->volume_uuid, sizeof(repository->volume_uuid));
+    if (run_lock_find(repository->place.volume, uuid))
+        text_add_uuid(&text, uuid);
+}
+
 bool restic_repository_open(struct repository *repository, enum repository_use use,
                             struct text *why)
 {
@@ -65,6 +75,7 @@ bool restic_repository_open(struct repository *repository, enum repository_use u
         if (repository->lock < 0 || !set_lock(repository, F_OFD_SETLKW, F_RDLCK))
             return json_folder_fail(folder, LOCK, why);
     }
+    identify_volume(repository);
     return list(repository, why);
 }
 

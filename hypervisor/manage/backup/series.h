@@ -14,6 +14,7 @@
 // are not complete yet, or no longer wanted. "doubted" says that damage has been found since a new
 // backup was last read whole, and "deleted_newest" names the job's last backup if a user has
 // deleted it. A backup is "absent" if its only problem is that restic has not listed it.
+// "volume" is the UUID of the volume on which a catalog of restic was written.
 //
 // Release 0.3.0 keeps the members that it does not know. Its backups say nothing of themselves but
 // their snapshots. What returns false has put one sentence into `why`.

@@ -147,6 +147,33 @@ static void find(struct series *series, const char *id, bool names_series,
         name_series(series, about);
 }
 
+static bool was_continued_elsewhere(const struct series *series, const struct paths *ids)
+{
+    for (size_t i = 0; i < ids->count; i++) {
+        TEXT(ignored, 1); // find says it
+        CLEANUP_JSON struct json_object *about =
+            series->repository->type->describe(series, ids->each[i], &ignored);
+        if (json_number(about, "number") > json_number(series_newest(series), "number") &&
+            !series_discards(series, ids->each[i]) &&
+            series_index_of(series, ids->each[i]) == series_count(series))
+            return true;
+    }
+    return false;
+}
+
+// A catalog on the volume is copied and set back with the LUN. The backup that was under way at
+// that moment has been completed since, and is not this catalog's to delete (rule 108).
+static void drop_stale_discards(struct series *series, const struct paths *ids)
+{
+    const char *volume = series->repository->volume_uuid;
+    if (*volume == '\0')
+        return;
+    if (strcmp(json_text_or(series->catalog, "volume", volume), volume) != 0 ||
+        was_continued_elsewhere(series, ids))
+        json_add_array(series->catalog, "discard");
+    json_add_text(series->catalog, "volume", volume);
+}
+
 bool series_complete(struct series *series, struct text *why)
 {
     CLEANUP_PATHS struct paths ids = {.count = 0};
@@ -155,6 +182,7 @@ bool series_complete(struct series *series, struct text *why)
     bool is_nameless = json_string(series->catalog, "vm") == NULL;
     if (!series->repository->type->list_backups(series, &ids, why))
         return false;
+    drop_stale_discards(series, &ids);
     for (size_t i = series_count(series); i-- > 0;) {
         if (json_string(series_at(series, i), "snapshot") != NULL)
             json_add_flag(known, json_text(series_at(series, i), "id"), true);

@@ -129,6 +129,25 @@ static bool run_exclusively(const struct restic *restic, const char *const *argu
     return restic_run(restic, arguments, 0, why);
 }
 
+// `restic forget` succeeds although it has skipped a snapshot, or was not allowed to delete it.
+static bool check_forgotten(const struct restic *restic, const struct paths *restic_ids,
+                            struct text *why)
+{
+    CLEANUP_JSON struct json_object *all = restic_snapshots_list(restic, why);
+    for (size_t i = 0; i < json_length(all); i++) {
+        const char *id = json_text(json_at(all, i), "restic_id");
+        for (size_t j = 0; j < restic_ids->count; j++) {
+            if (strncmp(id, restic_ids->each[j], strlen(restic_ids->each[j])) != 0)
+                continue;
+            text_fail(why, CODE_PROGRAM_FAILED,
+                      "restic has not deleted its snapshot %.8s; check that %s allows deletions",
+                      id, restic->address);
+            return false;
+        }
+    }
+    return all != NULL;
+}
+
 bool restic_snapshots_forget(const struct restic *restic, const struct paths *restic_ids,
                              struct text *why)
 {
@@ -139,7 +158,7 @@ bool restic_snapshots_forget(const struct restic *restic, const struct paths *re
         if (!run_exclusively(restic, arguments, why))
             return false;
     }
-    return true;
+    return restic_ids->count == 0 || check_forgotten(restic, restic_ids, why);
 }
 
 // Repacking needs free space, which a full repository gets by the second way.

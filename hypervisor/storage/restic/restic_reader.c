@@ -37,32 +37,79 @@ static bool miss(struct restic_reader *reader, const char *name, uint64_t offset
     return false;
 }
 
-// --- opening -------------------------------------------------------------------------------------
+// --- threads -------------------------------------------------------------------------------------
 
-// restic loads its index first, which takes as long as the repository is large.
-static bool wait_for_mount(struct restic_reader *reader, struct text *why)
+// An access to the mount hangs as long as the repository does, so a thread makes it.
+struct task {
+    pthread_t thread;
+    bool has_thread;
+};
+
+// Signals are for the main thread, which has to stop before it cleans up.
+static void begin_task(struct task *task, void *(*run)(void *context), void *context)
 {
-    TEXT(ids, sizeof(reader->path));
-    text_add(&ids, "%s/ids", reader->mount.path);
-    while (access(ids.bytes, F_OK) != 0) {
-        bool is_mounted = errno != ENOENT;
-        if (is_mounted || child_wait(&reader->mount.server, POLL_MS)) {
-            text_fail(why, CODE_PROGRAM_FAILED, "`restic mount` has failed");
-            restic_add_errors(&reader->mount.server, why);
-            return false;
-        }
-        if (!check_not_stopped(reader, why))
-            return false;
-    }
-    return true;
+    sigset_t all, before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    task->has_thread = pthread_create(&task->thread, NULL, run, context) == 0;
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (!task->has_thread)
+        run(context);
 }
 
-static bool load_manifest(struct restic_reader *reader, struct text *why)
+// Only the end of restic ends a request that it has taken.
+static void end_task(struct task *task, const struct restic_reader *reader)
 {
+    while (task->has_thread) {
+        const struct timespec limit = {.tv_sec = (time_t)clock_now_s(CLOCK_REALTIME) + 1};
+        task->has_thread = pthread_timedjoin_np(task->thread, NULL, &limit) == ETIMEDOUT;
+        if (stop_request_has_come(reader->restic->stop))
+            child_signal(&reader->mount.server, SIGKILL);
+    }
+}
+
+// --- opening -------------------------------------------------------------------------------------
+
+struct probe {
+    struct restic_reader *reader;
+    int error; // of the directory of the snapshots
+};
+
+static void *run_probe(void *context)
+{
+    struct probe *probe = context;
+    struct restic_reader *reader = probe->reader;
+    TEXT(ids, sizeof(reader->path));
     TEXT(path, PATH_MAX);
+    text_add(&ids, "%s/ids", reader->mount.path);
     text_add(&path, "%s/" BAND_MANIFEST, reader->path);
-    CLEANUP_CLOSE int file = open(path.bytes, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    probe->error = access(ids.bytes, F_OK) == 0 ? 0 : errno;
+    CLEANUP_CLOSE int file =
+        probe->error == 0 ? open(path.bytes, O_RDONLY | O_NOFOLLOW | O_CLOEXEC) : -1;
     reader->manifest = file >= 0 ? json_object_from_fd(file) : NULL;
+    return NULL;
+}
+
+// restic loads its index first, which takes as long as the repository is large.
+static bool wait_for_manifest(struct restic_reader *reader, struct text *why)
+{
+    struct probe probe = {.reader = reader};
+    do {
+        struct task task;
+        begin_task(&task, run_probe, &probe);
+        end_task(&task, reader);
+        if (!check_not_stopped(reader, why))
+            return false;
+        if (probe.error == 0)
+            return true;
+    } while (probe.error == ENOENT && !child_wait(&reader->mount.server, POLL_MS));
+    text_fail(why, CODE_PROGRAM_FAILED, "`restic mount` has failed");
+    restic_add_errors(&reader->mount.server, why);
+    return false;
+}
+
+static bool check_manifest(struct restic_reader *reader, struct text *why)
+{
     if (reader->manifest == NULL)
         return miss(reader, BAND_MANIFEST, 0, why);
     if (json_number(reader->manifest, "version") == BAND_VERSION &&
@@ -86,7 +133,7 @@ bool restic_reader_open(struct restic_reader *reader, const char *restic_id, boo
                         CHILD_ARGUMENTS("mount", mount->path, "--no-lock", "--path-template=ids/%i",
                                         uses_cache ? NULL : "--no-cache"),
                         NULL, &mount->server, why) &&
-           wait_for_mount(reader, why) && load_manifest(reader, why);
+           wait_for_manifest(reader, why) && check_manifest(reader, why);
 }
 
 void restic_reader_close(struct restic_reader *reader)
@@ -139,8 +186,7 @@ struct fetch {
     const struct batch *batch;
     uint64_t offset;
     size_t length, read;
-    pthread_t thread;
-    bool has_thread;
+    struct task task;
     uint8_t bytes[BAND_BYTES];
 };
 
@@ -162,27 +208,19 @@ static void *run_fetch(void *context)
     return NULL;
 }
 
-// Signals are for the main thread, which has to stop before it cleans up.
 static void begin_fetch(struct batch *batch, uint64_t offset)
 {
     struct fetch *fetch = &batch->fetches[batch->begun++ % READERS];
-    sigset_t all, before;
     fetch->batch = batch;
     fetch->offset = offset;
     fetch->length = MIN(BAND_BYTES, batch->file.size - offset);
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    fetch->has_thread = pthread_create(&fetch->thread, NULL, run_fetch, fetch) == 0;
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (!fetch->has_thread)
-        run_fetch(fetch);
+    begin_task(&fetch->task, run_fetch, fetch);
 }
 
 static const struct fetch *end_fetch(struct batch *batch)
 {
-    const struct fetch *fetch = &batch->fetches[batch->ended++ % READERS];
-    if (fetch->has_thread)
-        pthread_join(fetch->thread, NULL);
+    struct fetch *fetch = &batch->fetches[batch->ended++ % READERS];
+    end_task(&fetch->task, batch->reader);
     return fetch;
 }
 
@@ -207,6 +245,8 @@ static bool deliver(struct batch *batch)
 {
     const struct fetch *fetch = end_fetch(batch);
     struct backup_target *target = batch->target;
+    if (!check_not_stopped(batch->reader, target->why))
+        return false;
     if (fetch->read < fetch->length && !target->salvages)
         return miss(batch->reader, batch->file.name, fetch->offset + fetch->read, target->why);
     if (fetch->read < fetch->length && !check_answers(batch->reader, target->why))
@@ -215,7 +255,7 @@ static bool deliver(struct batch *batch)
     backup_target_lose(target, fetch->offset + fetch->read, fetch->offset + fetch->length);
     progress_update(&batch->progress, clock_now_ns(CLOCK_MONOTONIC), fetch->offset,
                     batch->file.size);
-    return write_data(target, fetch) && check_not_stopped(batch->reader, target->why);
+    return write_data(target, fetch);
 }
 
 static bool fetch_run(struct batch *batch, uint64_t first, uint64_t count)

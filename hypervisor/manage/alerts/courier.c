@@ -14,6 +14,7 @@ enum {
     TRIP_MS = 10000,          // the next round, which may have an error, waits for this one
     LESSER_MESSAGES_MAX = 10, // so that they leave a receiver's quota to the errors
     INTERRUPTIONS_MAX = 3,
+    WHOLE_RETRIES = 3,
     SHORT_BYTES_MAX = 400,
     SHORT_BYTES_MIN = 100,
 };
@@ -114,9 +115,11 @@ static enum delivery send_alone(struct trip *trip, struct json_object *notice)
         memory, "interruptions",
         result == DELIVERY_FAILED && interruptions < INTERRUPTIONS_MAX ? interruptions + 1 : 0);
     trip->too_many = SIZE_MAX; // this notice was the cause, and not their number
-    // The receiver may just have recovered from a fault of its own, and would take it whole now.
-    if (result == DELIVERY_SENT && has_time(trip))
-        send_next(trip, 1, NULL);
+    // The fault may have been the receiver's own, or that of one server behind a load balancer.
+    for (unsigned i = 0; result == DELIVERY_SENT && i < WHOLE_RETRIES && has_time(trip); i++) {
+        if (send_next(trip, 1, NULL) != DELIVERY_REJECTED)
+            break;
+    }
     return result;
 }
 

@@ -16,8 +16,9 @@ enum { NOTICES = 40, POISONED = 7, ROUNDS_MAX = 20 * NOTICES };
 
 struct receiver {
     size_t bytes_max;
-    unsigned quota;  // of requests in a round
-    unsigned faults; // so many of the first requests are rejected
+    unsigned quota;         // of requests in a round
+    unsigned faults;        // so many of the first requests are rejected
+    unsigned servers, turn; // behind a load balancer; all but one are down
     bool has_filter;
     unsigned requests, arrived;
     bool is_whole[NOTICES];
@@ -35,6 +36,8 @@ static enum delivery receive(void *context, struct json_object *batch, struct te
     (void)why;
     if (++receiver->requests > receiver->quota)
         return DELIVERY_FAILED;
+    if (receiver->servers > 0 && ++receiver->turn % receiver->servers != 0)
+        return DELIVERY_REJECTED;
     if (receiver->faults > 0) {
         receiver->faults--;
         return DELIVERY_REJECTED;
@@ -98,11 +101,23 @@ static void a_passing_fault_costs_no_text(void **state)
     }
 }
 
+static void a_dead_server_among_others_costs_no_text(void **state)
+{
+    (void)state;
+    for (unsigned servers = 2; servers <= 3; servers++) {
+        struct receiver receiver = {.bytes_max = SIZE_MAX, .quota = 1000, .servers = servers};
+        deliver_all(&receiver);
+        for (unsigned id = 0; id < NOTICES; id++)
+            assert_true(receiver.is_whole[id]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_limit_or_filter_blocks_a_notice),
         cmocka_unit_test(a_passing_fault_costs_no_text),
+        cmocka_unit_test(a_dead_server_among_others_costs_no_text),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -40,7 +40,8 @@ static int inflate_grain(const struct view *view, uint64_t index, uint8_t *buffe
     if (result == 0)
         result = vhd_file_read(view->file, at, &marker, VMDK_GRAIN_HEAD_BYTES);
     uLongf packed = le32_get(marker.bytes), plain = GRAIN_BYTES;
-    if (result == 0 && (packed == 0 || packed > PACKED_BYTES_MAX))
+    if (result == 0 && (le64_get(marker.sector) != index * (GRAIN_BYTES / SECTOR) || packed == 0 ||
+                        packed > PACKED_BYTES_MAX))
         return -ERROR_IMAGE_COMPRESSION;
     if (result == 0)
         result =

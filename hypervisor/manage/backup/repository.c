@@ -12,6 +12,8 @@ void repository_close(struct repository *repository)
 {
     json_folder_close(&repository->folder);
     cleanup_close_descriptor(&repository->lock);
+    if (repository->restic.directory > 0)
+        close(repository->restic.directory);
     json_object_put(repository->series);
     json_object_put(repository->listed);
     json_object_put(repository->written);

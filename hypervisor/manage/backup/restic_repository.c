@@ -52,6 +52,18 @@ static bool set_lock(const struct repository *repository, int command, short typ
            0;
 }
 
+static bool hold_directory(struct restic *restic, struct text *why)
+{
+    if (restic_backend_of(restic->address) != RESTIC_DIRECTORY)
+        return true;
+    int directory = path_named_open(restic->address, O_RDONLY | O_DIRECTORY, 0);
+    if (directory < 0)
+        text_fail(why, CODE_PLACE, "%s: %s", restic->address, path_beneath_error_text(-errno));
+    else
+        restic->directory = directory;
+    return directory >= 0;
+}
+
 static void identify_volume(struct repository *repository)
 {
     struct text text;
@@ -76,7 +88,7 @@ bool restic_repository_open(struct repository *repository, enum repository_use u
             return json_folder_fail(folder, LOCK, why);
     }
     identify_volume(repository);
-    return list(repository, why);
+    return list(repository, why) && hold_directory(&repository->restic, why);
 }
 
 static void add_names(struct json_object *object, struct paths *names)

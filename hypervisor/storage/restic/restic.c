@@ -110,7 +110,7 @@ bool restic_start(const struct restic *restic, const char *const *arguments, con
     paths_add(&all, "restic");
     for (; *arguments != NULL; arguments++)
         paths_add(&all, *arguments);
-    add_pair(&all, "--repo", restic->address);
+    add_pair(&all, "--repo", restic->directory > 0 ? "/dev/fd/5" : restic->address);
     add_pair(&all, "--password-file", "/dev/fd/3");
     add_pair(&all, "--cache-dir", CACHE);
     add_pair(&all, "--cacert", restic->ca_file);
@@ -121,7 +121,7 @@ bool restic_start(const struct restic *restic, const char *const *arguments, con
     const struct child_options options = {.input = CHILD_NOTHING,
                                           .output = CHILD_CAPTURED,
                                           .errors = CHILD_CAPTURED,
-                                          .files = {key, credentials},
+                                          .files = {key, credentials, restic->directory},
                                           .environment = terminate(&environment),
                                           .directory = directory ?: "/",
                                           .death_signal = SIGINT,

@@ -18,6 +18,9 @@ struct restic {
     const char *access_key, *secret_key, *region, *ca_file; // of S3
     const char *ssh_config;                                 // of SFTP
     struct stop_request *stop;                              // or NULL
+    // The open repository, or 0. restic creates missing directories, so after an unmount it would
+    // go on writing below the mount point, and succeed.
+    int directory;
 };
 
 enum restic_backend restic_backend_of(const char *address);

@@ -201,7 +201,9 @@ static bool read_backup(const struct series *series, size_t index, bool only_new
     if (restic_id == NULL)
         text_fail(target->why, CODE_NO_BACKUP, MISSING);
     bool is_done =
-        restic_id != NULL && restic_reader_open(&reader, restic_id, uses_cache, target->why) &&
+        restic_id != NULL &&
+        (restic_reader_open(&reader, restic_id, uses_cache, target->why) ||
+         restic_reader_salvage_manifest(&reader, target)) &&
         restic_reader_restore(&reader, only_new ? repository->written : reader.manifest, target);
     repository->has_read_index |= is_done && !uses_cache;
     *is_damaged = restic_reader_has_found_damage(&reader);

@@ -16,6 +16,7 @@
 #include "base/memory.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/restic/bands.h"
+#include "hypervisor/storage/restic/manifest_salvage.h"
 
 // The mount fetches one blob at a time for each reader, so a remote repository needs several.
 enum { READERS = 8, POLL_MS = 20, HOLE_BYTES = 64 << 10 };
@@ -158,6 +159,17 @@ bool restic_reader_has_found_damage(struct restic_reader *reader)
     return reader->has_missed && check_answers(reader, &ignored);
 }
 
+bool restic_reader_salvage_manifest(struct restic_reader *reader, struct backup_target *target)
+{
+    if (!target->salvages || !restic_reader_has_found_damage(reader))
+        return false;
+    text_init(target->why, target->why->bytes, target->why->capacity);
+    paths_add(&target->warnings,
+              "the backup's manifest is lost, so the holes of its disks are listed as lost too");
+    reader->manifest = manifest_salvage(reader->path, &target->warnings);
+    return true;
+}
+
 // --- reading -------------------------------------------------------------------------------------
 
 // `restic repair snapshots` cuts lost blobs out of a file, so one of another size has no right
@@ -195,6 +207,7 @@ struct batch {
     struct restic_reader *reader;
     struct backup_target *target;
     struct backup_file file;
+    bool knows_holes;
     struct progress progress;
     size_t begun, ended;
     struct fetch fetches[READERS];
@@ -255,7 +268,9 @@ static bool deliver(struct batch *batch)
     backup_target_lose(target, fetch->offset + fetch->read, fetch->offset + fetch->length);
     progress_update(&batch->progress, clock_now_ns(CLOCK_MONOTONIC), fetch->offset,
                     batch->file.size);
-    return write_data(target, fetch);
+    const struct backup_change zeroes = {.offset = fetch->offset, .length = fetch->read};
+    return (batch->knows_holes || fetch->read == 0 || backup_target_change(target, &zeroes)) &&
+           write_data(target, fetch);
 }
 
 static bool fetch_run(struct batch *batch, uint64_t first, uint64_t count)
@@ -276,10 +291,12 @@ static bool restore_file(struct batch *batch, struct json_object *entry)
     struct backup_file *file = &batch->file;
     file->size = json_number(entry, "size");
     text_copy(file->name, sizeof(file->name), json_text(entry, "name"));
+    batch->knows_holes = !json_flag(entry, "rebuilt");
     progress_begin(&batch->progress, file->name, "B");
     bool is_done =
         backup_target_begin_file(batch->target, file) &&
-        backup_target_change(batch->target, &(struct backup_change){.length = file->size}) &&
+        (!batch->knows_holes ||
+         backup_target_change(batch->target, &(struct backup_change){.length = file->size})) &&
         (bands_apply_to(file->size) || fetch_run(batch, 0, file->size > 0));
     for (size_t i = 0; is_done && i < json_count(entry, "runs"); i += 2)
         is_done = fetch_run(batch, bands_run_number(entry, i), bands_run_number(entry, i + 1));

@@ -21,6 +21,8 @@ struct restic_reader {
 // one sentence in `why`; close it in any case.
 bool restic_reader_open(struct restic_reader *reader, const char *restic_id, bool uses_cache,
                         struct text *why);
+// After that has failed: true if the target salvages, and a damaged manifest has been rebuilt.
+bool restic_reader_salvage_manifest(struct restic_reader *reader, struct backup_target *target);
 void restic_reader_close(struct restic_reader *reader);
 #define CLEANUP_READER __attribute__((cleanup(restic_reader_close)))
 

@@ -171,9 +171,21 @@ static bool read_one(struct backup_chain *chain, struct backup_input *input,
     return is_done;
 }
 
+static void warn_of_guess(const struct backup_input *input, struct backup_target *target)
+{
+    TEXT(warning, 2 * PATH_MAX);
+    text_add(&warning,
+             "%s has a damaged header, so its place in the chain is a guess; if a backup before or "
+             "after it was left out, the disks have wrong data that is not listed as lost",
+             input->stream.name);
+    paths_add(&target->warnings, warning.bytes);
+}
+
 bool backup_chain_restore(struct backup_chain *chain, struct backup_target *target)
 {
     for (size_t i = 0; i < chain->count; i++) {
+        if (chain->count > 1 && is_nameless(&chain->inputs[i]))
+            warn_of_guess(&chain->inputs[i], target);
         if (!read_one(chain, &chain->inputs[i], target))
             return false;
     }

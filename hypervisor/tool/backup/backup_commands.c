@@ -184,6 +184,26 @@ static const struct cli_option recover_options[] = {
     {0},
 };
 
+static const struct cli_option guest_options[] = {
+    {.name = "if-open", .help = "Fail unless the backup is open on this host"},
+    {0},
+};
+
+static const struct cli_option extract_options[] = {
+    {.name = "output",
+     .value = "FILE",
+     .help = "Write to this new file (default: standard output)"},
+    {.name = "tar", .help = "Write a directory as a tar archive"},
+    {0},
+};
+
+static const struct cli_option open_options[] = {
+    {.name = "idle",
+     .value = "DURATION",
+     .help = "Close it after so long without a request (default: 10min)"},
+    {0},
+};
+
 static const struct cli_option restore_options[] = {
     {.name = "copy",
      .help = "Give it new MAC addresses and a new UUID, so that it can run beside the original"},
@@ -211,6 +231,17 @@ const struct cli_command tool_catalog_command = {
         SUBCOMMAND("recover", BACKUP_CATALOG_RECOVER, "ADDRESS",
                    "Restore the VMs and settings of a lost cluster", recover_options,
                    tool_outcome_options),
+        SUBCOMMAND("files", BACKUP_CATALOG_FILES, "PLACE BACKUP [PATH]",
+                   "List a guest's file systems, or a directory such as /sda1/etc", guest_options,
+                   cli_json_options),
+        SUBCOMMAND("extract", BACKUP_CATALOG_EXTRACT, "PLACE BACKUP PATH",
+                   "Copy a guest's file or directory out of a backup", extract_options,
+                   guest_options),
+        SUBCOMMAND("open", BACKUP_CATALOG_OPEN, "PLACE BACKUP",
+                   "Keep a backup ready for 'files' and 'extract'", open_options,
+                   tool_outcome_options),
+        SUBCOMMAND("close", BACKUP_CATALOG_CLOSE, "PLACE BACKUP",
+                   "Close a backup that is open on this host", tool_outcome_options),
         SUBCOMMAND("verify", BACKUP_CATALOG_VERIFY, "PLACE BACKUP",
                    "Restore a backup without writing anything", tool_outcome_options),
         SUBCOMMAND("restore", BACKUP_CATALOG_RESTORE, "PLACE BACKUP NEW",

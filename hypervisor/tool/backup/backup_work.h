@@ -37,6 +37,12 @@ int work_catalog_list(const struct cli_call *call);
 int work_catalog_show(const struct cli_call *call);
 int work_catalog_delete(const struct cli_call *call);
 
+// guest_files_work.c
+int work_catalog_files(const struct cli_call *call);
+int work_catalog_extract(const struct cli_call *call);
+int work_catalog_open(const struct cli_call *call);
+int work_catalog_close(const struct cli_call *call);
+
 // restore_work.c
 int work_catalog_verify(const struct cli_call *call);
 int work_catalog_restore(const struct cli_call *call);

@@ -119,3 +119,17 @@ struct json_object *channel_receive(int channel)
     json_object_put(message);
     return NULL;
 }
+
+bool channel_write_frame(int channel, const void *bytes, uint32_t length)
+{
+    return channel_write(channel, &length, sizeof(length)) && channel_write(channel, bytes, length);
+}
+
+ssize_t channel_read_framed(int channel, uint32_t *left, void *bytes, size_t capacity)
+{
+    if (*left == 0 && !channel_read(channel, left, sizeof(*left)))
+        return -1;
+    uint32_t length = *left < capacity ? *left : (uint32_t)capacity;
+    *left -= length;
+    return channel_read(channel, bytes, length) ? (ssize_t)length : -1;
+}

@@ -13,14 +13,17 @@
 //   the upload                                            ─►
 //                                                         ◄─  a reply
 //
-// A reply is {status, type, length, location, filename, session, retry_s}, followed by its body.
+// A reply is {status, type, length, location, filename, session, retry_s, framed} and its body.
 // Without a length the body lasts until the end of the stream. After status 101 bytes go both ways.
+// A framed body is pieces, each after its 32-bit length, and is complete only with an empty one.
 // The worker trusts nothing that the front says except `address`, which only counts login attempts
 // and appears in events.
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
+#include <sys/types.h>
 
 struct json_object;
 
@@ -36,3 +39,8 @@ bool channel_send(int channel, struct json_object *message);
 struct json_object *channel_receive(int channel);
 bool channel_write(int channel, const void *bytes, size_t length);
 bool channel_read(int channel, void *bytes, size_t length);
+
+bool channel_write_frame(int channel, const void *bytes, uint32_t length);
+// As read(2) for a framed body; -1 if it is cut off. `*left` begins as 0, and is kept between
+// calls.
+ssize_t channel_read_framed(int channel, uint32_t *left, void *bytes, size_t capacity);

@@ -112,6 +112,7 @@ static struct json_object *replies_of(const struct route *route)
         [HANDLER_DOWNLOAD] = {"200", "File"},    [HANDLER_FILE_DELETE] = {"204", "Done"},
         [HANDLER_SCREENSHOT] = {"200", "Image"}, [HANDLER_SCREEN] = {"101", "WebSocket"},
         [HANDLER_SERIAL] = {"101", "WebSocket"}, [HANDLER_METRICS] = {"200", "Metrics"},
+        [HANDLER_EXTRACT] = {"200", "File"},
     };
     const char *status = special[route->handler].status, *shared = special[route->handler].shared;
     struct json_object *replies = json_object_new_object();

@@ -21,6 +21,7 @@ enum field_kind {
     FIELD_CONTENT,   // a long string, which the command reads from a file
     FIELD_SSH_KEY,   // a public key, or "none"
     FIELD_NEW_VM,    // a name, or a new directory
+    FIELD_VM_DISK,   // the same, a colon, and a disk's name or ID
     FIELD_DIRECTORY, // one that exists
     FIELD_FILE,      // a regular file, which is only read
     FIELD_IMAGE,     // a regular file that is named like a disk or CD image
@@ -60,6 +61,7 @@ enum handler {
     HANDLER_FILES,
     HANDLER_UPLOAD,
     HANDLER_DOWNLOAD,
+    HANDLER_EXTRACT,
     HANDLER_DIRECTORY_CREATE,
     HANDLER_FILE_DELETE,
     HANDLER_SCREENSHOT,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/web/broker/arguments.h"
 
+#include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -48,6 +49,34 @@ static bool find_source(struct request *request, const char *value, char found[P
             request_refuse(request, 400, "%s: the name must end in " PLACES_SOURCE_NAMES, found));
 }
 
+// `found` is set only for a directory.
+static bool find_vm(struct request *request, const char *value, char found[PATH_MAX])
+{
+    if (strchr(value, '/') != NULL)
+        return places_find_entry(request, value, found);
+    return (value[0] != '\0' && value[0] != '.') ||
+           request_refuse(request, 400, "a VM's name must not be empty or begin with a dot");
+}
+
+// The command also divides it at the last colon.
+static bool find_disk_of_vm(struct request *request, const char *value,
+                            char word[WEB_TEXT_BYTES + 1])
+{
+    const char *disk = strrchr(value, ':');
+    char found[PATH_MAX] = "";
+    struct text whole;
+    TEXT(vm, WEB_TEXT_BYTES + 1);
+    if (disk == NULL || strchr(disk, '/') != NULL)
+        return request_refuse(request, 400, "invalid disk '%.255s' (example: web:disk1.raw)",
+                              value);
+    text_add(&vm, "%.*s", (int)(disk - value), value);
+    if (!find_vm(request, vm.bytes, found))
+        return false;
+    text_init(&whole, word, WEB_TEXT_BYTES + 1);
+    text_add(&whole, "%s%s", found[0] != '\0' ? found : vm.bytes, disk);
+    return !whole.truncated || request_refuse_errno(request, value, ENAMETOOLONG);
+}
+
 // Commands run in an empty directory, so a word that passes here without a slash names no file.
 static bool confine(struct request *request, const struct field *field, const char *value,
                     char word[WEB_TEXT_BYTES + 1])
@@ -63,10 +92,9 @@ static bool confine(struct request *request, const struct field *field, const ch
                begins_with(value, "sk-") || strcmp(value, "none") == 0 ||
                request_refuse(request, 400, "'ssh_key' must be a public key in OpenSSH's format");
     case FIELD_NEW_VM:
-        if (has_slash)
-            return places_find_entry(request, value, word);
-        return (value[0] != '\0' && value[0] != '.') ||
-               request_refuse(request, 400, "a VM's name must not be empty or begin with a dot");
+        return find_vm(request, value, word);
+    case FIELD_VM_DISK:
+        return find_disk_of_vm(request, value, word);
     case FIELD_DIRECTORY:
         return places_find(request, value, S_IFDIR, word);
     case FIELD_FILE:

@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/web/api/channel.h"
 #include "hypervisor/web/api/members.h"
 
 #define NONCE_MARK "__NONCE__"
@@ -113,10 +114,19 @@ enum MHD_Result respond_asset(struct MHD_Connection *connection, const struct as
 
 // --- a worker's reply ----------------------------------------------------------------------------
 
+struct body {
+    int channel;
+    bool is_framed;
+    uint32_t frame_left;
+};
+
 static ssize_t read_body(void *context, uint64_t position, char *bytes, size_t capacity)
 {
+    struct body *body = context;
     (void)position;
-    ssize_t count = TEMP_FAILURE_RETRY(recv(*(int *)context, bytes, capacity, 0));
+    ssize_t count = body->is_framed
+                        ? channel_read_framed(body->channel, &body->frame_left, bytes, capacity)
+                        : TEMP_FAILURE_RETRY(recv(body->channel, bytes, capacity, 0));
     return count > 0    ? count
            : count == 0 ? MHD_CONTENT_READER_END_OF_STREAM
                         : MHD_CONTENT_READER_END_WITH_ERROR;
@@ -124,7 +134,7 @@ static ssize_t read_body(void *context, uint64_t position, char *bytes, size_t c
 
 static void end_body(void *context)
 {
-    close(*(int *)context);
+    close(((struct body *)context)->channel);
     free(context);
 }
 
@@ -165,8 +175,8 @@ enum MHD_Result respond_from_worker(const struct front *front, struct MHD_Connec
                                     struct json_object *head, int channel)
 {
     int64_t length = member_number(head, "length");
-    int *context = memory_new(sizeof(*context));
-    *context = channel;
+    struct body *context = memory_new(sizeof(*context));
+    *context = (struct body){.channel = channel, .is_framed = json_flag(head, "framed")};
     struct MHD_Response *response =
         MHD_create_response_from_callback(length >= 0 ? (uint64_t)length : MHD_SIZE_UNKNOWN,
                                           BLOCK_BYTES, read_body, context, end_body);

@@ -50,3 +50,6 @@ void handle_file_delete(struct request *request);
 // handle_transfer.c
 void handle_upload(struct request *request);
 void handle_download(struct request *request);
+
+// handle_extract.c
+void handle_extract(struct request *request);

@@ -37,6 +37,7 @@ static void (*const handlers[HANDLER_COUNT])(struct request *) = {
     [HANDLER_FILES] = handle_files,
     [HANDLER_UPLOAD] = handle_upload,
     [HANDLER_DOWNLOAD] = handle_download,
+    [HANDLER_EXTRACT] = handle_extract,
     [HANDLER_DIRECTORY_CREATE] = handle_directory_create,
     [HANDLER_FILE_DELETE] = handle_file_delete,
     [HANDLER_SCREENSHOT] = handle_screenshot,

@@ -48,6 +48,43 @@ await testCase("a place is a registered name, and never a path", async () => {
     await admin.fails(/of the kind datastore/, "POST", "/backup-jobs", { name: "other", place: "nfs", all: true });
 });
 
+await testCase("retention, compression and exclusions are set, and an exclusion stays on the volumes", async () => {
+    const route = "/backup-jobs/daily";
+    const exclusions = { excluded_vms: ["db-old"], excluded_disks: [`${mount}/vms/mail:disk0.raw`] };
+    await admin.run("PATCH", route, { keep_daily: 1, keep_weekly: 2, keep_monthly: 3, compress: true, ...exclusions });
+    const [job] = await admin.get("/backup-jobs");
+    assert.deepEqual([job.keep_daily, job.keep_weekly, job.keep_monthly, job.compress], [1, 2, 3, true]);
+    assert.deepEqual([job.excluded_vms[0].directory, job.excluded_disks[0].file], [`${mount}/vms/db-old`, "disk0.raw"]);
+    assert.doesNotMatch(JSON.stringify(await admin.get(`${vmPath("db")}/backup-jobs`)), /mail|db-old/);
+
+    const outside = `${runDir}/vault`;
+    const { status, json } = await admin.send("PATCH", route, { vms: [outside] });
+    for (const body of [{ excluded_vms: [outside] }, { excluded_disks: [`${outside}:disk0.raw`] }])
+        assert.equal((await admin.expect(status, "PATCH", route, body)).json.error, json.error ?? "a refusal");
+    for (const value of ["mail", "..:disk0.raw", `mail:${outside}`]) await admin.expect(400, "PATCH", route, { excluded_disks: [value] });
+    await admin.run("PATCH", route, { exclude_nothing: true, excluded_vms: ["db-old"], keep_daily: 0, keep_weekly: 0, keep_monthly: 0 });
+    assert.deepEqual((await admin.get("/backup-jobs"))[0].excluded_disks, []);
+});
+
+await testCase("a damaged backup is salvaged with warnings and deleted, and a job is pruned", async () => {
+    const backups = (vm: string) => admin.get(`/places/vault/catalog/${vm}`);
+    await admin.run("POST", "/backup-jobs/daily/run", { full: true });
+    const [full, , newest] = await backups("db");
+    const route = `/places/vault/backups/${full.id}`;
+    await on("n2", "dd", "if=/dev/zero", `of=${full.file}`, "bs=1", "count=64", `seek=${full.bytes - 9000}`, "conv=notrunc");
+    await admin.fails(/damaged/, "POST", `${route}/restore`, { name: "saved" });
+    const { warnings } = await admin.run("POST", `${route}/restore`, { name: "saved", copy: true, salvage: true });
+    assert.match(warnings.join(), /disk0.raw has lost/);
+    assert.match((await admin.send("DELETE", `${route}?wait=60`)).json.error, /1 later backup depends/);
+    await admin.expect(200, "DELETE", `${route}?wait=60&with_increments`);
+    assert.deepEqual(await backups("db"), [newest]);
+
+    await admin.run("PATCH", "/backup-jobs/daily", { keep: 1 });
+    assert.equal((await backups("mail")).length, 3);
+    await admin.run("POST", "/backup-jobs/daily/prune");
+    assert.equal((await backups("mail")).length, 1);
+});
+
 await testCase("the backups outlast their job until they are deleted", async () => {
     const series = async () => JSON.parse(await on("n2", "lunvm", "catalog", "list", "vault", "--json")).series;
     await admin.run("DELETE", "/backup-jobs/daily");

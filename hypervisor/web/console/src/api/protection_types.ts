@@ -3,7 +3,7 @@
 
 export interface Place {
     name: string;
-    kind: "backup" | "datastore" | "vmfs" | "site";
+    kind: "backup" | "restic" | "datastore" | "vmfs" | "site";
     address: string;
     path: string;
     hosts?: string[];
@@ -18,7 +18,19 @@ export interface BackupJobVm {
     missing: boolean;
     series: string;
     last_success: number | null;
+    last_duration_ms?: number | null;
+    last_bytes?: number | null;
+    good_backups?: number | null;
+    damaged_backups?: number | null;
     error: string | null;
+}
+
+export interface BackupExclusion {
+    vm_id: string;
+    directory: string;
+    missing: boolean;
+    disk_id?: string;
+    file?: string;
 }
 
 export interface BackupJob {
@@ -28,6 +40,12 @@ export interface BackupJob {
     interval_seconds: number;
     offset_seconds: number | null;
     keep: number;
+    keep_daily: number;
+    keep_weekly: number;
+    keep_monthly: number;
+    compress: boolean;
+    excluded_vms: BackupExclusion[];
+    excluded_disks: BackupExclusion[];
     full_every: number;
     verify: boolean;
     state: string;
@@ -55,6 +73,7 @@ export interface BackupSeries {
 }
 
 export interface Catalog {
+    /** 0 if it is not known. */
     size_bytes: number;
     available_bytes: number;
     series: BackupSeries[];
@@ -65,9 +84,25 @@ export interface Backup {
     time: number;
     full: boolean;
     bytes: number;
+    excluded?: string | null;
     crash_consistent: boolean;
     verified: number | null;
     problem: string | null;
+}
+
+export interface GuestFile {
+    name: string;
+    type: "filesystem" | "directory" | "file" | "link" | "other";
+    size_bytes: number;
+    format?: string | null;
+    label?: string | null;
+    modified?: number;
+    target?: string | null;
+}
+
+export interface GuestListing {
+    warning: string | null;
+    entries: GuestFile[];
 }
 
 export interface Schedule {

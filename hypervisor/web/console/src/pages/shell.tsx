@@ -45,7 +45,8 @@ function isOpenTo({ role }: Session, section: string): boolean {
     return section === "users" ? role === "administrator" : role !== "none" || WITHOUT_CLUSTER_ROLE.includes(section);
 }
 
-function Page({ route: [section, first, second, third] }: { route: string[] }) {
+function Page({ route }: { route: string[] }) {
+    const [section, first, second, third] = route;
     const [failure] = useErrorBoundary() as [unknown, unknown];
     if (failure) return <Alert tone="error">This page cannot be shown: {messageOf(failure)}</Alert>;
     switch (section) {
@@ -60,7 +61,7 @@ function Page({ route: [section, first, second, third] }: { route: string[] }) {
         case "import":
             return <ImportPage />;
         case "protection":
-            return <ProtectionPage tab={first} first={second} second={third} />;
+            return <ProtectionPage route={route.slice(1)} />;
         case "events":
             return first === "alerts" ? <AlertsPage /> : <EventsPage />;
         case "tasks":

@@ -5,14 +5,15 @@ import { useMemo, useState } from "preact/hooks";
 import { path } from "../../api/client";
 import type { Backup, BackupSeries, Catalog } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
-import { useStore } from "../../api/store";
-import { Button, Filter, Search } from "../../ui/controls";
-import { FormDialog, type Values } from "../../ui/dialog";
+import { type Store, useStore } from "../../api/store";
+import { type Action, Button, Filter, Menu, Search } from "../../ui/controls";
+import { filled, FormDialog, type Values } from "../../ui/dialog";
 import { CheckField, SelectField, TextField } from "../../ui/fields";
 import { count, matches, size } from "../../ui/format";
-import { Badge, Card, Loaded, Meter } from "../../ui/layout";
+import { Alert, Badge, Card, Loaded, Meter } from "../../ui/layout";
 import { go, link } from "../../ui/route";
 import { type Column, LongTable, Table } from "../../ui/table";
+import { GuestFiles } from "./guest_files";
 import { NoBackupPlace } from "./jobs";
 import { confirmed, timeOrNever, usePlaces } from "./parts";
 
@@ -26,17 +27,26 @@ function RestoreDialog({ route, backup, vm }: { route: string; backup: Backup; v
             title={`Restore ${vm}`}
             verb="Restore"
             submit={({ values, task }) =>
-                task("POST", `${route}/restore`, { name: idOf(values), ...(values.copy && { copy: true }) })
+                task("POST", `${route}/restore`, {
+                    name: idOf(values),
+                    ...filled({ copy: values.copy, salvage: values.salvage }),
+                })
             }
             onDone={(values) => go("vms", idOf(values))}
         >
             <p>A new VM gets the state of {timeOrNever(backup.time)}. No existing VM is changed.</p>
+            {backup.excluded && <Alert tone="note">The job has left out {backup.excluded}.</Alert>}
             <TextField name="name" label="Name" value={vm} isRequired />
             {mounts.length > 1 && <SelectField name="volume" label="Volume" options={mounts} />}
             <CheckField
                 name="copy"
                 label="As a copy"
                 hint="It gets new MAC addresses and a new UUID, so that it can run beside the original."
+            />
+            <CheckField
+                name="salvage"
+                label="Salvage what is intact"
+                hint="For a damaged backup. Lost ranges get zeroes or older data, and warnings say where."
             />
         </FormDialog>
     );
@@ -54,6 +64,24 @@ function Integrity({ problem, verified }: Backup) {
     return verified ? <Badge tone="ok" text={`Verified ${timeOrNever(verified)}`} /> : <Badge text="Not verified" />;
 }
 
+/** `all` are the backups of the series, the oldest first. */
+function deletionOf(store: Store, route: string, backup: Backup, all: Backup[]): Action {
+    const later = all.slice(all.indexOf(backup) + 1);
+    const nextFull = later.findIndex(({ full }) => full);
+    const dependents = nextFull < 0 ? later.length : nextFull;
+    return confirmed(
+        store,
+        {
+            ...{ label: "Delete", title: "Delete a backup", method: "DELETE", isDangerous: true },
+            route: dependents > 0 ? `${route}?with_increments` : route,
+        },
+        <p>
+            The state of {timeOrNever(backup.time)} cannot be restored afterwards.
+            {dependents > 0 && ` This also deletes what depends on it: ${count(dependents, "later backup")}.`}
+        </p>,
+    );
+}
+
 function SeriesCard({ place, id, series }: { place: string; id: string; series?: BackupSeries }) {
     const store = useStore();
     const seriesRoute = path`/places/${place}/catalog/${id}`;
@@ -62,10 +90,27 @@ function SeriesCard({ place, id, series }: { place: string; id: string; series?:
     function buttons(backup: Backup) {
         const route = path`/places/${place}/backups/${backup.id}`;
         const restoring = <RestoreDialog route={route} backup={backup} vm={series?.vm ?? ""} />;
+        const others: Action[] = [
+            confirmed(
+                store,
+                {
+                    ...{
+                        label: "Browse files",
+                        title: `Browse the files of ${vm}`,
+                        method: "POST",
+                        route: `${route}/open`,
+                    },
+                    onDone: () => go("protection", "backups", place, id, backup.id),
+                },
+                <p>Opening a large backup can take minutes. The events record what you list and download.</p>,
+            ),
+            deletionOf(store, route, backup, backups.data ?? []),
+        ];
         return (
             <div class="buttons">
                 <Button label="Verify" role="operator" run={() => store.perform("POST", `${route}/verify`)} />
                 <Button label="Restore" role="administrator" run={() => store.show(restoring)} />
+                <Menu label={`Actions for backup ${backup.id}`} isCompact actions={others} />
             </div>
         );
     }
@@ -73,8 +118,10 @@ function SeriesCard({ place, id, series }: { place: string; id: string; series?:
         { title: "Taken", class: "time", cell: (backup) => timeOrNever(backup.time) },
         {
             title: "Kind",
-            cell: ({ full, crash_consistent }) =>
-                (full ? "Full" : "Incremental") + (crash_consistent ? ", crash-consistent" : ""),
+            cell: ({ full, crash_consistent, excluded }) =>
+                (full ? "Full" : "Incremental") +
+                (crash_consistent ? ", crash-consistent" : "") +
+                (excluded ? `, without ${excluded}` : ""),
         },
         { title: "Size", class: "number", cell: ({ bytes }) => size(bytes) },
         { title: "Integrity", cell: (backup) => <Integrity {...backup} /> },
@@ -170,7 +217,7 @@ function PlaceCatalog({ place, names, id }: { place: string; names: string[]; id
                     options={names}
                     onChange={(other) => go("protection", "backups", other)}
                 />
-                {data && (
+                {data && data.size_bytes > 0 && (
                     <Meter label="Used space" used={data.size_bytes - data.available_bytes} total={data.size_bytes} />
                 )}
             </div>
@@ -189,10 +236,12 @@ function PlaceCatalog({ place, names, id }: { place: string; names: string[]; id
     );
 }
 
-export function CatalogTab({ first, second }: { first?: string; second?: string }) {
-    const places = usePlaces("backup");
+export function CatalogTab({ first, second, rest = [] }: { first?: string; second?: string; rest?: string[] }) {
+    const places = usePlaces("backup", "restic");
     const names = places.data?.map(({ name }) => name) ?? [];
     const place = first ?? names[0];
+    const [backup, ...folder] = rest;
+    if (first && second && backup) return <GuestFiles place={first} series={second} backup={backup} names={folder} />;
     if (place !== undefined) return <PlaceCatalog place={place} names={names} id={second} />;
     return (
         <Card title="Backups">

@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // Creating and changing a backup job.
+import { useState } from "preact/hooks";
+
 import { path } from "../../api/client";
 import { keyOf } from "../../api/inventory";
-import type { BackupJob, Place } from "../../api/protection_types";
+import type { BackupExclusion, BackupJob, Place } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
-import { useStore } from "../../api/store";
+import { type Store, useStore } from "../../api/store";
 import { FormDialog, type Submission, type Values } from "../../ui/dialog";
-import { CheckField, SelectField, TextArea, TextField } from "../../ui/fields";
+import { CheckField, Group, SelectField, TextArea, TextField } from "../../ui/fields";
 import { baseName } from "../../ui/format";
 import { Alert } from "../../ui/layout";
 import { useRevision } from "../../ui/revision";
-import { interval, listOf, shortName, withNumbers } from "./parts";
+import { exclusionName, interval, listOf, shortName, withNumbers } from "./parts";
 
 const WEEK_S = 604800;
 
@@ -32,22 +34,39 @@ function choiceOf({ vms, tags, folders, all }: Values, keys: Map<string, string>
     throw new Error("Choose the VMs: by name, tag or folder, or all of them.");
 }
 
+/** The IDs of the exclusions, by the names that the dialog shows. */
+function exclusionKeys(store: Store, all: BackupExclusion[] = []): Map<string, string> {
+    const idOf = ({ vm_id, disk_id }: BackupExclusion) => (disk_id ? `${vm_id}:${disk_id}` : vm_id);
+    return new Map(all.filter((each) => !each.missing).map((each) => [exclusionName(store, each), idOf(each)]));
+}
+
 export function JobDialog({ job, places }: { job?: BackupJob; places: Place[] }) {
     const store = useStore();
     const named = job?.vms.filter((vm) => vm.named) ?? [];
     const missing = named.filter((vm) => vm.missing).map(({ directory }) => baseName(directory));
     // A name that the dialog has filled in means the VM that had it then.
     const keys = new Map(named.filter((vm) => !vm.missing).map((vm) => [shortName(store, vm.directory), keyOf(vm)]));
+    const [vmKeys, diskKeys] = [exclusionKeys(store, job?.excluded_vms), exclusionKeys(store, job?.excluded_disks)];
+    const [place, setPlace] = useState<Values[string]>(job?.place ?? places[0]?.name);
+    const isRestic = places.some(({ name, kind }) => name === place && kind === "restic");
     const current = useQuery<BackupJob[]>("/backup-jobs").data?.find(({ name }) => name === job?.name);
     const { if_revision, conflict } = useRevision(job?.revision, current?.revision);
 
     async function submit({ values, changes, task }: Submission) {
-        const { vms, tags, folders, all, verify, ...others } = job ? changes : values;
+        const { vms, tags, folders, all, verify, compress, excluded_vms, excluded_disks, ...others } = job
+            ? changes
+            : values;
         const hasChoice = missing.length > 0 || [vms, tags, folders, all].some((value) => value !== undefined);
         return task(job ? "PATCH" : "POST", job ? path`/backup-jobs/${job.name}` : "/backup-jobs", {
-            ...withNumbers(others, "keep", "full_every"),
+            ...withNumbers(others, "keep", "keep_daily", "keep_weekly", "keep_monthly", "full_every"),
             ...(job && changes.at === "" && { at: "none" }),
             ...("verify" in changes && { verify }),
+            ...("compress" in changes && { compress }),
+            ...((excluded_vms ?? excluded_disks) !== undefined && {
+                exclude_nothing: true,
+                excluded_vms: listOf(values.excluded_vms).map((name) => vmKeys.get(name) ?? name),
+                excluded_disks: listOf(values.excluded_disks).map((name) => diskKeys.get(name) ?? name),
+            }),
             ...(hasChoice && choiceOf(values, keys)),
             ...(job && { if_revision }),
         });
@@ -62,13 +81,17 @@ export function JobDialog({ job, places }: { job?: BackupJob; places: Place[] })
             isWide
             submit={submit}
             note={conflict}
+            onChange={(values) => setPlace(values.place)}
         >
             {!job && <TextField name="name" label="Name" placeholder="nightly" isRequired />}
             <SelectField
                 name="place"
                 label="Place"
                 value={job?.place}
-                options={places.map(({ name, address }) => [name, `${name} (${address})`])}
+                options={places.map(({ name, kind, address }) => [
+                    name,
+                    `${name} (${kind === "restic" ? "restic, " : ""}${address})`,
+                ])}
             />
             {missing.length > 0 && (
                 <Alert tone="warning">Saving takes these VMs out, which are gone: {missing.join(", ")}</Alert>
@@ -105,12 +128,54 @@ export function JobDialog({ job, places }: { job?: BackupJob; places: Place[] })
             />
             <TextField
                 name="full_every"
-                label="Full backup every"
-                hint="A number of runs. The others are incremental."
+                label={isRestic ? "Read back whole every" : "Full backup every"}
+                hint={`A number of runs. The others ${isRestic ? "read back what is new" : "are incremental"}.`}
                 isNumber
                 {...setting(job?.full_every, "7")}
             />
             <CheckField name="verify" label="Read each backup back" isChecked={job?.verify ?? true} />
+            {!isRestic && <CheckField name="compress" label="Compress with zstd" isChecked={job?.compress} />}
+            <Group title="Keep older backups">
+                <TextField
+                    name="keep_daily"
+                    label="Daily"
+                    hint="The last backup of so many days."
+                    isNumber
+                    {...setting(job?.keep_daily, "0")}
+                />
+                <TextField
+                    name="keep_weekly"
+                    label="Weekly"
+                    hint="The last backup of so many weeks."
+                    isNumber
+                    {...setting(job?.keep_weekly, "0")}
+                />
+                <TextField
+                    name="keep_monthly"
+                    label="Monthly"
+                    hint="The last backup of so many months."
+                    isNumber
+                    {...setting(job?.keep_monthly, "0")}
+                />
+            </Group>
+            <Group title="Exclusions">
+                <div class="full low">
+                    <TextArea
+                        name="excluded_vms"
+                        label="Excluded VMs"
+                        hint="One name on each line."
+                        value={[...vmKeys.keys()].join("\n")}
+                    />
+                </div>
+                <div class="full low">
+                    <TextArea
+                        name="excluded_disks"
+                        label="Excluded disks"
+                        hint="One on each line, such as web:disk1.raw."
+                        value={[...diskKeys.keys()].join("\n")}
+                    />
+                </div>
+            </Group>
         </FormDialog>
     );
 }

@@ -5,13 +5,13 @@ import type { BackupJob, BackupJobVm, Place } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
 import { type Store, useStore } from "../../api/store";
 import { type Action, Button, Menu } from "../../ui/controls";
-import { baseName, count } from "../../ui/format";
+import { baseName, count, duration, NONE, size } from "../../ui/format";
 import { Alert, Card, Empty, Facts, Loaded } from "../../ui/layout";
 import { go, link } from "../../ui/route";
 import { Fresh } from "../../ui/revision";
 import { type Column, LongTable, Table } from "../../ui/table";
 import { JobDialog, startOf } from "./job_dialog";
-import { confirmed, interval, RegisterHint, StateCell, timeOrNever, usePlaces } from "./parts";
+import { confirmed, exclusionName, interval, RegisterHint, StateCell, timeOrNever, usePlaces } from "./parts";
 
 export function scheduleOf(job: BackupJob): string {
     return `Every ${interval(job.interval_seconds)}${job.offset_seconds === null ? "" : ` at ${startOf(job)} UTC`}`;
@@ -24,9 +24,18 @@ export function stateOfMember({ missing, error, last_success }: BackupJobVm): st
 export function NoBackupPlace() {
     return (
         <RegisterHint command="NAME --backup DIRECTORY">
-            Backups need a place outside the volume. Mount a file system on the hosts, and register it as root:
+            Backups need a place outside the volume. As root, register a file system that the hosts mount, or with
+            --restic a repository of restic:
         </RegisterHint>
     );
+}
+
+function retentionOf(job: BackupJob): string {
+    const periods = Object.entries({ daily: job.keep_daily, weekly: job.keep_weekly, monthly: job.keep_monthly });
+    return [
+        `the last ${job.keep}`,
+        ...periods.filter(([, kept]) => kept > 0).map(([name, kept]) => `${kept} ${name}`),
+    ].join(", ");
 }
 
 function actionsOf(store: Store, job: BackupJob, places: Place[]): Action[] {
@@ -40,6 +49,17 @@ function actionsOf(store: Store, job: BackupJob, places: Place[]): Action[] {
             onDone: () => go("protection", "jobs"),
         },
         <p>Its VMs are no longer backed up. The backups stay in {job.place} until you delete them.</p>,
+    );
+    const pruning = confirmed(
+        store,
+        {
+            label: "Prune",
+            title: `Prune the backups of ${job.name}`,
+            method: "POST",
+            route: `${route}/prune`,
+            isDangerous: true,
+        },
+        <p>The backups that the job no longer keeps are deleted now. It keeps at least {retentionOf(job)}.</p>,
     );
     return [
         { label: "Run now", role, unless, run: () => store.perform("POST", `${route}/run`) },
@@ -67,6 +87,7 @@ function actionsOf(store: Store, job: BackupJob, places: Place[]): Action[] {
             role,
             run: () => store.perform("PATCH", route, { enabled: !job.enabled }),
         },
+        { ...pruning, unless },
         { ...removal, unless },
     ];
 }
@@ -74,6 +95,18 @@ function actionsOf(store: Store, job: BackupJob, places: Place[]): Action[] {
 function problemOf({ state, error, node }: BackupJob): string | null | undefined {
     if (state === "overdue") return "No host has run it. Is lunvm-listen.service running?";
     return state === "running" ? node && `On ${node}` : error;
+}
+
+function figure(
+    title: string,
+    valueOf: (vm: BackupJobVm) => number | null | undefined,
+    show: (value: number) => string,
+): Column<BackupJobVm> {
+    function cell(vm: BackupJobVm) {
+        const value = valueOf(vm);
+        return value == null ? NONE : show(value);
+    }
+    return { title, class: "number wide", width: "10%", sortBy: (vm) => valueOf(vm) ?? -1, cell };
 }
 
 function JobDetails({ job, places }: { job: BackupJob; places: Place[] }) {
@@ -104,7 +137,12 @@ function JobDetails({ job, places }: { job: BackupJob; places: Place[] }) {
             sortBy: (vm) => vm.last_success ?? 0,
             cell: (vm) => timeOrNever(vm.last_success),
         },
+        figure("Size", (vm) => vm.last_bytes, size),
+        figure("Took", (vm) => vm.last_duration_ms, duration),
+        figure("Good", (vm) => vm.good_backups, String),
+        figure("Damaged", (vm) => vm.damaged_backups, String),
     ];
+    const isRestic = places.some(({ name, kind }) => name === job.place && kind === "restic");
     const choice = [
         job.all && "All VMs",
         job.vms.some((vm) => vm.named) && `${count(job.vms.filter((vm) => vm.named).length, "VM")} by name`,
@@ -120,8 +158,20 @@ function JobDetails({ job, places }: { job: BackupJob; places: Place[] }) {
                         rows={[
                             ["State", <StateCell state={job.state} detail={!job.error && problemOf(job)} />],
                             ["Backs up", choice.filter(Boolean).join(", ")],
+                            [
+                                "Leaves out",
+                                [...job.excluded_vms, ...job.excluded_disks]
+                                    .map((each) => exclusionName(store, each))
+                                    .join(", "),
+                            ],
                             ["Place", <a href={link("protection", "backups", job.place)}>{job.place}</a>],
-                            ["Keeps", `At least ${job.keep}; a full backup every ${count(job.full_every, "run")}`],
+                            ["Keeps", `At least ${retentionOf(job)}`],
+                            [
+                                "Format",
+                                isRestic
+                                    ? "restic"
+                                    : `A full backup every ${count(job.full_every, "run")}${job.compress ? ", compressed" : ""}`,
+                            ],
                             ["Schedule", scheduleOf(job)],
                             ["Last success", timeOrNever(job.last_success)],
                             ["Next run", job.next_run && timeOrNever(job.next_run)],
@@ -143,7 +193,7 @@ function JobDetails({ job, places }: { job: BackupJob; places: Place[] }) {
 export function JobsTab({ first: name }: { first?: string }) {
     const store = useStore();
     const jobs = useQuery<BackupJob[]>("/backup-jobs");
-    const places = usePlaces("backup").data;
+    const places = usePlaces("backup", "restic").data;
     const columns: Column<BackupJob>[] = [
         { title: "Job", width: "16%", cell: (job) => <a href={link("protection", "jobs", job.name)}>{job.name}</a> },
         { title: "VMs", class: "number", cell: (job) => job.vms.length },

@@ -24,7 +24,7 @@ const TABS = [
     { name: "plans", label: "Plans", Tab: PlansTab },
 ] as const;
 
-export function ProtectionPage({ tab, first, second }: { tab?: string; first?: string; second?: string }) {
+export function ProtectionPage({ route: [tab, first, second, ...rest] }: { route: string[] }) {
     const { name: current, Tab } = TABS.find(({ name }) => name === tab) ?? TABS[0];
     return (
         <>
@@ -33,7 +33,7 @@ export function ProtectionPage({ tab, first, second }: { tab?: string; first?: s
                 tabs={TABS.map(({ name, label }) => [label, link("protection", name)])}
                 current={link("protection", current)}
             />
-            <Tab first={first} second={second} />
+            <Tab first={first} second={second} rest={rest} />
         </>
     );
 }

@@ -3,7 +3,7 @@
 import type { ComponentChildren } from "preact";
 
 import type { Method } from "../../api/client";
-import type { Place } from "../../api/protection_types";
+import type { BackupExclusion, Place } from "../../api/protection_types";
 import { type Query, useQuery } from "../../api/query";
 import { type Store, useStore } from "../../api/store";
 import type { Role } from "../../api/types";
@@ -57,6 +57,11 @@ export function shortName(store: Store, directory: string): string {
     return isUsual ? baseName(directory) : directory;
 }
 
+/** As the job's options take it. */
+export function exclusionName(store: Store, { directory, file }: BackupExclusion): string {
+    return shortName(store, directory) + (file ? `:${file}` : "");
+}
+
 export function StateCell({ state, detail }: { state: string; detail?: string | null | false }) {
     return (
         <>
@@ -66,9 +71,9 @@ export function StateCell({ state, detail }: { state: string; detail?: string | 
     );
 }
 
-export function usePlaces(kind: Place["kind"]): Query<Place[]> {
+export function usePlaces(...kinds: Place["kind"][]): Query<Place[]> {
     const query = useQuery<Place[]>(useStore().may("viewer") ? "/places" : null, { everyMs: 60000 });
-    return { ...query, data: query.data?.filter((place) => place.kind === kind) };
+    return { ...query, data: query.data?.filter((place) => kinds.includes(place.kind)) };
 }
 
 export function RegisterHint({ children, command }: { children: ComponentChildren; command: string }) {

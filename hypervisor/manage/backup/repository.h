@@ -6,8 +6,8 @@
 
 #include "fs/protocol/persistent_id.h"
 #include "hypervisor/manage/places/place.h"
-#include "hypervisor/storage/backup_target.h"
 #include "hypervisor/storage/restic/restic.h"
+#include "hypervisor/storage/restoring/backup_target.h"
 
 struct repository;
 struct series;

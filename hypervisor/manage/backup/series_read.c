@@ -10,7 +10,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/backup/series.h"
-#include "hypervisor/storage/backup_chain.h"
+#include "hypervisor/storage/restoring/backup_chain.h"
 
 #define DAMAGED "its data is damaged"
 

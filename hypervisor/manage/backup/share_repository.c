@@ -10,8 +10,8 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/backup/series.h"
 #include "hypervisor/manage/plan/child.h"
-#include "hypervisor/storage/backup_chain.h"
-#include "hypervisor/storage/backup_salvage.h"
+#include "hypervisor/storage/restoring/backup_chain.h"
+#include "hypervisor/storage/restoring/backup_salvage.h"
 
 static bool list_backups(const struct series *series, struct paths *ids, struct text *why)
 {

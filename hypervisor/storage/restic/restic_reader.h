@@ -4,9 +4,9 @@
 // read-only.
 #pragma once
 
-#include "hypervisor/storage/backup_target.h"
 #include "hypervisor/storage/restic/private_mount.h"
 #include "hypervisor/storage/restic/restic.h"
+#include "hypervisor/storage/restoring/backup_target.h"
 
 // The caller sets the first member, and zeroes the others.
 struct restic_reader {

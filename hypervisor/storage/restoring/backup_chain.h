@@ -3,7 +3,7 @@
 // target's `why`.
 #pragma once
 
-#include "hypervisor/storage/backup_target.h"
+#include "hypervisor/storage/restoring/backup_target.h"
 
 struct backup_chain {
     struct backup_input *inputs; // the full backup first, then each increment after its base

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/storage/backup_chain.h"
+#include "hypervisor/storage/restoring/backup_chain.h"
 
 #include <string.h>
 
@@ -10,8 +10,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/storage/backup_salvage.h"
 #include "hypervisor/storage/backup_stage.h"
+#include "hypervisor/storage/restoring/backup_salvage.h"
 
 // --- the order -----------------------------------------------------------------------------------
 

@@ -3,7 +3,7 @@
 // Every byte that the target does not list as lost afterwards is right.
 #pragma once
 
-#include "hypervisor/storage/backup_target.h"
+#include "hypervisor/storage/restoring/backup_target.h"
 
 // `file` stays the caller's, and is negative for a backup that is missing. Ends this backup in the
 // target. False with a sentence in the target's `why`, but never for damage.

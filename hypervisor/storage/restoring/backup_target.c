@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/storage/backup_target.h"
+#include "hypervisor/storage/restoring/backup_target.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -13,7 +13,7 @@
 #include "base/plural.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/backup_check.h"
-#include "hypervisor/storage/lost_ranges.h"
+#include "hypervisor/storage/restoring/lost_ranges.h"
 #include "hypervisor/vm/vm_parts.h"
 
 enum { DESCRIPTION_BYTES_MAX = 1 << 20, SENTENCE_BYTES = VM_PATH_BYTES + NAME_MAX };

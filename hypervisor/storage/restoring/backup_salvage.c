@@ -6,7 +6,7 @@
 //
 // A gap can also hide the beginning of another file. The index tells that. Without one, the changes
 // after a gap are used only if it cannot have done so.
-#include "hypervisor/storage/backup_salvage.h"
+#include "hypervisor/storage/restoring/backup_salvage.h"
 
 #include <fcntl.h>
 #include <string.h>

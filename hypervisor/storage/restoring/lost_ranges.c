@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/storage/lost_ranges.h"
+#include "hypervisor/storage/restoring/lost_ranges.h"
 
 #include <sys/param.h>
 

@@ -121,15 +121,20 @@ static bool make_target(const struct round *r, const struct vhd_information *sou
         .size_bytes = source->size_bytes,
         .sector_bytes = format == VHD_FORMAT_VHDX ? source->sector_bytes : 0,
     };
+    TEXT(refusal, NAME_MAX);
     vhd_posix_opener_init(&opener, 0);
     int result = ftruncate(r->file, 0) == 0
                      ? opener.opener.open(&opener.opener, NULL, r->partial, true, &file)
                      : -errno;
     if (result == 0) {
-        result = vhd_create(file, &request, NULL);
+        result = vhd_create(file, &request, &refusal);
         vhd_file_close(file);
     }
-    return check(r, r->mirror->target, result);
+    if (refusal.length == 0)
+        return check(r, r->mirror->target, result);
+    text_fail(r->mirror->why, CODE_IMAGE, "%s: %s", r->mirror->target, refusal.bytes);
+    mirror_clear(r->mirror);
+    return false;
 }
 
 // --- a round -------------------------------------------------------------------------------------

@@ -57,7 +57,8 @@ static bool adopt_all(const struct recovery *recovery, struct backup_job *job, s
     for (size_t i = 0; i < manifest->predecessors.count; i++)
         add_once(&job->state.predecessors, manifest->predecessors.each[i]);
     for (const struct lost_vm *vm = recovery->vms; vm < recovery->vms + recovery->count; vm++) {
-        if (vm->exists && strcmp(job->settings.place, manifest->place) == 0 &&
+        // Backups of a stale VM would displace the original's last ones.
+        if (vm->exists && !vm->is_stale && strcmp(job->settings.place, manifest->place) == 0 &&
             backup_job_find_series(job, vm->id.text) == NULL &&
             !adopt_series(recovery, job, vm, find_number(manifest, job, vm), why))
             return false;

@@ -89,6 +89,8 @@ static bool recover(struct recovery *recovery, struct text *why)
         !recovery_plan_vms(recovery, why) || !recovery_check_space(recovery, why))
         return false;
     for (size_t i = 0; i < recovery->count; i++) {
+        if (recovery->vms[i].exists)
+            recovery_check_rehearsed(recovery, &recovery->vms[i]);
         if (recovery->vms[i].is_wanted)
             recovery_restore_vm(recovery, &recovery->vms[i]);
     }

@@ -26,6 +26,7 @@ struct lost_vm {
     bool is_wanted;        // it is to be restored
     bool has_whole_series; // an active one that excludes no disk
     bool exists;
+    bool is_stale; // a rehearsal has restored it, from an older backup than the best
 };
 
 struct recovery {
@@ -62,6 +63,8 @@ struct lost_vm *recovery_find_vm(const struct recovery *recovery, const char *id
 // vm_restore.c. The second reports and counts its failure.
 bool recovery_check_space(const struct recovery *recovery, struct text *why);
 void recovery_restore_vm(struct recovery *recovery, struct lost_vm *vm);
+// Sets `is_stale` of a VM that exists, and warns of it.
+void recovery_check_rehearsed(const struct recovery *recovery, struct lost_vm *vm);
 
 // settings_plan.c. The first gives the manifest's settings their new paths. The second cuts them
 // down to what is to be restored, and can be repeated.

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Restores the VMs of a recovery, with their old IDs.
+#include <inttypes.h>
 #include <libgen.h>
 #include <string.h>
 #include <sys/statvfs.h>
+#include <sys/xattr.h>
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
@@ -16,7 +18,10 @@
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_labels.h"
 
-enum { SIZE_BYTES = 32 };
+// "VM-ID TIME": a rehearsal has restored that VM from a backup of that time.
+#define REHEARSED "trusted.lunvm.rehearsed"
+
+enum { SIZE_BYTES = 32, REHEARSED_BYTES = PERSISTENT_ID_BYTES + 32, DECIMAL = 10 };
 
 struct attempt {
     const struct recovery *recovery;
@@ -24,6 +29,7 @@ struct attempt {
     struct series *series;
     size_t index;
     struct backup_target *target;
+    uint64_t time; // of the backup
 };
 
 // --- space ---------------------------------------------------------------------------------------
@@ -92,6 +98,37 @@ static bool set_autostart(const char *directory, const char *id, bool is_on, str
     return is_done;
 }
 
+static bool mark_rehearsed(const struct attempt *attempt, struct text *why)
+{
+    int folder = attempt->target->folder;
+    TEXT(value, REHEARSED_BYTES);
+    text_add(&value, "%s %" PRIu64, attempt->vm->id.text, attempt->time);
+    if (fsetxattr(folder, REHEARSED, value.bytes, value.length, 0) == 0 && fsync(folder) == 0)
+        return true;
+    text_fail(why, code_of_errno(errno), "cannot record the rehearsal: %s", strerror(errno));
+    return false;
+}
+
+void recovery_check_rehearsed(const struct recovery *recovery, struct lost_vm *vm)
+{
+    const struct recovery_wish *wish = recovery->wish;
+    const struct lost_backup *best = vm->backups;
+    char value[REHEARSED_BYTES] = "";
+    if (getxattr(vm->directory, REHEARSED, value, sizeof(value) - 1) < 0 ||
+        strncmp(value, vm->id.text, PERSISTENT_ID_BYTES - 1) != 0)
+        return;
+    while (!best->is_good && best + 1 < vm->backups + vm->count)
+        best++;
+    vm->is_stale = best->time > strtoull(value + PERSISTENT_ID_BYTES, NULL, DECIMAL);
+    if (vm->is_stale)
+        recovery_tell(wish->place.warn,
+                      "a rehearsal has restored %s from an older backup than %s; to get that one, "
+                      "delete the VM and repeat this command",
+                      vm->directory, best->id);
+    else if (wish->takes_over && !wish->is_dry_run)
+        (void)removexattr(vm->directory, REHEARSED); // later backups are its own
+}
+
 // The IDs of its disks follow from its own.
 static bool fill(void *context, const char *partial, struct text *why)
 {
@@ -108,7 +145,8 @@ static bool fill(void *context, const char *partial, struct text *why)
     return attempt->recovery->wish->takes_over
                ? backup_mark_write(partial,
                                    json_text_or(attempt->series->catalog, "job", "unknown"), why)
-               : set_autostart(partial, attempt->vm->id.text, false, why);
+               : mark_rehearsed(attempt, why) &&
+                     set_autostart(partial, attempt->vm->id.text, false, why);
 }
 
 static bool make_parent(const struct recovery *recovery, const char *directory, struct text *why)
@@ -155,7 +193,8 @@ static bool restore(const struct recovery *recovery, struct lost_vm *vm,
     if (!series_open(&series, recovery->repository, backup->series, false, why) ||
         !make_parent(recovery, vm->directory, why))
         return false;
-    struct attempt attempt = {recovery, vm, &series, series_index_of(&series, backup->id), &target};
+    struct attempt attempt = {recovery, vm,          &series, series_index_of(&series, backup->id),
+                              &target,  backup->time};
     if (attempt.index == series_count(&series)) {
         text_fail(why, CODE_NO_BACKUP, "its backup %s was deleted meanwhile", backup->id);
         return false;

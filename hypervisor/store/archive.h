@@ -27,6 +27,7 @@ bool archive_check(struct json_object *file, archive_checker *check_record, stru
 struct archive_restoring {
     bool replaces_users;               // also if they have been changed since
     bool accepts_foreign;              // another cluster has saved the file
+    bool keeps_jobs;                   // present schedules and replication jobs stay as they are
     void (*say)(const char *sentence); // each setting that is changed, or left out
 };
 

@@ -34,8 +34,10 @@ static int lock_recovery(const char *home, struct text *why)
 static void restore_settings(struct recovery *recovery)
 {
     const struct recovery_wish *wish = recovery->wish;
-    const struct archive_restoring how = {
-        .replaces_users = true, .accepts_foreign = true, .say = wish->place.say};
+    const struct archive_restoring how = {.replaces_users = true,
+                                          .accepts_foreign = true,
+                                          .keeps_jobs = true,
+                                          .say = wish->place.say};
     TEXT(why, STORE_WHY_BYTES);
     // The VMs have taken hours, in which this cluster may have got settings of its own.
     if (!recovery_plan_settings(recovery, &why) ||

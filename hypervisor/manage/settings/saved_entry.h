@@ -33,6 +33,7 @@ void saved_entry_add_options(struct json_object *entry, const struct saved_membe
 // One setting that fails does not stop the others.
 struct restoring {
     void (*say)(const char *sentence);
+    bool keeps_jobs; // as in struct archive_restoring
     unsigned failed_count;
     struct paths warnings; // of the commands, each once
 };

@@ -129,6 +129,15 @@ static bool gather(struct restoring *restoring, const char *command, struct json
                          why);
 }
 
+static bool keep_present(const struct restoring *restoring, struct json_object *present,
+                         const char *subject)
+{
+    if (present == NULL || !restoring->keeps_jobs)
+        return false;
+    restoring_say(restoring, "kept %s, which differs from the stored one", subject);
+    return true;
+}
+
 static void restore_schedule(struct json_object *entry, struct json_object *rows,
                              struct restoring *restoring)
 {
@@ -141,7 +150,8 @@ static void restore_schedule(struct json_object *entry, struct json_object *rows
     if (!restoring_locate(restoring, entry, subject.bytes, directory))
         return;
     struct json_object *present = find_present(rows, entry, directory, name);
-    if (saved_entry_is_same(entry, present, schedule_members))
+    if (saved_entry_is_same(entry, present, schedule_members) ||
+        keep_present(restoring, present, subject.bytes))
         return;
     saved_entry_add_options(entry, schedule_members, &arguments);
     if (gather(restoring, "schedule", present, directory, &why) &&
@@ -171,7 +181,8 @@ static void restore_job(struct json_object *entry, struct json_object *rows,
                       has_text(present, "target", "") ? "none" : json_text(present, "target"));
         return;
     }
-    if (saved_entry_is_same(entry, present, replication_members))
+    if (saved_entry_is_same(entry, present, replication_members) ||
+        keep_present(restoring, present, subject.bytes))
         return;
     saved_entry_add_options(entry, replication_members, &arguments);
     paths_add(&arguments, "--");

@@ -137,7 +137,7 @@ bool settings_restore(const char *path, struct json_object *file,
                       const struct archive_restoring *how, bool skips_ha, struct text *why)
 {
     CLEANUP_JSON struct json_object *present = json_object_new_object();
-    struct restoring restoring = {.say = how->say};
+    struct restoring restoring = {.say = how->say, .keeps_jobs = how->keeps_jobs};
     TEXT(ignored, 1); // what cannot be read is not changed, and is reported then
     if (!check_reachable(why))
         return false;

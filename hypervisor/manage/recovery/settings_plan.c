@@ -30,14 +30,16 @@ static bool join_destinations(struct json_object *saved, struct json_object *pre
 }
 
 // lunvm-web stores an empty list when it first starts.
-static bool wants_users(const struct recovery_wish *wish, struct json_object *saved,
+static bool wants_users(struct recovery *recovery, struct json_object *saved,
                         struct json_object *present)
 {
+    const struct recovery_wish *wish = recovery->wish;
     if (has_same(saved, present, "users"))
         return false;
     if (wish->replaces_users || json_number(present, "revision") == 0)
         return true;
     wish->place.warn("this cluster keeps its own users and permissions; --users replaces them");
+    recovery->keeps_tokens = true;
     return false;
 }
 
@@ -62,8 +64,9 @@ static bool plan_record(struct recovery *recovery, const struct record_kind *kin
     if (!record_find(&present, kind, name, why))
         return false;
     *is_wanted = kind == &alert_records    ? join_destinations(value, present.value)
-                 : kind == &people_records ? wants_users(recovery->wish, value, present.value)
+                 : kind == &people_records ? wants_users(recovery, value, present.value)
                                            : kind != &backup_job_records && present.value == NULL;
+    recovery->keeps_tokens |= kind == &backup_job_records && present.value != NULL;
     bool must_match = kind == &backup_job_records ||
                       (kind == &place_records && strcmp(name, recovery->manifest.place) == 0);
     if (!must_match || present.value == NULL || has_same(value, present.value, "id"))
@@ -97,6 +100,19 @@ void recovery_map_settings(const struct recovery *recovery)
     map_directories(recovery, json_object_object_get(others, "ha"), "vms");
 }
 
+// A token of root needs no stored user, and one that is missing after a take-over was revoked.
+static void leave_out_tokens(const struct recovery_wish *wish, struct json_object *entries)
+{
+    for (size_t i = json_length(entries); i-- > 0;) {
+        struct json_object *entry = json_at(entries, i);
+        if (record_kind_of_folder(json_text(entry, "kind")) != &token_records)
+            continue;
+        recovery_tell(wish->place.warn, "left out the token %s; --users restores users and tokens",
+                      json_text(entry, "name"));
+        json_object_array_del_idx(entries, i, 1);
+    }
+}
+
 bool recovery_plan_settings(struct recovery *recovery, struct text *why)
 {
     struct json_object *file = recovery->manifest.settings;
@@ -112,5 +128,7 @@ bool recovery_plan_settings(struct recovery *recovery, struct text *why)
         if (!is_wanted)
             json_object_array_del_idx(entries, i, 1);
     }
+    if (recovery->keeps_tokens && !recovery->wish->replaces_users)
+        leave_out_tokens(recovery->wish, entries);
     return true;
 }

@@ -39,6 +39,7 @@ struct recovery {
     struct paths from, to; // of --volume; `from` is empty for the default
     struct lost_vm *vms;
     size_t count;
+    bool keeps_tokens; // this cluster has users of its own, or has taken over before
     unsigned restored_count, failed_count;
 };
 

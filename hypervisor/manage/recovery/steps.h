@@ -24,6 +24,7 @@ struct lost_vm {
     size_t count;
     uint64_t time;         // of the newest
     bool is_wanted;        // it is to be restored
+    bool is_postponed;     // only --vm leaves it out
     bool has_whole_series; // an active one that excludes no disk
     bool exists;
     bool is_stale; // a rehearsal has restored it, from an older backup than the best

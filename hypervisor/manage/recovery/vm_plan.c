@@ -190,6 +190,7 @@ static void choose(const struct recovery *recovery, struct lost_vm *vm, struct p
         text_copy(vm->former, sizeof(vm->former), listed->directory);
     vm->is_wanted = paths_have(named, vm->id.text) ||
                     (was_alive && (named->count == 0 || paths_have(named, basename(vm->former))));
+    vm->is_postponed = was_alive && !vm->is_wanted;
     if (vm->is_wanted) {
         paths_add(used, vm->id.text);
         paths_add(used, basename(vm->former));
@@ -306,6 +307,9 @@ bool recovery_plan_vms(struct recovery *recovery, struct text *why)
         vm->exists = found != NULL;
         if (found != NULL)
             text_copy(vm->directory, sizeof(vm->directory), found->directory);
+        else if (vm->is_postponed)
+            recovery_tell(recovery->wish->place.say, "left out %s (%s): --vm does not name it",
+                          vm->former, vm->id.text);
         else if (vm->is_wanted && !choose_directory(recovery, vm, why))
             return false;
     }

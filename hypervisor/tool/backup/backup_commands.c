@@ -212,6 +212,7 @@ static const struct cli_option restore_options[] = {
 
 static const struct cli_option delete_options[] = {
     {.name = "yes", .help = "Confirm that the backups are to be deleted"},
+    {.name = "no-series", .help = "Accept only the ID of a backup"},
     {.name = "with-increments", .help = "Also delete the backups that depend on this one"},
     {0},
 };

@@ -211,6 +211,8 @@ int work_catalog_delete(const struct cli_call *call)
         !series_list(&repository, &ids, &why))
         return tool_fail_why(CODE_PLACE, &why);
     bool is_series = paths_have(&ids, id);
+    if (is_series && cli_has(call, "no-series"))
+        return tool_fail(CODE_NO_BACKUP, "%s is the ID of a series, not of a backup", id);
     if (!is_series && !series_is_backup_id(id))
         return refuse_series(&repository, id);
     if (!(is_series ? series_open(&series, &repository, id, false, &why)

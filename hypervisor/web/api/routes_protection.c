@@ -106,7 +106,7 @@ const struct route routes_protection[] = {
      .title = "Delete backups in {place}"},
     {ROUTE("DELETE", "/places/{place}/backups/{backup}", "deleteBackup", ADMINISTRATOR, TASK),
      .summary = "Delete one backup",
-     .command = "lunvm catalog delete --json --yes {place} {backup}",
+     .command = "lunvm catalog delete --json --yes --no-series {place} {backup}",
      .title = "Delete backup {backup}",
      .fields = {ROUTE_FIELDS(
          {FIELD("with_increments", FLAG, "Also delete the backups that depend on it")})}},

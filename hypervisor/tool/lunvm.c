@@ -178,7 +178,9 @@ static const char *const released_options[] = {"abandon",      "append",
                                                "user-data",    "uuid",
                                                "version",      "virt-v2v",
                                                "vmfs",         "with",
-                                               "yes",          NULL};
+                                               "yes",          "",
+                                               "enabled",      "password-file",
+                                               "to",           NULL};
 
 static const struct cli_program program = {
     .root = {.name = "lunvm",

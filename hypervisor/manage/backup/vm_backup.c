@@ -110,12 +110,12 @@ static bool write_backup(const struct vm_backup *backup, const struct series *se
     TEXT(snapshot, JOB_SNAPSHOT_BYTES);
     TEXT(base, JOB_SNAPSHOT_BYTES);
     TEXT(identity, IDENTITY_BYTES);
+    if (can_extend(backup, series))
+        find_base(backup, series, &base);
     job_snapshot_name(&backup->job->settings, backup->vm, id, &snapshot);
     if (!job_snapshot_take(backup->job, backup->vm, snapshot.bytes, &is_crash_consistent, why) ||
         !check_not_stopped(backup, why))
         return false;
-    if (can_extend(backup, series))
-        find_base(backup, series, &base);
     job_snapshot_identify(backup->vm, snapshot.bytes, &identity);
     describe_vm(backup, about);
     json_add_text(about, "id", id);

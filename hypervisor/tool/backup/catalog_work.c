@@ -97,8 +97,7 @@ static void add_backups(struct json_object *rows, struct series *series)
         series_add_path(series, json_text(backup, "id"), &path);
         json_add_text(row, "id", json_text(backup, "id"));
         json_add_text(row, "job", json_text(series->catalog, "job"));
-        json_add_text(row, "file",
-                      series->repository->type == &share_repository ? path.bytes : NULL);
+        json_add_text(row, "file", series->repository->type == &share_repository ? path.bytes : "");
         json_add_text(row, "restic_snapshot",
                       restic_repository_find(series, json_text(backup, "id")));
         json_add_text(row, "excluded", json_string(backup, "excluded"));

@@ -27,7 +27,7 @@ await testCase("a place of restic and its backups are listed", async () => {
     await admin.run("POST", "/backup-jobs", { name: "once", place: "far", vms: ["mail"], enabled: false, verify: false });
     await admin.run("POST", "/backup-jobs/once/run");
     assert.equal((await admin.get("/places/far/catalog")).series.length, 1);
-    assert.equal((await admin.get("/places/far/catalog/mail"))[0].file, null);
+    assert.equal((await admin.get("/places/far/catalog/mail"))[0].file, "");
 });
 
 await testCase("an open backup is listed and downloaded, and the events name the user", async () => {

@@ -2,6 +2,7 @@
 // `lunfs cluster init`: the first host. Everything is checked before the first change.
 #include <openssl/rand.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/text.h"
 #include "fs/client/tool.h"
@@ -97,6 +98,8 @@ static bool set_up(const struct cli_call *call, const struct node_list *list,
                                            .label = cli_value(call, "label"),
                                            .is_forced = cli_has(call, "force"),
                                            .doomed = cli_value(call, "erase"),
+                                           .may_ask = !host->setup.is_dry_run &&
+                                                      isatty(STDIN_FILENO) && isatty(STDERR_FILENO),
                                            .uses_existing = cli_has(call, "use-existing")};
     struct corosync_host *corosync = &host->corosync;
     bool is_new = corosync->conf.origin == COROSYNC_NONE;

@@ -10,6 +10,7 @@
 #include "base/block/block_device_file.h"
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/escape.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/admin/slots.h"
@@ -132,27 +133,37 @@ static void identify(const struct setup_volume *volume, struct signature_names *
     text_copy(names->uuid, sizeof(names->uuid), volume->uuid);
 }
 
+static bool is_confirmed(const char *device, const char *what)
+{
+    char line[64] = "", answer[sizeof(line)] = "";
+    escape_fprintf(stderr, "%s holds %s.\nType 'yes' to destroy it: ", device, what);
+    if (fgets(line, sizeof(line), stdin) != NULL)
+        (void)sscanf(line, "%63s", answer);
+    return strcasecmp(answer, "yes") == 0 || setup_fail("nothing was changed");
+}
+
 // A device's name is easily mistyped, and means another LUN on another host.
 static bool check_doomed(const struct format_request *request, const char *device,
                          const struct signature_names *names)
 {
     const char *word = request->doomed;
+    bool is_named = names->label[0] != '\0' || names->uuid[0] != '\0';
     TEXT(what, 512);
-    if (!request->is_forced || (names->label[0] == '\0' && names->uuid[0] == '\0'))
+    if (!request->is_forced || (!is_named && names->type[0] == '\0' && looks_blank(device)))
         return true;
-    text_add(&what, "%s", names->type);
+    text_add(&what, "%s", names->type[0] != '\0' ? names->type : "data of an unknown format");
     if (names->label[0] != '\0')
         text_add(&what, ", label '%s'", names->label);
     if (names->uuid[0] != '\0')
         text_add(&what, ", UUID %s", names->uuid);
-    if (word == NULL)
-        return setup_fail("--force would destroy what %s holds: %s. To confirm, add --erase with "
-                          "its label or UUID",
-                          device, what.bytes);
-    if (word[0] == '\0' || (strcmp(word, names->label) != 0 && strcasecmp(word, names->uuid) != 0))
+    if (is_named && word == NULL && request->may_ask)
+        return is_confirmed(device, what.bytes);
+    if (is_named && word != NULL &&
+        (word[0] == '\0' ||
+         (strcmp(word, names->label) != 0 && strcasecmp(word, names->uuid) != 0)))
         return setup_fail("%s does not hold '%s', but %s. Nothing was changed", device, word,
                           what.bytes);
-    tool_fail(0, "formatting %s destroys %s", device, what.bytes);
+    setup_warn("formatting %s destroys %s", device, what.bytes);
     return true;
 }
 
@@ -191,7 +202,7 @@ bool setup_volume_plan(const struct format_request *request, struct setup_volume
     if (volume->exists && !request->is_forced)
         return setup_fail("%s already holds a lunfs volume (UUID %s). If another host has set it "
                           "up, run 'lunfs cluster join' here with that host's token. Otherwise "
-                          "--use-existing keeps its files, and --force --erase UUID destroys them",
+                          "--use-existing keeps its files, and --force destroys them",
                           volume->device, volume->uuid);
     return plan_format(request, volume);
 }

@@ -23,6 +23,7 @@ struct format_request {
     const char *label;  // or NULL
     bool is_forced;     // overwrite what the device holds
     const char *doomed; // the label or UUID of that, if it has one; or NULL
+    bool may_ask;       // on the terminal, in the place of `doomed`
     bool uses_existing;
 };
 

@@ -170,8 +170,8 @@ static const struct cli_option init_options[] = {
     {.name = "erase",
      .value = "LABEL|UUID",
      .help = "With --force: the label or UUID of what DEVICE holds",
-     .details = "It is required if that has a label or a UUID. Without it, the command names them "
-                "and changes nothing."},
+     .details = "Other labelled data is then refused. Without it, the command asks on a terminal, "
+                "and otherwise only names what it destroys."},
     {0},
 };
 

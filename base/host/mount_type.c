@@ -9,6 +9,10 @@
 
 #include "base/cleanup.h"
 #include "base/host/paths.h"
+#include "base/memory.h"
+#include "base/text.h"
+
+#define ORIGINS "/run/lunfs-mounts"
 
 // proc(5): a line begins with the mount's number; the type follows a hyphen; blanks in names are
 // escaped.
@@ -43,6 +47,62 @@ static void unescape(char *path)
 }
 
 // Behind the mount's number and its parent's: the device, what of it is mounted, and where.
+bool mount_type_parse(const char *line, struct lunfs_mount *mount)
+{
+    char device[32], root[PATH_MAX];
+    const char *type = strstr(line, " - " FUSE_MOUNT_TYPE " ");
+    if (type == NULL ||
+        sscanf(line, "%*s %*s %*[0-9]:%31s %4095s %4095s", device, root, mount->place) != 3 ||
+        sscanf(type, " - %*s %4095s", mount->source) != 1)
+        return false;
+    mount->connection = (unsigned)strtoul(device, NULL, 10);
+    mount->is_whole = strcmp(root, "/") == 0;
+    unescape(mount->place);
+    unescape(mount->source);
+    return true;
+}
+
+void mount_type_record_origin(unsigned connection, const char *directory)
+{
+    TEXT(link, sizeof(ORIGINS) + 16);
+    text_add(&link, ORIGINS "/%u", connection);
+    if (mkdir(ORIGINS, 0755) == 0)
+        chmod(ORIGINS, 0755);
+    unlink(link.bytes);
+    (void)!symlink(directory, link.bytes); // without it, the first of the mounts counts
+}
+
+bool mount_type_read_origin(unsigned connection, char directory[PATH_MAX])
+{
+    TEXT(link, sizeof(ORIGINS) + 16);
+    text_add(&link, ORIGINS "/%u", connection);
+    ssize_t length = readlink(link.bytes, directory, PATH_MAX - 1);
+    directory[length > 0 ? length : 0] = '\0';
+    return length > 0;
+}
+
+// `devices` has an entry for each of the last `volumes`.
+static void add_volume(struct paths *volumes, struct paths *devices,
+                       const struct lunfs_mount *mount)
+{
+    char origin[PATH_MAX];
+    TEXT(device, 16);
+    text_add(&device, "%u", mount->connection);
+    for (size_t i = 0; i < devices->count; i++) {
+        char **known = &volumes->each[volumes->count - devices->count + i];
+        if (strcmp(devices->each[i], device.bytes) != 0)
+            continue;
+        if (mount_type_read_origin(mount->connection, origin) &&
+            strcmp(origin, mount->place) == 0) {
+            free(*known);
+            *known = memcpy(memory_new(strlen(origin) + 1), origin, strlen(origin));
+        }
+        return;
+    }
+    paths_add(devices, device.bytes);
+    paths_add(volumes, mount->place);
+}
+
 void mount_type_list_volumes(struct paths *volumes)
 {
     CLEANUP_PATHS struct paths devices = {.count = 0};
@@ -52,14 +112,9 @@ void mount_type_list_volumes(struct paths *volumes)
     if (mounts == NULL)
         return;
     while (getline(&line, &capacity, mounts) > 0) {
-        char device[32], root[2], place[PATH_MAX];
-        if (strstr(line, " - " FUSE_MOUNT_TYPE " ") == NULL ||
-            sscanf(line, "%*s %*s %31s %1[/]%*[ ]%4095s", device, root, place) != 3 ||
-            paths_have(&devices, device))
-            continue;
-        unescape(place);
-        paths_add(&devices, device);
-        paths_add(volumes, place);
+        struct lunfs_mount mount;
+        if (mount_type_parse(line, &mount) && mount.is_whole)
+            add_volume(volumes, &devices, &mount);
     }
     fclose(mounts);
 }

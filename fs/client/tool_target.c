@@ -149,7 +149,7 @@ static uint64_t device_of(const char *directory)
 // Of a bind mount: the one that its daemon made.
 static bool find_original(FILE *mounts, uint64_t device, struct tool_target *target)
 {
-    char line[8192];
+    char line[8192], origin[PATH_MAX];
     struct mntent entry;
     rewind(mounts);
     while (device != 0 && getmntent_r(mounts, &entry, line, sizeof(line)) != NULL) {
@@ -159,7 +159,9 @@ static bool find_original(FILE *mounts, uint64_t device, struct tool_target *tar
         text_copy(target->name, sizeof(target->name), entry.mnt_dir);
         return true;
     }
-    return false;
+    // That may have been unmounted.
+    return device != 0 && mount_type_read_origin((uint32_t)device, origin) &&
+           !fuse_mount_is_lunfs(origin, NULL, 0) && find_mount(origin, target);
 }
 
 // The lunfs mount that holds the path; the longest mount point is the one that is seen.

@@ -38,6 +38,7 @@
 #include "fs/probe/fence_outlook.h"
 #include "fs/probe/lun_stack.h"
 #include "fs/probe/volume_probe.h"
+#include "fs/protocol/binds/bind_mounts.h"
 #include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/log_daemon.h"
 #include "fs/protocol/run_lock.h"
@@ -227,12 +228,18 @@ static int measure(struct invocation *invocation)
 static void refuse_second(const struct invocation *invocation, const struct run_lock_holder *holder)
 {
     char source[PATH_MAX] = "";
+    TEXT(where, PATH_MAX);
     bool is_mount = fuse_mount_is_lunfs(holder->directory, source, sizeof(source));
     if (is_mount && strcmp(source, invocation->device) != 0)
         fail(0,
              "%s has the UUID of %s, which is mounted on this node at %s: if it is a copy, give it "
              "a new UUID with lunfs uuid --new %s",
              invocation->device, source, holder->directory, invocation->device);
+    else if (!is_mount && bind_mount_find_of_origin(invocation->device, holder->directory, &where))
+        fail(0,
+             "%s is still in use through the bind mount %s: unmount that, or mount the volume at "
+             "%s again with mount(8)",
+             invocation->device, where.bytes, holder->directory);
     else if (!is_mount)
         fail(0,
              "%s: an earlier mount or unmount at %s (lunfsd %d) is still in progress, and "
@@ -241,6 +248,28 @@ static void refuse_second(const struct invocation *invocation, const struct run_
     else
         fail(0, "%s is already mounted on this node, at %s (lunfsd %d)", invocation->device,
              holder->directory, (int)holder->pid);
+}
+
+// True if a bind mount has kept the volume's daemon, whose mount is now back in its place.
+static bool has_restored_mount(const struct invocation *invocation)
+{
+    const char *directory = invocation->directory;
+    uint8_t uuid[16];
+    TEXT(where, PATH_MAX);
+    if (invocation->foreground || !run_lock_find(directory, uuid) ||
+        memcmp(uuid, invocation->geometry.uuid, sizeof(uuid)) != 0 ||
+        fuse_mount_is_lunfs(directory, NULL, 0) ||
+        !bind_mount_find_of_origin(invocation->device, directory, &where))
+        return false;
+    int result = bind_mount_restore_origin(uuid, invocation->device, directory,
+                                           mount_options_kernel_flags(&invocation->options));
+    if (result == 0)
+        fail(0, "%s keeps its daemon and its earlier options, because of the bind mount %s",
+             directory, where.bytes);
+    else if (result != -ENOTCONN)
+        fail(0, "cannot mount %s beside the bind mount %s: %s", directory, where.bytes,
+             strerror(-result));
+    return result == 0;
 }
 
 // The descriptor of the volume's run lock, or minus an exit code.
@@ -523,7 +552,7 @@ int main(int argc, char **argv)
         exit_code = check(&invocation);
     if (exit_code == MOUNT_EXIT_OK)
         exit_code = measure(&invocation);
-    if (exit_code == MOUNT_EXIT_OK) {
+    if (exit_code == MOUNT_EXIT_OK && !has_restored_mount(&invocation)) {
         int run_lock = take_run_lock(&invocation);
         exit_code = run_lock < 0 ? -run_lock : serve(&invocation, run_lock);
     }

@@ -77,9 +77,10 @@ static struct volume_facts *find_or_add(struct host_facts *host, const char *dir
     return volume;
 }
 
-// The mount table lists a mount before its bind mounts.
+// The mount table lists a mount before its bind mounts, unless it was mounted again.
 static void add_mount(struct host_facts *host, const struct mntent *entry)
 {
+    char origin[PATH_MAX];
     struct statx status;
     if (find(host, entry->mnt_dir) != NULL)
         return;
@@ -90,8 +91,10 @@ static void add_mount(struct host_facts *host, const struct mntent *entry)
     if (statx(AT_FDCWD, entry->mnt_dir, AT_STATX_DONT_SYNC, 0, &status) != 0)
         return;
     volume->mount_device = makedev(status.stx_dev_major, status.stx_dev_minor);
-    for (const struct volume_facts *other = host->volumes; other < volume; other++)
-        volume->is_bind |= other->mount_device == volume->mount_device;
+    bool is_origin =
+        mount_type_read_origin(status.stx_dev_minor, origin) && strcmp(origin, entry->mnt_dir) == 0;
+    for (struct volume_facts *other = host->volumes; other < volume; other++)
+        (is_origin ? other : volume)->is_bind |= other->mount_device == volume->mount_device;
 }
 
 static void set_boot(struct volume_facts *volume, enum volume_boot boot, const char *options)

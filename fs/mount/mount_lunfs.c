@@ -8,6 +8,7 @@
 // The mount becomes lunfsd, which returns when the mount is live. The unmount returns when lunfsd
 // has left the cluster, so that whoever comes next (fsck, a shutdown) finds a volume at rest.
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdarg.h>
 #include <stdbool.h>
@@ -15,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -24,6 +26,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/mount/mount_source.h"
+#include "fs/protocol/binds/bind_mounts.h"
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/mount_options.h"
@@ -32,7 +35,8 @@
 
 enum {
     LEAVE_PATIENCE_MS = 60000,
-    REMOUNT_TRIES = 60, // of about a second each (fs/protocol/control_protocol.h)
+    BIND_PATIENCE_MS = 3000, // for a bind mount that goes at the same time
+    REMOUNT_TRIES = 60,      // of about a second each (fs/protocol/control_protocol.h)
     OPTIONS_BYTES_MAX = 4096,
 };
 
@@ -234,7 +238,13 @@ static int unmount_when_free(const char *directory, int flags)
 static int unmount(const char *directory, int flags)
 {
     uint8_t volume_id[16];
+    struct statx root = {.stx_dev_minor = 0};
+    TEXT(where, PATH_MAX);
     bool has_daemon = run_lock_find(directory, volume_id);
+    // A mount that release 0.3.0 has made is not recorded yet.
+    if (has_daemon && fuse_mount_is_lunfs(directory, NULL, 0) &&
+        statx(AT_FDCWD, directory, AT_STATX_DONT_SYNC, 0, &root) == 0)
+        mount_type_record_origin(root.stx_dev_minor, directory);
     int error = unmount_when_free(directory, flags | UMOUNT_NOFOLLOW);
     if (error != 0)
         return fail(
@@ -244,6 +254,12 @@ static int unmount(const char *directory, int flags)
                 : "");
     if (!has_daemon || (flags & MNT_DETACH) != 0)
         return MOUNT_EXIT_OK;
+    // Looked for at once, before another mount can get the connection's number.
+    if (bind_mount_find_of_connection(root.stx_dev_minor, &where) && !is_shutting_down() &&
+        run_lock_wait(volume_id, BIND_PATIENCE_MS) != 0)
+        return fail(MOUNT_EXIT_OK,
+                    "%s is unmounted, but the volume stays in use through the bind mount %s",
+                    directory, where.bytes);
     if (run_lock_wait(volume_id, LEAVE_PATIENCE_MS) != 0)
         return fail(MOUNT_EXIT_OK, "%s is unmounted; its lunfsd is still leaving the cluster",
                     directory);

@@ -37,6 +37,7 @@ int fuse_mount_attach(const char *source, const char *directory, unsigned long f
         umount2(directory, MNT_DETACH);
         return result;
     }
+    mount_type_record_origin(*connection, directory);
     *descriptor = fuse;
     fuse = -1;
     return 0;

@@ -97,7 +97,8 @@ const struct cli_option tool_nic_options[] = {
      .value = "NIC",
      .id = TOOL_OPTION_NET,
      .repeats = true,
-     .help = "Add a NIC: bridge=BRIDGE[,vlan=N], an existing tap device, or 'user' for passt; then "
+     .help = "Add a NIC: bridge=BRIDGE[,vlan=N], an existing tap device, 'user' for NAT with "
+             "passt, or 'auto' for the hosts' bridge if they have one and else NAT; then "
              "any of ,model=virtio|e1000|e1000e|vmxnet3 ,mac=MAC ,mtu=N ,queues=N ,link=up|down "
              ",slot=24..31 (default: virtio, "
              "with a random MAC address)"},

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/link/moving/departure.h"
+#include "hypervisor/manage/cluster/auto_network.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/vm/vm.h"
@@ -106,12 +107,24 @@ bool tool_choose_mac(uint8_t mac[CARD_MAC_BYTES])
     return is_chosen;
 }
 
+static bool choose_network(struct card_options *card, struct text *why)
+{
+    TEXT(sentence, VALUE_WHY_BYTES);
+    if (!auto_network_choose(card, &sentence)) {
+        text_fail(why, sentence.code, "%s", sentence.bytes);
+        return false;
+    }
+    tool_say("%s", sentence.bytes);
+    return true;
+}
+
 static bool take_card(struct machine_options *machine, char *value, struct text *why)
 {
     if (!has_room(machine->card_count, MACHINE_CARDS_MAX, "NICs", why))
         return false;
     struct card_options *card = &machine->cards[machine->card_count++];
-    if (!vm_nic_parse(card, value, why))
+    if (!vm_nic_parse(card, value, why) ||
+        (auto_network_is_wanted(card) && !choose_network(card, why)))
         return false;
     if (!memory_is_zero(card->mac, sizeof(card->mac)) || tool_choose_mac(card->mac))
         return true;

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <net/if.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/socket.h>
@@ -139,6 +140,60 @@ struct json_object *bridge_list(void)
     netlink_end_nest(&request, kind);
     netlink_call(&request, on_link, bridges);
     return bridges;
+}
+
+static void add_if_bridge(struct paths *names, const char *name)
+{
+    struct bridge bridge = {.name = name};
+    if (!paths_have(names, name) && read_bridge(&bridge) == 0 && bridge.is_bridge && bridge.is_up)
+        paths_add(names, name);
+}
+
+// Hardware has no kind.
+static void on_possible_uplink(void *masters, const struct ifinfomsg *link,
+                               struct netlink_span attributes)
+{
+    static const char *const kinds[] = {"bond", "team", "vlan", "vxlan", "geneve", "gretap"};
+    struct netlink_span kind =
+        netlink_find(netlink_find(attributes, IFLA_LINKINFO), IFLA_INFO_KIND);
+    char master[IFNAMSIZ];
+    bool is_uplink = kind.bytes == NULL;
+    (void)link;
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
+        is_uplink |= begins_with(kind, kinds[i], strlen(kinds[i]) + 1);
+    if (is_uplink && if_indextoname(netlink_number(attributes, IFLA_MASTER), master) != NULL)
+        paths_add(masters, master);
+}
+
+// The first column is the device and the eighth the mask. Routes with a lower metric come first.
+static bool find_default_route(char device[IFNAMSIZ])
+{
+    char line[256], mask[sizeof("00000000")];
+    bool is_found = false;
+    FILE *routes = fopen("/proc/net/route", "re");
+    if (routes == NULL)
+        return false;
+    while (!is_found && fgets(line, sizeof(line), routes) != NULL)
+        is_found = sscanf(line, "%15s %*s %*s %*s %*s %*s %*s %8s", device, mask) == 2 &&
+                   strcmp(mask, "00000000") == 0;
+    (void)fclose(routes);
+    return is_found;
+}
+
+void bridge_list_connected(struct paths *names)
+{
+    CLEANUP_PATHS struct paths masters = {.count = 0};
+    struct netlink_request request;
+    char device[IFNAMSIZ];
+    if (find_default_route(device))
+        add_if_bridge(names, device);
+    if (names->count > 0)
+        return;
+    netlink_begin(&request, RTM_GETLINK, AF_UNSPEC, 0);
+    request.head.nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
+    netlink_call(&request, on_possible_uplink, &masters);
+    for (size_t i = 0; i < masters.count; i++)
+        add_if_bridge(names, masters.each[i]);
 }
 
 // --- the new port --------------------------------------------------------------------------------

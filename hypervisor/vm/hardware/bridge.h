@@ -34,3 +34,6 @@ bool bridge_remove_port(const char *tap, struct text *why);
 
 // Those of this host, as an array of {"name", "vlans": whether it filters them}; the caller's.
 struct json_object *bridge_list(void);
+// Adds the bridge that has this host's default route, or else all that have a port to the outside:
+// a NIC, a bond, a VLAN or a tunnel. Those of containers and of libvirt's NAT have neither.
+void bridge_list_connected(struct paths *names);

@@ -22,8 +22,9 @@ SYSCONFDIR   ?= $(if $(filter /usr /usr/local,$(PREFIX:/=)),,$(PREFIX))/etc
 BASH_COMPLETION_DIR ?= $(PREFIX)/share/bash-completion/completions
 ZSH_COMPLETION_DIR  ?= $(PREFIX)/share/zsh/$(if $(is_system),vendor-completions,site-functions)
 # Pacemaker searches only /usr/lib/ocf/resource.d and /usr/sbin.
-OCFDIR       ?= $(PREFIX)/lib/ocf/resource.d
-FENCEDIR     ?= $(SBINDIR)
+is_local     := $(filter /usr/local,$(PREFIX:/=))
+OCFDIR       ?= $(if $(is_local),/usr,$(PREFIX))/lib/ocf/resource.d
+FENCEDIR     ?= $(if $(is_local),/usr/sbin,$(SBINDIR))
 # libvirt and Proxmox VE search only these directories, whatever PREFIX is.
 LIBVIRT_HOOKDIR   ?= /etc/libvirt/hooks
 PROXMOX_PLUGINDIR ?= /usr/share/perl5/PVE/Storage/Custom

@@ -2,8 +2,8 @@
 # What a release consists of.
 #
 #   make dist   build/lunfs-VERSION.tar.gz
-#   make deb    build/deb/*.deb, for the Debian release of this host
-#               DEB_BUILD_PROFILES=pkg.lunfs.noweb leaves out lunvm-web, which needs Node.js and the npm registry
+#   make deb    build/deb, an apt repository with the packages for the Debian release of this host
+#               DEB_BUILD_PROFILES=pkg.lunfs.noweb leaves out lunvm-web and lunvm-cluster, which need Node.js and the npm registry
 
 VERSION := $(shell sed -n 's/.*LUNFS_VERSION "\(.*\)"/\1/p' base/cli/version.h)
 

@@ -107,10 +107,19 @@ const struct record_kind network_records = {
     .host_copy = "/var/lib/lunvm/migration-network.json",
 };
 
+const struct record_kind setup_records = {
+    .folder = "setup",
+    .noun = "record of the cluster's set-up",
+    .list = "lunvm cluster init --dry-run",
+    .missing_code = CODE_NO_FILE,
+    .ending = ".json",
+    .only_name = "progress",
+    .lock = "lock",
+};
+
 const struct record_kind *const record_kinds[] = {
-    &place_records,  &backup_job_records, &alert_records,
-    &people_records, &token_records,      &plan_records,
-    &task_records,   &network_records,    NULL};
+    &place_records, &backup_job_records, &alert_records,   &people_records, &token_records,
+    &plan_records,  &task_records,       &network_records, &setup_records,  NULL};
 
 const struct record_kind *record_kind_of_folder(const char *folder)
 {

@@ -8,7 +8,7 @@
 #include "hypervisor/vm/events/command_rows.h"
 
 extern const struct cli_command tool_engines_command, tool_export_command, tool_ft_command,
-    tool_metrics_command, tool_plan_command, tool_settings_command;
+    tool_cluster_command, tool_metrics_command, tool_plan_command, tool_settings_command;
 extern const struct cli_command tool_autostart_command, tool_disk_command, tool_protect_command,
     tool_reboot_command, tool_relocate_command;
 extern const struct cli_command tool_alert_command, tool_history_command, tool_log_command,
@@ -82,6 +82,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_relocate_command,
 
     CLI_HEADING("High availability and load balancing"),
+    &tool_cluster_command,
     &tool_ha_command,
     &tool_ft_command,
     &tool_maintenance_command,

@@ -7,7 +7,6 @@
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
-#include "base/cli/value.h"
 #include "base/escape.h"
 #include "base/json.h"
 #include "base/memory.h"
@@ -15,12 +14,12 @@
 #include "fs/client/tool.h"
 #include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/run_lock.h"
+#include "fs/protocol/setup/cluster_options.h"
 #include "fs/tool/setup/setup_files.h"
 #include "fs/tool/setup/setup_host.h"
 
 #define LOCK_PATH RUN_DIRECTORY "/cluster-setup"
 
-enum { TIMEOUT_MS_DEFAULT = 120000 };
 enum subcommand { INIT, JOIN, ADD };
 
 // --- the report ------------------------------------------------------------------------------
@@ -113,14 +112,9 @@ static int run_locked(const struct cli_call *call, const struct setup *setup)
 
 static int run_cluster(const struct cli_call *call)
 {
-    static const struct value_rule rule = {
-        .name = "--timeout", .example = "5min", .min = 1000, .max = 24 * 3600 * 1000};
-    struct setup setup = {.is_dry_run = cli_has(call, "dry-run"),
-                          .is_json = cli_has(call, "json"),
-                          .timeout_ms = TIMEOUT_MS_DEFAULT};
+    struct setup setup = {.is_dry_run = cli_has(call, "dry-run"), .is_json = cli_has(call, "json")};
     TEXT(why, 512);
-    if (cli_has(call, "timeout") &&
-        !value_parse_duration(cli_value(call, "timeout"), &rule, &setup.timeout_ms, &why))
+    if (!cluster_options_timeout(call, &setup.timeout_ms, &why))
         return cli_refuse(call, "%s", why.bytes);
     if (geteuid() != 0)
         return tool_fail(TOOL_EXIT_FAILURE, "permission denied: only root can set up a cluster");
@@ -131,50 +125,6 @@ static int run_cluster(const struct cli_call *call)
 
 // --- the command lines -----------------------------------------------------------------------
 
-static const struct cli_option common_options[] = {
-    {.name = "dry-run",
-     .letters = "n",
-     .help = "Run the checks and print the steps, but change nothing"},
-    {.name = "timeout",
-     .value = "TIME",
-     .help =
-         "How long to wait for corosync, for other hosts and for the mount (default: 2min each)"},
-    {0},
-};
-
-static const struct cli_option mount_options[] = {
-    {.name = "options",
-     .letters = "o",
-     .value = "OPTIONS",
-     .help = "Further mount options for the new fstab entry",
-     .details = "Those given to init apply to all hosts, and those given to join to that host.",
-     .repeats = true},
-    {0},
-};
-
-static const struct cli_option init_options[] = {
-    {.name = "node",
-     .value = "NAME[=ADDRESS]",
-     .help = "A host of the new cluster; list all of them, including this one",
-     .details = "Up to 8 addresses, separated by commas, make redundant corosync links. Without an "
-                "address, NAME is resolved.",
-     .repeats = true},
-    {.name = "name", .value = "CLUSTER", .help = "Name of the new cluster (default: lunfs)"},
-    {.name = "label", .letters = "L", .value = "LABEL", .help = "Label of the new volume"},
-    {.name = "use-existing", .help = "Keep the lunfs volume that DEVICE already holds"},
-    {.name = "force",
-     .letters = "f",
-     .help = "Format DEVICE even if it holds data",
-     .details = "A volume that a host has mounted, or whose UUID is in this host's /etc/fstab, is "
-                "never formatted."},
-    {.name = "erase",
-     .value = "LABEL|UUID",
-     .help = "With --force: the label or UUID of what DEVICE holds",
-     .details = "Other labelled data is then refused. Without it, the command asks on a terminal, "
-                "and otherwise only names what it destroys."},
-    {0},
-};
-
 static const struct cli_command init_command = {
     .name = "init",
     .operands = "DEVICE [DIRECTORY]",
@@ -184,7 +134,8 @@ static const struct cli_command init_command = {
              "already in a corosync cluster, omit --node: that cluster is used unchanged.",
     .examples = "lunfs cluster init /dev/mapper/mpatha --node h1=10.0.0.1 --node h2=10.0.0.2\n"
                 "lunfs cluster init /dev/mapper/mpathb /vm2\n",
-    .options = {init_options, mount_options, common_options, cli_json_options},
+    .options = {cluster_init_options, cluster_mount_options, cluster_common_options,
+                cli_json_options},
     .run = run_cluster,
     .id = INIT,
 };
@@ -198,7 +149,7 @@ static const struct cli_command join_command = {
              "days, and until a host is added.",
     .examples = "lunfs cluster join lunfs1-...\n"
                 "lunfs cluster join - < token.txt\n",
-    .options = {mount_options, common_options, cli_json_options},
+    .options = {cluster_mount_options, cluster_common_options, cli_json_options},
     .run = run_cluster,
     .id = JOIN,
 };
@@ -210,7 +161,7 @@ static const struct cli_command add_command = {
     .notes =
         "Run it on every host of the cluster. The last one prints the command for the new host.",
     .examples = "lunfs cluster add h4=10.0.0.4\n",
-    .options = {common_options, cli_json_options},
+    .options = {cluster_common_options, cli_json_options},
     .run = run_cluster,
     .id = ADD,
 };

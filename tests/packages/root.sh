@@ -13,13 +13,11 @@ PACKAGES="lunfs lunvm lunvm-web lunfs-libvirt lunfs-proxmox"
 APT="apt-get -q -y --no-install-recommends"
 INSTALL="$APT install /debs/*.deb"
 
-# root_create RELEASE: sets CACHE.
-root_create() {
+# root_mount LOWER[:LOWER]
+root_mount() {
     local node
-    CACHE=$BUILD/packages/$1
-    "$REPOSITORY/tests/packages/build-root" "$1" "$CACHE"
-    mkdir -p "$ROOT"{,.upper,.work} "$CACHE/archives"
-    mount -t overlay -o "lowerdir=$CACHE/tree,upperdir=$ROOT.upper,workdir=$ROOT.work" lunfs-test "$ROOT"
+    mkdir -p "$ROOT"{,.upper,.work}
+    mount -t overlay -o "lowerdir=$1,upperdir=$ROOT.upper,workdir=$ROOT.work" lunfs-test "$ROOT"
     mount -t proc proc "$ROOT/proc"
     mount -t tmpfs -o mode=0755 lunfs-test "$ROOT/dev"
     for node in null zero full random urandom tty fuse; do cp -a "/dev/$node" "$ROOT/dev/"; done
@@ -29,6 +27,14 @@ root_create() {
     ln -s fd/0 "$ROOT/dev/stdin"
     ln -s fd/1 "$ROOT/dev/stdout"
     ln -s fd/2 "$ROOT/dev/stderr"
+}
+
+# root_create RELEASE: sets CACHE.
+root_create() {
+    CACHE=$BUILD/packages/$1
+    "$REPOSITORY/tests/packages/build-root" "$1" "$CACHE"
+    mkdir -p "$CACHE/archives"
+    root_mount "$CACHE/tree"
     cp -L /etc/resolv.conf /etc/hosts "$ROOT/etc/"
     # npm reaches the registry that it does on this host, and trusts the same certificates.
     mkdir -p "$ROOT/usr/local/share"
@@ -74,15 +80,17 @@ root_fetch_packages() {
     root_keep_downloads
 }
 
-# root_boot: starts the root's systemd, without a network. on_host then runs commands in it.
+# root_boot: starts the root's systemd, without a network or in the namespace ROOT_NETWORK. on_host then runs commands in it.
 root_boot() {
-    local cgroup
-    cgroup=$(_cgroup_root)/${RUN_ID//[^A-Za-z0-9-]/}-$$
-    mkdir "$cgroup"
+    local cgroup network=(unshare --net)
+    [ -z "${ROOT_NETWORK:-}" ] || network=(nsenter "--net=$ROOT_NETWORK")
+    cgroup=$(_cgroup_root)/${RUN_ID//[^A-Za-z0-9-]/}
+    cgroup=$(mktemp -d "$cgroup-XXXXXX")
+    chmod 755 "$cgroup"
     echo "$cgroup" >> "$RUN_DIR/cgroups"
     (
         echo "$BASHPID" > "$cgroup/cgroup.procs"
-        exec unshare --mount --propagation private --pid --fork --kill-child=KILL --cgroup --uts --ipc --net \
+        exec "${network[@]}" unshare --mount --propagation private --pid --fork --kill-child=KILL --cgroup --uts --ipc \
             "$REPOSITORY/tests/packages/root-init" "$ROOT"
     ) > "$RUN_DIR/console" 2>&1 < /dev/null &
     SYSTEMD_UNSHARE_PID=$!
@@ -91,6 +99,6 @@ root_boot() {
 
 # on_host SCRIPT: a shell script in the booted root.
 on_host() {
-    nsenter --target "$SYSTEMD_PID" --all --wdns=/ -- env -i PATH=/usr/sbin:/usr/bin HOME=/root \
+    nsenter --target "$SYSTEMD_PID" --all --wdns=/ -- env -i PATH=/usr/local/sbin:/usr/sbin:/usr/bin HOME=/root \
         DEBIAN_FRONTEND=noninteractive timeout 900 bash -euo pipefail -c "$1"
 }

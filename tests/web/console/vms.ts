@@ -61,7 +61,7 @@ await browserCase("create with an ISO, and from a cloud image; import", async (u
     await user.click("Browse", user.dialog);
     for (const entry of ["media", "..", "media", "setup.iso"]) await user.click(entry, user.dialog);
     const board = { Firmware: "secure", "Disk bus": "ahci", "TPM 2.0": true };
-    await user.submit("Create", { Name: "win", "Guest system": "windows", Bridge: "br7", VLAN: "12", "NIC model": "e1000", ...board });
+    await user.submit("Create", { Name: "win", "Guest system": "windows", Network: "bridge", Bridge: "br7", VLAN: "12", "NIC model": "e1000", ...board });
     await expectVm("win", { uefi: "secure", disk_bus: "ahci", tpm: true, hyperv: true, clock: "local", cdrom: `${MOUNT}/media/setup.iso` });
     const [{ bridge, vlan, model }] = (await lunvm("show", "win")).cards;
     assert.deepEqual([bridge, vlan, model], ["br7", 12, "e1000"]);

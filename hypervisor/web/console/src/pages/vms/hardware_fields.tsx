@@ -65,8 +65,9 @@ interface NicProps {
 }
 
 export function NicFields({ engine, isOptional, defaultModel }: NicProps) {
-    const [network, setNetwork] = useState("bridge");
+    const [network, setNetwork] = useState(isOptional ? "auto" : "bridge");
     const networks = [
+        ...(isOptional ? [["auto", "The hosts' bridge, or else NAT"] as const] : []),
         ["bridge", "Bridge"],
         ["user", "NAT through the host"],
         ...(isOptional ? [["", "None"] as const] : []),
@@ -92,7 +93,7 @@ export function NicFields({ engine, isOptional, defaultModel }: NicProps) {
 export function nicOf({ network, bridge, vlan, model }: Values): string | undefined {
     if (!network) return undefined;
     const parts = [
-        bridge ? `bridge=${String(bridge)}` : "user",
+        bridge ? `bridge=${String(bridge)}` : String(network),
         vlan && `vlan=${String(vlan)}`,
         model && `model=${String(model)}`,
     ];

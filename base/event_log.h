@@ -26,7 +26,7 @@ struct event_log {
 // Errors and warnings that are logged without a kind become "daemon.error" and "daemon.warning".
 void event_log_init(struct event_log *log, struct log *target);
 
-// Logs a line and records it as an event of `kind` (docs/admin/metrics.md lists the kinds).
+// Logs a line and records it as an event of `kind` (docs/reference/metrics.md lists the kinds).
 void log_event(struct log *log, enum log_level level, int code, const char *kind,
                const char *format, ...) __attribute__((format(printf, 5, 6)));
 // Records an event without a line in the log. Repetitions within a minute are dropped.

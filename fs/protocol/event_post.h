@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// How a program adds an event to the history of a volume (docs/admin/metrics.md). Only root can.
+// How a program adds an event to a volume's history (docs/reference/metrics.md). Only root can.
 #pragma once
 
 #include <stdbool.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Makes a disk of another hypervisor one self-contained file in a VM's directory, with mode 0600.
-// docs/admin/images.md has the rules: what decides the format, what is refused, and which other
+// docs/reference/import.md has the rules: what decides the format, what is refused, and which other
 // files an image may name.
 #pragma once
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The files by which a folder shows that a VMware VM runs. docs/admin/from-vmware.md lists them.
+// The files by which a folder shows that a VMware VM runs. docs/reference/import.md lists them.
 // `folder` is a descriptor, and `path` its name for messages. What returns false has put one
 // sentence into `why`, with CODE_FILE_IN_USE unless the folder cannot be read.
 #pragma once

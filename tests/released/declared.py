@@ -308,7 +308,7 @@ def compare_events(old, new):
     try:
         page = old.source("docs/admin/events.md")
     except FileNotFoundError:  # after 0.3.0
-        page = old.source("docs/admin/metrics.md")
+        page = old.source("docs/reference/metrics.md")
     kinds = page.partition("\n## Kinds")[2].partition("\n## ")[0]
     qmp = old.source("docs/reference/control-protocol.md").partition("\n### Events")[2]
     names = names_in(old, re.findall(r"`([a-z]+\.[a-z.-]+)`", kinds) + re.findall(r"`([A-Z_]+)`", qmp))

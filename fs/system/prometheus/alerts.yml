@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Alert rules for lunfs and lunvm: see docs/admin/metrics.md.
+# Alert rules for lunfs and lunvm: see docs/reference/metrics.md.
 # Every node reports facts of the whole volume, so alerts on those drop the instance. They keep the
 # job: give each cluster its own.
 groups:

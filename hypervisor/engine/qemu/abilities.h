@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a VM on QEMU may have that costs it abilities. The refusals and the table in
-// docs/admin/engines.md come from these rows.
+// docs/reference/vm.md come from these rows.
 #pragma once
 
 #include "hypervisor/engine/engine.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a destination is sent. A batch is also the body of a webhook:
 //
-//   {"cluster", "sender", "dropped", "notices": [...]}; docs/admin/metrics.md has their members
+//   {"cluster", "sender", "dropped", "notices": [...]}; docs/reference/metrics.md has their members
 //
 // Names and messages come from users and guests, and stay text in every form.
 #pragma once

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// How volumes, fencing and VMs appear in Pacemaker's configuration. docs/admin/pacemaker.md lists
-// every element. These functions change only the copy in memory.
+// How volumes, fencing and VMs appear in Pacemaker's configuration. docs/reference/pacemaker.md
+// lists every element. These functions change only the copy in memory.
 #pragma once
 
 #include <stdint.h>

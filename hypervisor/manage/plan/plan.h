@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A recovery plan, as docs/admin/recovery-plans.md describes its file: two sites, ordered groups
+// A recovery plan, as docs/admin/replication.md describes its file: two sites, ordered groups
 // of VMs and directories, and pairs of networks. Nothing here touches a volume.
 #pragma once
 

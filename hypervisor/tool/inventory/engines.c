@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // lunvm engines. Its table is made by asking the checks that refuse a command, and the one in
-// docs/admin/engines.md from its JSON.
+// docs/reference/vm.md from its JSON.
 #include <stdio.h>
 #include <string.h>
 

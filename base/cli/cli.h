@@ -25,7 +25,8 @@
 // clustered letters, and options anywhere, also before the subcommand. All words after -- are
 // operands. Every command has -h, --help, -V and --version; `PROGRAM help [SUBCOMMAND]` works too.
 // An option that the selected subcommand does not list is refused. Values are not interpreted
-// here: see value.h.
+// here: see value.h. As names of subcommands, `add` and `create` are the same word, and so are
+// `remove` and `delete`; a group must not have both.
 //
 // The build calls `PROGRAM --generate=WHAT`, which must be the first argument:
 //     commands    prints the full name of each command, one a line; that of a group ends in " ..."
@@ -84,6 +85,11 @@ struct cli_command {
     int (*run)(const struct cli_call *call); // returns the exit code
     int id;                                  // for the caller, if commands share `run`
     bool is_hidden;
+    // Not NULL: this entry only gives that command a `name` here, or hides it. See CLI_RENAMED.
+    const struct cli_command *same_as;
+    // For a command that was released with operands and got subcommands later; else NULL. Whether
+    // these operands are its own, although the first is also the name of a subcommand.
+    bool (*owns_operands)(int count, char *const *operands);
 };
 
 struct cli_program {
@@ -103,6 +109,11 @@ struct cli_program {
 #define CLI_COMMAND(...)   (&(const struct cli_command){__VA_ARGS__})
 // Among subcommands: the title under which --help lists those that follow.
 #define CLI_HEADING(title) CLI_COMMAND(.summary = (title))
+
+// Among subcommands: a command under a new name, and under its own, which still works but is
+// hidden.
+#define CLI_RENAMED(word, command) CLI_COMMAND(.name = (word), .same_as = (command))
+#define CLI_FORMER(command)        CLI_COMMAND(.same_as = (command), .is_hidden = true)
 
 // The set that holds --json, with the id CLI_ID_JSON.
 extern const struct cli_option cli_json_options[];

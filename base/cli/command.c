@@ -22,6 +22,17 @@ static bool is_equal(const char *name, const char *word)
 
 // --- commands --------------------------------------------------------------------------------
 
+const struct cli_command *cli_command_resolve(const struct cli_command *entry)
+{
+    return entry->same_as != NULL ? entry->same_as : entry;
+}
+
+// NULL for a heading.
+static const char *name_of(const struct cli_command *entry)
+{
+    return entry->name != NULL ? entry->name : cli_command_resolve(entry)->name;
+}
+
 static void walk_from(struct cli_path path, cli_visitor *visit, void *context)
 {
     const struct cli_command *const *child = cli_path_command(&path)->subcommands;
@@ -30,7 +41,7 @@ static void walk_from(struct cli_path path, cli_visitor *visit, void *context)
     for (; child != NULL && *child != NULL; child++) {
         CHECK(path.depth < CLI_DEPTH_MAX);
         path.commands[path.depth] = *child;
-        if ((*child)->name != NULL)
+        if (name_of(*child) != NULL)
             walk_from(path, visit, context);
     }
 }
@@ -42,7 +53,7 @@ void cli_walk(const struct cli_program *program, cli_visitor *visit, void *conte
 
 const struct cli_command *cli_path_command(const struct cli_path *path)
 {
-    return path->commands[path->depth];
+    return cli_command_resolve(path->commands[path->depth]);
 }
 
 bool cli_path_is_hidden(const struct cli_path *path)
@@ -57,16 +68,27 @@ bool cli_path_is_hidden(const struct cli_path *path)
 void cli_path_to_text(const struct cli_path *path, struct text *text)
 {
     for (unsigned i = 0; i <= path->depth; i++)
-        text_add(text, "%s%s", i > 0 ? " " : "", path->commands[i]->name);
+        text_add(text, "%s%s", i > 0 ? " " : "", name_of(path->commands[i]));
+}
+
+static bool is_synonym(const char *name, const char *word)
+{
+    static const char *const pairs[][2] = {{"add", "create"}, {"remove", "delete"}};
+    for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+        if (is_equal(name, pairs[i][0]) || is_equal(name, pairs[i][1]))
+            return is_equal(pairs[i][0], word) || is_equal(pairs[i][1], word);
+    }
+    return is_equal(name, word);
 }
 
 bool cli_command_is_named(const struct cli_command *command, const char *word)
 {
-    return is_equal(command->name, word) || is_equal(command->alias, word);
+    return is_synonym(name_of(command), word) || is_synonym(command->alias, word);
 }
 
 bool cli_command_is_group(const struct cli_command *command)
 {
+    command = cli_command_resolve(command);
     return command->subcommands != NULL && command->run == NULL;
 }
 

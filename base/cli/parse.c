@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/cleanup.h"
 #include "base/cli/private.h"
 #include "base/cli/version.h"
 #include "base/memory.h"
@@ -106,11 +107,33 @@ static int take_arguments(struct cli_call *call, unsigned name_count, int argc, 
     return status;
 }
 
+// Whether the command above the selected one takes the words for its own operands.
+static bool is_for_parent(const struct cli_program *program, const struct cli_path *path, int argc,
+                          char **argv)
+{
+    const struct cli_command *parent =
+        path->depth > 0 ? cli_command_resolve(path->commands[path->depth - 1]) : NULL;
+    if (parent == NULL || parent->owns_operands == NULL)
+        return false;
+    CLEANUP_FREE char **words = memory_new((size_t)argc * sizeof(*words));
+    int count = 0, name_count = (int)path->depth - 1;
+    struct cli_scanner scanner;
+    cli_scanner_init(&scanner, program, parent, argc, argv);
+    for (struct cli_token token; (token = cli_scanner_next(&scanner)).kind != CLI_TOKEN_END;) {
+        if (token.kind == CLI_TOKEN_OPERAND)
+            words[count++] = token.word;
+        else if (token.kind != CLI_TOKEN_OPTION)
+            return false;
+    }
+    return parent->owns_operands(count - name_count, words + name_count);
+}
+
 static int finish(const struct cli_call *call, bool wants_help)
 {
     if (wants_help)
         return print_help(call);
-    if (!cli_command_is_group(call->command))
+    bool is_bare = call->command->owns_operands != NULL && call->operand_count == 0;
+    if (!cli_command_is_group(call->command) && !is_bare)
         return cli_verify_operand_count(call);
     cli_print_help(stderr, call);
     return call->program->usage_exit_code;
@@ -128,6 +151,8 @@ int cli_parse(const struct cli_program *program, int argc, char **argv, struct c
     if (wants_help)
         argc--, argv++;
     struct cli_path path = cli_select(program, argc, argv);
+    if (is_for_parent(program, &path, argc, argv))
+        path.depth--;
     begin_call(call, &path);
     call->operands = memory_new(((size_t)argc + 1) * sizeof(*call->operands));
     int status = take_arguments(call, path.depth, argc, argv);

@@ -17,7 +17,8 @@ enum {
 
 // --- command.c: reading the tables -----------------------------------------------------------
 
-// A command, and the groups above it. commands[0] is the root; commands[depth] is the command.
+// A command, and the groups above it. commands[0] is the root; commands[depth] is the entry
+// of the command, which cli_path_command() resolves.
 struct cli_path {
     const struct cli_command *commands[CLI_DEPTH_MAX];
     unsigned depth;
@@ -31,6 +32,8 @@ const struct cli_command *cli_path_command(const struct cli_path *path);
 bool cli_path_is_hidden(const struct cli_path *path);
 void cli_path_to_text(const struct cli_path *path, struct text *text);
 
+// The command that an entry of a table stands for: the entry itself, unless it has `same_as`.
+const struct cli_command *cli_command_resolve(const struct cli_command *entry);
 bool cli_command_is_named(const struct cli_command *command, const char *word);
 // Whether it only selects a subcommand.
 bool cli_command_is_group(const struct cli_command *command);

@@ -210,13 +210,24 @@ static void deliver(const struct command *command, const struct event_post *even
     }
 }
 
+// `names` is one name, or several with | between them.
+static bool has_name(const char *names, const char *name)
+{
+    for (size_t length; *names != '\0'; names += length + (names[length] != '\0')) {
+        length = strcspn(names, "|");
+        if (length == strlen(name) && strncmp(names, name, length) == 0)
+            return true;
+    }
+    return false;
+}
+
 void command_event_begin(const struct command_event_row *table, const struct cli_call *call)
 {
     static const struct command_event_row unlisted = {
         .kind = "command", .verb = "run", .past = "ran", .flags = COMMAND_OF_HOST | COMMAND_SECRET};
     struct command *command = this_command();
     const char *name = strchr(call->name, ' ');
-    while (table->name != NULL && (name == NULL || strcmp(table->name, name + 1) != 0))
+    while (table->name != NULL && (name == NULL || !has_name(table->name, name + 1)))
         table++;
     command->call = call;
     command->began_ms = clock_now_ms(CLOCK_MONOTONIC);

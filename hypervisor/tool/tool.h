@@ -136,7 +136,8 @@ extern const struct cli_command tool_hosts_command, tool_notes_command, tool_pas
 // hypervisor/tool/ha
 extern const struct cli_command tool_ha_command, tool_host_remove_command, tool_maintenance_command,
     tool_rebalance_command, tool_volume_command;
-extern const struct cli_command tool_addresses_command, tool_attach_command, tool_backup_command,
+extern const struct cli_command tool_addresses_command, tool_attach_command, tool_disk_add_command,
+    tool_disk_detach_command, tool_nic_add_command, tool_nic_remove_command, tool_backup_command,
     tool_balance_command, tool_cancel_command, tool_clone_command, tool_console_command,
     tool_create_command, tool_define_command, tool_delete_command, tool_detach_command,
     tool_drain_command, tool_edit_command, tool_freeze_command, tool_import_command,

@@ -8,9 +8,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/vm_presence.h"
@@ -354,6 +356,33 @@ static int run_detach(const struct cli_call *call)
     return tool_on_vm(call, detach);
 }
 
+// The second operand counts as the value of --disk or --net, whose ID the command has.
+static int run_on_device(const struct cli_call *call,
+                         int (*work)(struct vm *vm, const struct tool_options *options))
+{
+    const struct cli_option option = {.name = "", .id = call->command->id};
+    CLEANUP_FREE char *device = strdup(call->operands[1]); // the event needs the operand uncut
+    CLEANUP_FREE struct cli_given *given =
+        memory_resize(NULL, (size_t)call->given_count + 1, sizeof(*given));
+    struct cli_call spelled = *call;
+    CHECK(device != NULL);
+    for (int i = 0; i < call->given_count; i++)
+        given[i] = call->given[i];
+    given[spelled.given_count++] = (struct cli_given){&option, device};
+    spelled.given = given;
+    return tool_on_vm(&spelled, work);
+}
+
+static int run_attach_device(const struct cli_call *call)
+{
+    return run_on_device(call, attach);
+}
+
+static int run_detach_device(const struct cli_call *call)
+{
+    return run_on_device(call, detach);
+}
+
 // --- command line --------------------------------------------------------------------------------
 
 static const struct cli_option attach_options[] = {
@@ -386,6 +415,10 @@ static const struct cli_option detach_options[] = {
      .id = TOOL_OPTION_NET,
      .repeats = true,
      .help = "Remove the NIC with this MAC address, bridge or tap device"},
+    {0},
+};
+
+static const struct cli_option force_options[] = {
     {.name = "force", .help = "Do not ask a running guest to release the devices first"},
     {0},
 };
@@ -397,6 +430,52 @@ const struct cli_command tool_detach_command = {
     .notes = "A running guest has 30 seconds to release the devices. Unmount its file systems on "
              "them first, or it loses unwritten data.",
     .examples = "lunvm detach web --disk disk1.raw\n",
-    .options = {detach_options, tool_outcome_options},
+    .options = {detach_options, force_options, tool_outcome_options},
     .run = run_detach,
+};
+
+const struct cli_command tool_disk_add_command = {
+    .name = "add",
+    .operands = "NAME SIZE|FILE",
+    .summary = "Add a disk to a VM, also while it runs",
+    .notes = "It is a new thin disk of that size, or an existing raw, VHD or VHDX file.",
+    .examples = "lunvm disk add web 100G\n",
+    .options = {attach_options, tool_outcome_options},
+    .run = run_attach_device,
+    .id = TOOL_OPTION_DISK,
+};
+
+const struct cli_command tool_disk_detach_command = {
+    .name = "detach",
+    .operands = "NAME DISK",
+    .summary = "Take a disk out of a VM and keep its file, also while the VM runs",
+    .notes = "A running guest has 30 seconds to release the disk. Unmount its file systems first, "
+             "or it loses unwritten data.",
+    .examples = "lunvm disk detach web disk1.raw\n",
+    .options = {force_options, tool_outcome_options},
+    .run = run_detach_device,
+    .id = TOOL_OPTION_DISK,
+};
+
+const struct cli_command tool_nic_add_command = {
+    .name = "add",
+    .operands = "NAME NETWORK",
+    .summary = "Add a NIC to a VM, also while it runs",
+    .notes = "NETWORK is bridge=BRIDGE[,vlan=N], user, or a tap device, with any settings of "
+             "'lunvm create --net'.",
+    .examples = "lunvm nic add web bridge=br0,vlan=20\n",
+    .options = {tool_outcome_options},
+    .run = run_attach_device,
+    .id = TOOL_OPTION_NET,
+};
+
+const struct cli_command tool_nic_remove_command = {
+    .name = "remove",
+    .operands = "NAME NIC",
+    .summary = "Remove a NIC from a VM, also while it runs",
+    .notes = "NIC is a MAC address, or the bridge or tap device of exactly one NIC.",
+    .examples = "lunvm nic remove web br0\n",
+    .options = {force_options, tool_outcome_options},
+    .run = run_detach_device,
+    .id = TOOL_OPTION_NET,
 };

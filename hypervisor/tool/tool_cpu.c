@@ -384,8 +384,8 @@ const struct cli_command tool_cpu_command = {
     .notes = "A node records its CPU features on the volume when it runs this subcommand, listens "
              "for migrations or starts a VM that has a baseline. Only recorded nodes count for a "
              "baseline.",
-    .examples = "lunvm cpu\n"
-                "lunvm cpu /vm --default x86-64-v3\n",
+    .examples = "lunvm host cpu\n"
+                "lunvm host cpu /vm --default x86-64-v3\n",
     .options = {cpu_options, cli_json_options},
     .run = run_cpu,
 };

@@ -149,7 +149,7 @@ const struct cli_command tool_drain_command = {
     .operands = "[DIRECTORY] NODE",
     .summary = "Live-migrate all VMs off a node",
     .notes = "Migrates the VMs that 'lunvm list [DIRECTORY]' shows on NODE.",
-    .examples = "lunvm drain n1 --if-busy force\n",
+    .examples = "lunvm host drain n1 --if-busy force\n",
     .options = {tool_copy_options, tool_migration_options, tool_event_options},
     .run = run_drain,
 };

@@ -247,8 +247,8 @@ const struct cli_command tool_host_shutdown_command = {
     .notes = "Each VM follows its --on-host-shutdown. The node then refuses incoming migrations "
              "until 'lunvm host-start' or the next boot. lunvm-guests.service runs this when the "
              "host shuts down.",
-    .examples = "lunvm host-shutdown --timeout 5min\n"
-                "lunvm host-shutdown --all-hosts\n",
+    .examples = "lunvm host shutdown --timeout 5min\n"
+                "lunvm host shutdown --all-hosts\n",
     .options = {CLI_OPTIONS(
         {.name = "timeout",
          .value = "TIME",
@@ -266,7 +266,7 @@ const struct cli_command tool_host_start_command = {
     .name = "host-start",
     .summary = "Restore the VMs that host-shutdown saved on this node",
     .notes = "lunvm-guests.service runs this when the host boots.",
-    .examples = "lunvm host-start\n",
+    .examples = "lunvm host start\n",
     .options =
         {CLI_OPTIONS(
              {.name = "timeout",

@@ -50,6 +50,6 @@ const struct cli_command tool_listen_command = {
              "the restart plan of high availability current, makes standbys for fault-tolerant "
              "VMs, and runs 'lunvm monitor'. Runs until it is stopped. Migrated VMs keep running "
              "without it.",
-    .examples = "lunvm listen\n",
+    .examples = "lunvm host listen\n",
     .run = run_service,
 };

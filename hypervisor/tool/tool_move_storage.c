@@ -365,8 +365,8 @@ const struct cli_command tool_move_storage_command = {
     .name = "move-storage",
     .operands = "NAME TARGET",
     .summary = "Move the disks of a VM to a directory, also while it runs",
-    .examples = "lunvm move-storage web /fast/web\n"
-                "lunvm move-storage web /vm/vms/web --disk disk1.vhd --format raw\n",
+    .examples = "lunvm disk move web /fast/web\n"
+                "lunvm disk move web /vm/vms/web --disk disk1.vhd --format raw\n",
     .options = {move_storage_options, tool_outcome_options},
     .run = run_move_storage,
 };

@@ -137,8 +137,8 @@ const struct cli_command tool_resize_command = {
              "SIZE is the new size, or +SIZE to add to it. "
              "VHD and VHDX disks can grow only while the VM is off. Partitions and file systems "
              "must be grown in the guest.",
-    .examples = "lunvm resize web disk0.raw 80G\n"
-                "lunvm resize web disk0.raw +20G\n",
+    .examples = "lunvm disk resize web disk0.raw 80G\n"
+                "lunvm disk resize web disk0.raw +20G\n",
     .options = {tool_outcome_options},
     .run = run_resize,
 };

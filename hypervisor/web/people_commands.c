@@ -179,14 +179,15 @@ const struct cli_command permission_command = {
     .name = "permission",
     .summary = "Give users roles in the cluster, on folders and on tags",
     .subcommands = CLI_COMMANDS(
-        CLI_COMMAND(CHANGE("grant", GRANT, "Give a user or an account a role"),
+        CLI_COMMAND(CHANGE("grant", GRANT, "Give a user or an account a role"), .alias = "add",
                     .operands = "USER viewer|operator|administrator",
                     .examples = "lunvm-web permission grant alice operator --folder prod/shop\n",
                     .options = {scope_options, cli_json_options}),
         CLI_COMMAND(.name = "list", .summary = "List the roles of all users",
                     .examples = "lunvm-web permission list\n", .options = {cli_json_options},
                     .run = run_permission_list),
-        CLI_COMMAND(CHANGE("revoke", REVOKE, "Take a role away"), .operands = "USER",
+        CLI_COMMAND(CHANGE("revoke", REVOKE, "Take a role away"), .alias = "remove",
+                    .operands = "USER",
                     .examples = "lunvm-web permission revoke alice --folder prod/shop\n",
                     .options = {scope_options, cli_json_options})),
 };

@@ -152,6 +152,7 @@ static const struct cli_command list_command = {
 
 static const struct cli_command revoke_command = {
     .name = "revoke",
+    .alias = "delete",
     .operands = "ID",
     .summary = "Revoke an API token on all nodes",
     .examples = "lunvm-web token revoke 5f0c2a9e41d7b368\n",

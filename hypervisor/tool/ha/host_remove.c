@@ -90,7 +90,7 @@ const struct cli_command tool_host_remove_command = {
     .summary = "Forget a host that has been deleted from corosync.conf",
     .notes =
         "Removes it from Pacemaker, and deletes its maintenance mode and the record of its CPU.",
-    .examples = "lunvm host-remove n4\n",
+    .examples = "lunvm host remove n4\n",
     .options = {tool_outcome_options},
     .run = run_host_remove,
 };

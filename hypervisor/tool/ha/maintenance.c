@@ -247,7 +247,7 @@ static const struct cli_command enter_command = {
     .summary = "Live-migrate all VMs off a host, and keep it empty",
     .notes = "The mode lasts across reboots. No VM is stopped: one that cannot be migrated keeps "
              "running, and the command fails. Standbys move to other hosts first.",
-    .examples = "lunvm maintenance enter n1\n",
+    .examples = "lunvm host maintenance enter n1\n",
     .options = {tool_copy_options, tool_migration_options, tool_event_options},
     .run = run_enter,
 };
@@ -257,7 +257,7 @@ static const struct cli_command leave_command = {
     .operands = "HOST",
     .summary = "Let a host take VMs again",
     .notes = "No VM moves back by itself; see 'lunvm rebalance'.",
-    .examples = "lunvm maintenance leave n1\n",
+    .examples = "lunvm host maintenance leave n1\n",
     .options = {tool_outcome_options},
     .run = run_leave,
 };

@@ -115,6 +115,8 @@ static const struct cli_command release_command = {
 
 const struct cli_command tool_disk_command = {
     .name = "disk",
-    .summary = "List the disks that a VM owns, and delete unused ones",
-    .subcommands = CLI_COMMANDS(&list_command, &delete_command, &release_command),
+    .summary = "Manage the disks of a VM",
+    .subcommands = CLI_COMMANDS(&list_command, &tool_disk_add_command, &tool_resize_command,
+                                CLI_RENAMED("move", &tool_move_storage_command),
+                                &tool_disk_detach_command, &delete_command, &release_command),
 };

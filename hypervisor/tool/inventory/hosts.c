@@ -256,7 +256,7 @@ const struct cli_command tool_hosts_command = {
     .summary = "List the hosts of the cluster with their state, size and running VMs",
     .notes = "The CPUs and the memory pool of another host are known only while it runs 'lunvm "
              "listen'.",
-    .examples = "lunvm hosts\n",
+    .examples = "lunvm host list\n",
     .options = {CLI_OPTIONS(
                     {.name = "no-vms", .help = "Do not count the VMs, which reads all of them"}),
                 cli_json_options},

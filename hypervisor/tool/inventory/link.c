@@ -45,7 +45,7 @@ const struct cli_command tool_link_command = {
     .summary = "Connect or disconnect the cable of a NIC",
     .notes = "NIC is a MAC address, or the bridge or tap device of exactly one NIC. The setting "
              "lasts through reboots and migrations.",
-    .examples = "lunvm link web br0 down\n",
+    .examples = "lunvm nic link web br0 down\n",
     .options = {tool_outcome_options},
     .run = run_link,
 };

@@ -85,7 +85,7 @@ const struct cli_command tool_passthrough_command = {
         "FILE is read in place of " DEVICE_MAP_FILE ", whose lines are NAME pci ADDRESS..., or "
         "NAME usb with VENDOR:PRODUCT, serial=SERIAL or port=PORT. The exit status is 1 if a "
         "line is invalid.",
-    .examples = "lunvm passthrough\n"
+    .examples = "lunvm host passthrough\n"
                 "lunvm set render --passthrough gpu,dongle\n",
     .options = {cli_json_options},
     .run = run_passthrough,

@@ -12,7 +12,9 @@ static const struct cli_program program = {
              .summary = "Record and show what happens to VMs and hosts",
              .subcommands =
                  CLI_COMMANDS(&tool_monitor_command, &tool_history_command, &tool_log_command,
-                              &tool_tasks_command, &tool_alert_command)},
+                              &tool_tasks_command, &tool_alert_command,
+                              CLI_COMMAND(.name = "host", .summary = "Manage hosts",
+                                          .subcommands = CLI_COMMANDS(&tool_monitor_command)))},
     .usage_exit_code = TOOL_EXIT_USAGE,
     .usage_suffix = CODE_SUFFIX_USAGE,
 };

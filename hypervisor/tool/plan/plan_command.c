@@ -55,8 +55,10 @@ const struct cli_command tool_plan_command = {
     .examples = "lunvm plan define shop shop.json\n"
                 "lunvm plan failover shop\n",
     .subcommands = CLI_COMMANDS(
-        SUBCOMMAND("define", PLAN_DEFINE, "PLAN FILE", "Create or replace a plan at both sites",
-                   local_options, define_options, tool_outcome_options),
+        CLI_COMMAND(.name = "define", .alias = "create", .id = PLAN_DEFINE, .operands = "PLAN FILE",
+                    .summary = "Create or replace a plan at both sites",
+                    .options = {local_options, define_options, tool_outcome_options},
+                    .run = hand_over),
         SUBCOMMAND("delete", PLAN_DELETE, "PLAN", "Delete a plan, but not its replicas",
                    local_options, tool_outcome_options),
         SUBCOMMAND("list", PLAN_LIST, NULL, "List the plans", cli_json_options),

@@ -68,7 +68,8 @@ static bool conclude(const struct recovery *recovery, struct text *why)
                          "those of other clusters; create the place, jobs, users and rules again");
     if (!wish->takes_over)
         wish->place.say("A rehearsal leaves out places, backup jobs, alerts, replication, recovery "
-                        "plans, HA and autostart. The VMs have the original's MAC addresses.");
+                        "plans, HA, autostart, tokens and, without --users, users. The VMs have "
+                        "the original's MAC addresses.");
     recovery_tell(wish->place.say, "%s %u VM%s. No VM was started.",
                   wish->is_dry_run ? "Would restore" : "Restored", recovery->restored_count,
                   plural_s(recovery->restored_count));

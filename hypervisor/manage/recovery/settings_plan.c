@@ -29,17 +29,19 @@ static bool join_destinations(struct json_object *saved, struct json_object *pre
     return json_length(all) > count;
 }
 
-// lunvm-web stores an empty list when it first starts.
+// lunvm-web stores an empty list when it first starts. A rehearsal takes no users unasked, because
+// a later take-over would keep them, with those whom the original has removed meanwhile.
 static bool wants_users(struct recovery *recovery, struct json_object *saved,
                         struct json_object *present)
 {
     const struct recovery_wish *wish = recovery->wish;
+    bool has_own = json_number(present, "revision") > 0;
+    recovery->keeps_tokens |= has_own;
     if (has_same(saved, present, "users"))
         return false;
-    if (wish->replaces_users || json_number(present, "revision") == 0)
-        return true;
+    if (wish->replaces_users || !has_own)
+        return wish->replaces_users || wish->takes_over;
     wish->place.warn("this cluster keeps its own users and permissions; --users replaces them");
-    recovery->keeps_tokens = true;
     return false;
 }
 
@@ -100,15 +102,18 @@ void recovery_map_settings(const struct recovery *recovery)
     map_directories(recovery, json_object_object_get(others, "ha"), "vms");
 }
 
-// A token of root needs no stored user, and one that is missing after a take-over was revoked.
+// A token of root needs no stored user, and one that is missing after a take-over was revoked. A
+// rehearsal gets none: the original can still revoke them, and this cluster would not learn of it.
 static void leave_out_tokens(const struct recovery_wish *wish, struct json_object *entries)
 {
     for (size_t i = json_length(entries); i-- > 0;) {
         struct json_object *entry = json_at(entries, i);
         if (record_kind_of_folder(json_text(entry, "kind")) != &token_records)
             continue;
-        recovery_tell(wish->place.warn, "left out the token %s; --users restores users and tokens",
-                      json_text(entry, "name"));
+        recovery_tell(wish->takes_over ? wish->place.warn : wish->place.say,
+                      "left out the token %s; %s", json_text(entry, "name"),
+                      wish->takes_over ? "--users restores users and tokens"
+                                       : "a rehearsal restores none");
         json_object_array_del_idx(entries, i, 1);
     }
 }
@@ -128,7 +133,7 @@ bool recovery_plan_settings(struct recovery *recovery, struct text *why)
         if (!is_wanted)
             json_object_array_del_idx(entries, i, 1);
     }
-    if (recovery->keeps_tokens && !recovery->wish->replaces_users)
+    if (!recovery->wish->takes_over || (recovery->keeps_tokens && !recovery->wish->replaces_users))
         leave_out_tokens(recovery->wish, entries);
     return true;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// lunvm-web user and lunvm-web permission. They need no running service.
+// lunvm-web user, group and permission. They need no running service.
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -8,6 +8,7 @@
 #include "base/cli/table.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/web/broker/account.h"
 #include "hypervisor/web/broker/people.h"
 #include "hypervisor/web/commands.h"
 
@@ -49,6 +50,9 @@ static int run_change(const struct cli_call *call)
     TEXT(said, 2 * PATH_MAX);
     if (geteuid() != 0)
         return web_fail(NEEDS_ROOT);
+    if ((change.action == PEOPLE_GRANT || change.action == PEOPLE_REVOKE) &&
+        change.user[0] == '@' && !account_exists(change.user))
+        change.group = change.user + 1;
     if (change.action == PEOPLE_CREATE || change.action == PEOPLE_SET_PASSWORD) {
         change.secret = read_password(line, &said);
         if (change.secret == NULL)
@@ -85,7 +89,9 @@ static void print_users(struct json_object *users)
 static void add_permission(struct cli_table *table, struct json_object *user, const char *role,
                            const char *scope, const char *name)
 {
-    cli_table_add(table, "%s", json_text(user, "name"));
+    bool is_group = json_object_object_get(user, "known") != NULL;
+    cli_table_add(table, "%s%s%s", is_group ? "@" : "", json_text(user, "name"),
+                  is_group && !json_flag(user, "known") ? " (unknown here)" : "");
     cli_table_add(table, "%s", role);
     cli_table_add(table, "%s%s", scope, name);
 }
@@ -115,13 +121,26 @@ static void print_permissions(struct json_object *users)
     cli_table_finish(&table, stdout);
 }
 
-static int list(const struct cli_call *call, void (*print)(struct json_object *users))
+static int list_users_and_groups(struct json_object **all, struct text *why)
+{
+    CLEANUP_JSON struct json_object *groups = NULL;
+    int status = people_list(all, why);
+    if (status == 0)
+        status = people_list_groups(&groups, why);
+    for (size_t i = 0; i < json_length(groups); i++)
+        json_object_array_add(*all, json_object_get(json_at(groups, i)));
+    return status;
+}
+
+static int list(const struct cli_call *call,
+                int (*find)(struct json_object **all, struct text *why),
+                void (*print)(struct json_object *users))
 {
     CLEANUP_JSON struct json_object *users = NULL;
     TEXT(why, 2 * PATH_MAX);
     if (geteuid() != 0)
         return web_fail(NEEDS_ROOT);
-    if (people_list(&users, &why) != 0)
+    if (find(&users, &why) != 0)
         return web_fail(why.bytes);
     if (cli_has(call, "json"))
         cli_json_print(users);
@@ -132,12 +151,19 @@ static int list(const struct cli_call *call, void (*print)(struct json_object *u
 
 static int run_user_list(const struct cli_call *call)
 {
-    return list(call, print_users);
+    return list(call, people_list, print_users);
 }
 
+static int run_group_list(const struct cli_call *call)
+{
+    return list(call, people_list_groups, print_permissions);
+}
+
+// Programs take each element of the JSON array for a user.
 static int run_permission_list(const struct cli_call *call)
 {
-    return list(call, print_permissions);
+    return list(call, cli_has(call, "json") ? people_list : list_users_and_groups,
+                print_permissions);
 }
 
 // --- command line --------------------------------------------------------------------------------
@@ -167,6 +193,14 @@ const struct cli_command user_command = {
             USER_CHANGE("delete", DELETE, "Delete a user with their permissions and tokens"))),
 };
 
+const struct cli_command group_command = {
+    .name = "group",
+    .summary = "Show the groups that permissions name",
+    .subcommands = CLI_COMMANDS(CLI_COMMAND(.name = "list", .summary = "List the roles of groups",
+                                            .examples = "lunvm-web group list\n",
+                                            .options = {cli_json_options}, .run = run_group_list)),
+};
+
 static const struct cli_option scope_options[] = {
     {.name = "folder",
      .value = "A/B",
@@ -177,17 +211,18 @@ static const struct cli_option scope_options[] = {
 
 const struct cli_command permission_command = {
     .name = "permission",
-    .summary = "Give users roles in the cluster, on folders and on tags",
+    .summary = "Give users and groups roles in the cluster, on folders and on tags",
     .subcommands = CLI_COMMANDS(
-        CLI_COMMAND(CHANGE("grant", GRANT, "Give a user or an account a role"), .alias = "add",
-                    .operands = "USER viewer|operator|administrator",
-                    .examples = "lunvm-web permission grant alice operator --folder prod/shop\n",
+        CLI_COMMAND(CHANGE("grant", GRANT, "Give a user, an account or a group a role"),
+                    .alias = "add", .operands = "USER|@GROUP viewer|operator|administrator",
+                    .examples = "lunvm-web permission grant alice operator --folder prod/shop\n"
+                                "lunvm-web permission grant @helpdesk viewer\n",
                     .options = {scope_options, cli_json_options}),
-        CLI_COMMAND(.name = "list", .summary = "List the roles of all users",
+        CLI_COMMAND(.name = "list", .summary = "List the roles of all users and groups",
                     .examples = "lunvm-web permission list\n", .options = {cli_json_options},
                     .run = run_permission_list),
         CLI_COMMAND(CHANGE("revoke", REVOKE, "Take a role away"), .alias = "remove",
-                    .operands = "USER",
+                    .operands = "USER|@GROUP",
                     .examples = "lunvm-web permission revoke alice --folder prod/shop\n",
                     .options = {scope_options, cli_json_options})),
 };

@@ -1,6 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/settings/user_layout.h"
 
+#include <string.h>
+
+const char *user_entry_group(const char *name)
+{
+    return strncmp(name, GROUP_PREFIX, strlen(GROUP_PREFIX)) == 0 ? name + strlen(GROUP_PREFIX)
+                                                                  : NULL;
+}
+
 const struct layout grant_layout =
     LAYOUT(struct grant, LAYOUT_MEMBER(struct grant, folder, LAYOUT_TEXT),
            LAYOUT_MEMBER(struct grant, tag, LAYOUT_TEXT),

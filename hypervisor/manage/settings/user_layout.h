@@ -7,6 +7,14 @@
 
 enum { USER_NAME_BYTES = 96, USER_ID_BYTES = 17, PEOPLE_WORD_BYTES = 65, PEOPLE_HASH_BYTES = 384 };
 
+// The permissions of a group of the hosts are an entry among the users, with this before its name.
+// No account has a colon in its name. So release 0.3.0 gives nobody these roles, but keeps them,
+// and guards the tags that they name.
+#define GROUP_PREFIX "group:"
+
+// The group that an entry of this name stands for; NULL if it is a user's.
+const char *user_entry_group(const char *name);
+
 // On a folder, on a tag, or with neither in the whole cluster.
 struct grant {
     struct json_object *stored;

@@ -7,6 +7,7 @@
 #include "base/cli/table.h"
 #include "base/escape.h"
 #include "base/json.h"
+#include "hypervisor/manage/settings/user_layout.h"
 #include "hypervisor/store/record_volume.h"
 #include "hypervisor/store/store.h"
 #include "hypervisor/tool/tool.h"
@@ -43,8 +44,7 @@ static size_t count_entries(const char *mount, const struct record_kind *kind, s
     if (json_object_is_type(users, json_type_object)) {
         json_object_object_foreach(users, name, user)
         {
-            (void)name;
-            count += !json_flag(user, "deleted");
+            count += !json_flag(user, "deleted") && user_entry_group(name) == NULL;
         }
     }
     return count;

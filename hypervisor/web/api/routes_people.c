@@ -7,6 +7,11 @@ static const struct field fields_password[] = {
     {0},
 };
 
+static const struct field fields_role[] = {
+    {FIELD("role", TEXT, "viewer, operator or administrator"), .is_required = true},
+    {0},
+};
+
 static const struct field fields_scope[] = {
     {FIELD("folder", TEXT,
            "The VMs of this folder and its subfolders (default: the whole cluster)")},
@@ -42,9 +47,7 @@ const struct route routes_people[] = {
      .summary = "Remove a user's second factor, which ends their sessions", .schema = "User"},
     {ROUTE("PUT", "/users/{user}/permissions", "grantPermission", ADMINISTRATOR, USERS),
      .summary = "Set a user's role in the cluster, on a folder or on a tag", .schema = "User",
-     .fields = {ROUTE_FIELDS({FIELD("role", TEXT, "viewer, operator or administrator"),
-                              .is_required = true}),
-                fields_scope}},
+     .fields = {fields_role, fields_scope}},
     {ROUTE("DELETE", "/users/{user}/permissions", "revokePermission", ADMINISTRATOR, USERS),
      .summary = "Take that role away", .schema = "User", .fields = {fields_scope}},
 
@@ -66,5 +69,13 @@ const struct route routes_people[] = {
     {ROUTE("POST", "/account/totp/remove", "removeTotp", VIEWER, ACCOUNT),
      .summary = "Remove the caller's second factor", .schema = "User", .is_filtered = true,
      .fields = {fields_proof}},
+
+    {ROUTE("GET", "/groups", "listGroups", ADMINISTRATOR, GROUPS),
+     .summary = "List the groups that have a permission", .schema = "Groups"},
+    {ROUTE("PUT", "/groups/{group}/permissions", "grantGroup", ADMINISTRATOR, GROUPS),
+     .summary = "Set the role of a group's members in the cluster, on a folder or on a tag",
+     .schema = "Group", .fields = {fields_role, fields_scope}},
+    {ROUTE("DELETE", "/groups/{group}/permissions", "revokeGroup", ADMINISTRATOR, GROUPS),
+     .summary = "Take that role away from a group", .schema = "Group", .fields = {fields_scope}},
     {0},
 };

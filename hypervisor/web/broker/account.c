@@ -5,10 +5,10 @@
 #include <pwd.h>
 #include <security/pam_appl.h>
 #include <shadow.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-#include "base/cleanup.h"
 #include "base/host/paths.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -62,26 +62,56 @@ void account_list(struct paths *users)
     }
 }
 
-enum role account_role(const char *user)
+void account_groups_release(struct account_groups *groups)
+{
+    free(groups->ids);
+    paths_deinit(&groups->names);
+}
+
+void account_groups_read(const char *user, struct account_groups *groups)
 {
     const struct passwd *account = getpwnam(user);
-    if (account == NULL)
-        return ROLE_NONE;
-    if (account->pw_uid == 0)
-        return ROLE_ADMINISTRATOR;
+    groups->is_root = account != NULL && account->pw_uid == 0;
+    if (account == NULL || groups->is_root) // root must not wait for a directory that is down
+        return;
     gid_t primary = account->pw_gid;
     int count = NGROUPS_MAX;
-    CLEANUP_FREE gid_t *groups = memory_resize(NULL, (size_t)count, sizeof(gid_t));
-    if (has_expired(user) || getgrouplist(user, primary, groups, &count) < 0)
-        return ROLE_NONE;
-    for (enum role role = ROLE_ADMINISTRATOR; role != ROLE_NONE; role--) {
-        const struct group *group = getgrnam(group_names[role]);
-        for (int i = 0; group != NULL && i < count; i++) {
-            if (groups[i] == group->gr_gid)
-                return role;
-        }
+    groups->ids = memory_resize(NULL, (size_t)count, sizeof(gid_t));
+    if (has_expired(user) || getgrouplist(user, primary, groups->ids, &count) < 0)
+        return;
+    groups->count = (size_t)count;
+    for (size_t i = 0; i < groups->count; i++) {
+        const struct group *group = getgrgid(groups->ids[i]);
+        if (group != NULL)
+            paths_add(&groups->names, group->gr_name);
     }
-    return ROLE_NONE;
+}
+
+// NSS answers with the first group of a name, and with the first of a number, so it takes both.
+bool account_groups_have(const struct account_groups *groups, const char *name)
+{
+    if (paths_have(&groups->names, name))
+        return true;
+    const struct group *group = groups->count > 0 ? getgrnam(name) : NULL;
+    for (size_t i = 0; group != NULL && i < groups->count; i++) {
+        if (groups->ids[i] == group->gr_gid)
+            return true;
+    }
+    return false;
+}
+
+enum role account_role(const struct account_groups *groups)
+{
+    enum role role = ROLE_ADMINISTRATOR;
+    while (role != ROLE_NONE && !groups->is_root && !account_groups_have(groups, group_names[role]))
+        role--;
+    return role;
+}
+
+const char *account_find_group(const char *name)
+{
+    const struct group *group = getgrnam(name);
+    return group != NULL ? group->gr_name : NULL;
 }
 
 // PAM frees the answers.

@@ -3,14 +3,32 @@
 #pragma once
 
 #include <stdbool.h>
+#include <sys/types.h>
 
+#include "base/host/paths.h"
 #include "hypervisor/web/broker/request.h"
 
-struct paths;
+// The present groups of an account, from all sources of NSS.
+struct account_groups {
+    bool is_root;
+    gid_t *ids;
+    size_t count;
+    struct paths names;
+};
 
-// By the account's present groups: lunvm-viewer, lunvm-operator or lunvm-admin. root is an
-// administrator. ROLE_NONE also if there is no such account, or it has expired.
-enum role account_role(const char *user);
+void account_groups_release(struct account_groups *groups);
+#define ACCOUNT_GROUPS(name)                                                                       \
+    __attribute__((cleanup(account_groups_release))) struct account_groups name = {.count = 0}
+
+// Finds none if there is no such account, or it has expired.
+void account_groups_read(const char *user, struct account_groups *groups);
+// A local group and one of a directory may share a name. The members of both count.
+bool account_groups_have(const struct account_groups *groups, const char *name);
+// By lunvm-viewer, lunvm-operator or lunvm-admin. root is an administrator.
+enum role account_role(const struct account_groups *groups);
+// The group's own spelling of its name, valid until the next look-up; NULL if there is none.
+const char *account_find_group(const char *name);
+
 bool account_exists(const char *user);
 bool account_is_root(const char *user);
 // It exists, and has not expired.

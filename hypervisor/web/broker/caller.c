@@ -18,13 +18,21 @@ static void add_permission(struct caller *caller, const struct grant *grant, enu
     enum role role = role_lower(role_parse(grant->role), most);
     if (folder == NULL && tag == NULL) {
         caller->role = role_higher(caller->role, role);
-    } else if (caller->permission_count < WEB_PERMISSIONS_PER_USER) {
+    } else if (caller->permission_count < WEB_PERMISSIONS_PER_CALLER) {
         struct permission *permission = &caller->permissions[caller->permission_count++];
         permission->role = role;
         permission->is_tag = folder == NULL;
         text_copy(permission->name, sizeof(permission->name), folder != NULL ? folder : tag);
     }
     caller->best_role = role_higher(caller->best_role, role);
+}
+
+// Returns how many the entry has.
+static size_t add_permissions(struct caller *caller, const struct user *entry, enum role most)
+{
+    for (size_t i = 0; i < entry->permissions.count; i++)
+        add_permission(caller, user_grant_at(entry, i), most);
+    return entry->permissions.count;
 }
 
 // A copy may have rights that have been revoked since (rule 103). The groups still count while the
@@ -51,13 +59,18 @@ bool caller_find_roles(struct caller *caller, const struct people *people, enum 
     caller->is_degraded |= people->source == PEOPLE_UNKNOWN;
     if (people->source == PEOPLE_UNKNOWN || !is_admitted(caller, user, name))
         return false;
+    ACCOUNT_GROUPS(groups);
     if (!people_is_stored(user))
-        caller->role = caller->best_role =
-            role_lower(account_role(name), trusts_groups(people, name) ? most : doubted);
-    for (size_t i = 0; i < user->permissions.count; i++)
-        add_permission(caller, user_grant_at(user, i), doubted);
-    caller->is_degraded |= people->source != PEOPLE_CURRENT &&
-                           (user->permissions.count > 0 || !trusts_groups(people, name));
+        account_groups_read(name, &groups);
+    caller->role = caller->best_role =
+        role_lower(account_role(&groups), trusts_groups(people, name) ? most : doubted);
+    size_t count = add_permissions(caller, user, doubted);
+    for (size_t i = 0; i < people->users.count; i++) {
+        if (people_is_among(people_at(people, i), &groups))
+            count += add_permissions(caller, people_at(people, i), doubted);
+    }
+    caller->is_degraded |=
+        people->source != PEOPLE_CURRENT && (count > 0 || !trusts_groups(people, name));
     caller->is_unconfirmed = people->source != PEOPLE_CURRENT && !account_is_root(name);
     text_copy(caller->doubt, sizeof(caller->doubt), people->doubt);
     return caller->best_role != ROLE_NONE;

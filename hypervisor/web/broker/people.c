@@ -3,6 +3,7 @@
 
 #include <crypt.h>
 #include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -23,6 +24,12 @@ _Static_assert(PEOPLE_HASH_BYTES >= CRYPT_OUTPUT_SIZE, "any hash fits");
 bool people_is_stored(const struct user *user)
 {
     return user != NULL && user->id[0] != '\0';
+}
+
+bool people_is_among(const struct user *entry, const struct account_groups *groups)
+{
+    const char *group = user_entry_group(entry->name);
+    return group != NULL && entry->permissions.count > 0 && account_groups_have(groups, group);
 }
 
 static bool is_blank(const struct user *user)
@@ -49,7 +56,7 @@ const struct user *people_find(const struct people *people, const char *typed,
         account_spell(name);
     }
     const struct user *user = people_get(people, name);
-    return user != NULL ? user : &unknown;
+    return user != NULL && user_entry_group(name) == NULL ? user : &unknown;
 }
 
 // False if it fails. `setting` is a salt, or an earlier result.
@@ -67,18 +74,44 @@ bool people_check_password(const struct user *user, const char *password)
     return hash(password, user->password, hashed) && state_secrets_equal(hashed, user->password);
 }
 
-struct json_object *people_describe(const char *name, const struct user *user)
+static void describe_permissions(struct json_object *shown, const struct user *entry)
+{
+    struct json_object *permissions = json_add_array(shown, "permissions");
+    for (size_t i = 0; i < entry->permissions.count; i++)
+        json_object_array_add(permissions, layout_write(&grant_layout, user_grant_at(entry, i)));
+}
+
+static struct json_object *describe_group(const struct user *entry)
 {
     struct json_object *shown = json_object_new_object();
-    enum role by_group = people_is_stored(user) ? ROLE_NONE : account_role(name);
+    const char *name = user_entry_group(entry->name);
+    json_add_text(shown, "name", name);
+    json_add_flag(shown, "known", account_find_group(name) != NULL);
+    describe_permissions(shown, entry);
+    return shown;
+}
+
+struct json_object *people_describe(const struct people *people, const char *name,
+                                    const struct user *user)
+{
+    struct json_object *shown = json_object_new_object();
+    ACCOUNT_GROUPS(groups);
+    if (!people_is_stored(user))
+        account_groups_read(name, &groups);
+    enum role by_group = account_role(&groups);
     json_add_text(shown, "name", name);
     json_add_flag(shown, "stored", people_is_stored(user));
     json_add_flag(shown, "disabled", user->disabled);
     json_add_flag(shown, "totp", user->totp[0] != '\0');
     json_add_text(shown, "group_role", by_group != ROLE_NONE ? role_name(by_group) : NULL);
-    struct json_object *permissions = json_add_array(shown, "permissions");
-    for (size_t i = 0; i < user->permissions.count; i++)
-        json_object_array_add(permissions, layout_write(&grant_layout, user_grant_at(user, i)));
+    describe_permissions(shown, user);
+    struct json_object *giving = NULL;
+    for (size_t i = 0; i < people->users.count; i++) {
+        if (!people_is_among(people_at(people, i), &groups))
+            continue;
+        giving = giving != NULL ? giving : json_add_array(shown, "groups");
+        json_object_array_add(giving, describe_group(people_at(people, i)));
+    }
     return shown;
 }
 
@@ -97,8 +130,8 @@ int people_list(struct json_object **users, struct text *said)
     *users = json_object_new_array();
     for (size_t i = 0; i < people.users.count; i++) {
         const struct user *user = people_at(&people, i);
-        if (!is_blank(user))
-            json_object_array_add(*users, people_describe(user->name, user));
+        if (!is_blank(user) && user_entry_group(user->name) == NULL)
+            json_object_array_add(*users, people_describe(&people, user->name, user));
     }
     account_list(&members);
     for (size_t i = 0; i < members.count; i++) {
@@ -106,10 +139,25 @@ int people_list(struct json_object **users, struct text *said)
         if (is_blank(user))
             json_object_array_add(
                 *users,
-                people_describe(members.each[i],
+                people_describe(&people, members.each[i],
                                 &(struct user){.disabled = user != NULL && user->disabled}));
     }
     json_object_array_sort(*users, by_name);
+    return 0;
+}
+
+int people_list_groups(struct json_object **groups, struct text *said)
+{
+    PEOPLE(people);
+    if (!people_store_read_now(&people, said))
+        return 503;
+    *groups = json_object_new_array();
+    for (size_t i = 0; i < people.users.count; i++) {
+        const struct user *entry = people_at(&people, i);
+        if (user_entry_group(entry->name) != NULL && entry->permissions.count > 0)
+            json_object_array_add(*groups, describe_group(entry));
+    }
+    json_object_array_sort(*groups, by_name);
     return 0;
 }
 
@@ -267,7 +315,7 @@ static int forget(struct edit *edit)
 {
     bool is_stored = people_is_stored(edit->entry), is_disabled = edit->entry->disabled;
     text_copy(edit->deleted_id, sizeof(edit->deleted_id), edit->entry->id);
-    edit->described = people_describe(edit->name, edit->entry);
+    edit->described = people_describe(edit->people, edit->name, edit->entry);
     renew_entry(edit);
     edit->entry->disabled = is_disabled;
     edit->entry->deleted = is_stored || !is_disabled;
@@ -316,7 +364,8 @@ static int change_entry(struct edit *edit)
 // NULL if there is no such account. The tokens of one that was removed can still be deleted.
 static struct user *enter_account(struct edit *edit)
 {
-    if (!account_exists(edit->name) && edit->revoked_count == 0)
+    if (user_entry_group(edit->name) != NULL ||
+        (!account_exists(edit->name) && edit->revoked_count == 0))
         return NULL;
     if (edit->entry == NULL)
         renew_entry(edit);
@@ -329,7 +378,7 @@ static int apply(struct people_store *store, struct people_change *change, struc
     TEXT(sentence, 2 * VM_FOLDER_BYTES);
     struct edit edit = {.change = change, .people = &store->people, .said = &sentence};
     people_find(edit.people, change->user, edit.name);
-    edit.entry = people_get(edit.people, edit.name);
+    edit.entry = user_entry_group(edit.name) == NULL ? people_get(edit.people, edit.name) : NULL;
     // An account's tokens go by its name alone, so none may be left when it counts as forgotten.
     int revoked = change->action == PEOPLE_DELETE && !people_is_stored(edit.entry)
                       ? token_revoke_all(edit.name, "", &edit.revoked_count, said)
@@ -354,10 +403,73 @@ static int apply(struct people_store *store, struct people_change *change, struc
     TEXT(ignored, 1); // the tokens of a stored user are void without its ID
     if (edit.deleted_id[0] != '\0')
         token_revoke_all(edit.name, edit.deleted_id, &edit.revoked_count, &ignored);
-    change->described =
-        deleted != NULL ? json_object_get(deleted) : people_describe(edit.name, edit.entry);
+    change->described = deleted != NULL ? json_object_get(deleted)
+                                        : people_describe(edit.people, edit.name, edit.entry);
     text_copy(change->stamp, sizeof(change->stamp), edit.entry->stamp);
     return 0;
+}
+
+// The permissions of a group that is gone can still be revoked.
+static int enter_group(struct edit *edit)
+{
+    enum { GROUP_BYTES_MAX = 80 };
+    char typed[USER_NAME_BYTES];
+    trim(edit->change->group, false, typed);
+    const char *known = account_find_group(typed);
+    if (strlen(typed) > GROUP_BYTES_MAX || (known != NULL && strlen(known) > GROUP_BYTES_MAX))
+        return conclude(edit, 400, "the name of a group has at most %d bytes", GROUP_BYTES_MAX);
+    (void)snprintf(edit->name, sizeof(edit->name), GROUP_PREFIX "%.*s", GROUP_BYTES_MAX, typed);
+    if (known != NULL && people_get(edit->people, edit->name) == NULL)
+        (void)snprintf(edit->name, sizeof(edit->name), GROUP_PREFIX "%s", known);
+    edit->entry = people_get(edit->people, edit->name);
+    if (known == NULL && (edit->entry == NULL || edit->change->action == PEOPLE_GRANT))
+        return conclude(edit, 404, "this host knows no group '%s'; check it with `getent group`",
+                        typed);
+    if (is_blank(edit->entry))
+        renew_entry(edit);
+    (void)snprintf(edit->name, sizeof(edit->name), "the group %.*s", GROUP_BYTES_MAX,
+                   user_entry_group(edit->entry->name)); // for the sentences
+    return 0;
+}
+
+static size_t count_group_permissions(const struct people *people)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < people->users.count; i++) {
+        if (user_entry_group(people_at(people, i)->name) != NULL)
+            count += people_at(people, i)->permissions.count;
+    }
+    return count;
+}
+
+static int apply_to_group(struct people_store *store, struct people_change *change,
+                          struct text *said)
+{
+    TEXT(sentence, 2 * VM_FOLDER_BYTES);
+    struct edit edit = {.change = change, .people = &store->people, .said = &sentence};
+    bool grants = change->action == PEOPLE_GRANT;
+    int status = enter_group(&edit);
+    if (status == 0)
+        status = grants ? grant(&edit) : revoke_permission(&edit);
+    if (status != 0) {
+        text_add(said, "%s", sentence.bytes);
+        return status;
+    }
+    if (grants && count_group_permissions(edit.people) > WEB_PERMISSIONS_OF_GROUPS) {
+        text_add(said, "the groups have %d permissions; revoke one first",
+                 WEB_PERMISSIONS_OF_GROUPS);
+        return 409;
+    }
+    CLEANUP_JSON struct json_object *described = describe_group(edit.entry);
+    if (edit.entry->permissions.count == 0)
+        layout_list_remove(&edit.people->users, &user_layout,
+                           (size_t)(edit.entry - people_at(edit.people, 0)));
+    status = people_store_commit(store, said);
+    if (status == 0) {
+        text_add(said, "%s", sentence.bytes);
+        change->described = json_object_get(described);
+    }
+    return status;
 }
 
 int people_apply(struct people_change *change, struct text *said)
@@ -365,7 +477,7 @@ int people_apply(struct people_change *change, struct text *said)
     struct people_store store;
     int status = people_store_open(&store, said);
     if (status == 0)
-        status = apply(&store, change, said);
+        status = (change->group != NULL ? apply_to_group : apply)(&store, change, said);
     people_store_close(&store);
     return status;
 }

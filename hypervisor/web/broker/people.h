@@ -10,6 +10,8 @@
 
 #include "hypervisor/web/broker/people_store.h"
 
+struct account_groups;
+
 enum { PASSWORD_BYTES_MIN = 8, PASSWORD_BYTES_MAX = 256 };
 
 // The user with a name as it was typed; never NULL, but one without a name if nothing is stored.
@@ -17,9 +19,12 @@ enum { PASSWORD_BYTES_MIN = 8, PASSWORD_BYTES_MAX = 256 };
 const struct user *people_find(const struct people *people, const char *typed,
                                char name[USER_NAME_BYTES]);
 bool people_is_stored(const struct user *user);
+// Whether the entry is that of one of these groups.
+bool people_is_among(const struct user *entry, const struct account_groups *groups);
 bool people_check_password(const struct user *user, const char *password);
 // The schema User, which has no secrets; the caller's.
-struct json_object *people_describe(const char *name, const struct user *user);
+struct json_object *people_describe(const struct people *people, const char *name,
+                                    const struct user *user);
 
 enum people_action {
     PEOPLE_CREATE,
@@ -37,7 +42,8 @@ enum people_action {
 struct people_change {
     enum people_action action;
     const char *user;
-    const char *secret;              // the password, or the key of the second factor
+    const char *group;  // in place of a user, to grant or revoke; the result is the schema Group
+    const char *secret; // the password, or the key of the second factor
     const char *role, *folder, *tag; // as typed; without a folder and a tag, the whole cluster
     int64_t totp_step;               // of the code that has confirmed the key
     // Results:
@@ -45,9 +51,11 @@ struct people_change {
     char stamp[ID_LENGTH + 1];     // that the user's sessions need from now on
 };
 
-// Both return 0, or an HTTP status with the cause in `said`.
+// All return 0, or an HTTP status with the cause in `said`.
 
 // After a success `said` has the sentence for the event.
 int people_apply(struct people_change *change, struct text *said);
 // The users, and the members of this host's groups lunvm-*, sorted; the caller's.
 int people_list(struct json_object **users, struct text *said);
+// The groups that have a permission, likewise.
+int people_list_groups(struct json_object **groups, struct text *said);

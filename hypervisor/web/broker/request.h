@@ -29,7 +29,7 @@ struct caller {
     char stamp[17];      // that the user had when the session began
     enum role role;      // in the whole cluster
     enum role best_role; // on any VM
-    struct permission permissions[WEB_PERMISSIONS_PER_USER];
+    struct permission permissions[WEB_PERMISSIONS_PER_CALLER];
     unsigned permission_count;
     const char *token, *session; // as presented; at most one
     const char *address;

@@ -31,7 +31,8 @@ static void apply(struct request *request, struct people_change *change)
         request_refuse_why(request, status, &said);
         return;
     }
-    if (caller->session != NULL && strcmp(json_text(change->described, "name"), caller->user) == 0)
+    if (caller->session != NULL && change->group == NULL &&
+        strcmp(json_text(change->described, "name"), caller->user) == 0)
         session_amend(caller->session, "stamp", change->stamp);
     request_record(request, EVENT_INFO, "web.user", NULL, "%s", said.bytes);
     request_reply_json(request, 200, change->described, NULL);
@@ -39,11 +40,11 @@ static void apply(struct request *request, struct people_change *change)
 
 // --- for administrators --------------------------------------------------------------------------
 
-static void list(struct request *request)
+static void list(struct request *request, int (*find)(struct json_object **all, struct text *why))
 {
     struct json_object *users;
     TEXT(why, 2 * PATH_MAX);
-    int status = people_list(&users, &why);
+    int status = find(&users, &why);
     if (status != 0)
         request_refuse_why(request, status, &why);
     else
@@ -72,13 +73,28 @@ void handle_users(struct request *request)
 {
     const char *user = route_parameter(&request->match, "user");
     if (is_route(request, "listUsers")) {
-        list(request);
+        list(request, people_list);
         return;
     }
     apply(request, &(struct people_change){
                        .action = action_of(request),
                        .user = user != NULL ? user : fields_value(request->values, "name"),
                        .secret = fields_value(request->values, "password"),
+                       .role = fields_value(request->values, "role"),
+                       .folder = fields_value(request->values, "folder"),
+                       .tag = fields_value(request->values, "tag"),
+                   });
+}
+
+void handle_groups(struct request *request)
+{
+    if (is_route(request, "listGroups")) {
+        list(request, people_list_groups);
+        return;
+    }
+    apply(request, &(struct people_change){
+                       .action = is_route(request, "grantGroup") ? PEOPLE_GRANT : PEOPLE_REVOKE,
+                       .group = route_parameter(&request->match, "group"),
                        .role = fields_value(request->values, "role"),
                        .folder = fields_value(request->values, "folder"),
                        .tag = fields_value(request->values, "tag"),
@@ -142,7 +158,7 @@ void handle_account(struct request *request)
     people_store_read(&people, PEOPLE_TAKE_COPY);
     const struct user *entry = people_find(&people, request->caller.user, name);
     if (is_route(request, "getAccount"))
-        request_reply_json(request, 200, people_describe(name, entry), NULL);
+        request_reply_json(request, 200, people_describe(&people, name, entry), NULL);
     else if (request->caller.session == NULL)
         request_refuse(request, 403, "a token cannot change its user; log in with a password");
     else if (is_route(request, "confirmTotp"))

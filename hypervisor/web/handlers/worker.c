@@ -27,6 +27,7 @@ static void (*const handlers[HANDLER_COUNT])(struct request *) = {
     [HANDLER_TOKEN_CREATE] = handle_token_create,
     [HANDLER_TOKEN_REVOKE] = handle_token_revoke,
     [HANDLER_USERS] = handle_users,
+    [HANDLER_GROUPS] = handle_groups,
     [HANDLER_ACCOUNT] = handle_account,
     [HANDLER_STATUS] = handle_status,
     [HANDLER_STREAM] = handle_stream,

@@ -29,7 +29,7 @@ static const struct cli_program program = {
              .examples = "systemctl enable --now lunvm-web\n",
              .options = {serve_options},
              .subcommands = CLI_COMMANDS(&user_command, &group_command, &permission_command,
-                                         &token_command, &openapi_command),
+                                         &policy_command, &token_command, &openapi_command),
              .run = serve_run},
     .usage_exit_code = WEB_EXIT_USAGE,
 };

@@ -37,7 +37,8 @@ static bool wants_users(struct recovery *recovery, struct json_object *saved,
     const struct recovery_wish *wish = recovery->wish;
     bool has_own = json_number(present, "revision") > 0;
     recovery->keeps_tokens |= has_own;
-    if (has_same(saved, present, "users"))
+    if (has_same(saved, present, "users") &&
+        json_flag(saved, "totp_required") == json_flag(present, "totp_required"))
         return false;
     if (wish->replaces_users || !has_own)
         return wish->replaces_users || wish->takes_over;

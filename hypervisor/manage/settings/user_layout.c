@@ -26,8 +26,10 @@ const struct layout user_layout = LAYOUT(
 struct user_list {
     struct json_object *stored;
     struct layout_list users;
+    bool totp_required;
 };
 
-const struct layout user_list_layout =
-    LAYOUT(struct user_list, LAYOUT_MEMBER(struct user_list, users, LAYOUT_MAP, .is_required = true,
-                                           .item = &user_layout));
+const struct layout user_list_layout = LAYOUT(
+    struct user_list,
+    LAYOUT_MEMBER(struct user_list, users, LAYOUT_MAP, .is_required = true, .item = &user_layout),
+    LAYOUT_MEMBER(struct user_list, totp_required, LAYOUT_FLAG));

@@ -35,4 +35,4 @@ struct user {
 };
 
 extern const struct layout grant_layout, user_layout;
-extern const struct layout user_list_layout; // only the member "users" of the record
+extern const struct layout user_list_layout; // the record without its ID and revision

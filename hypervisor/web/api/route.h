@@ -71,6 +71,7 @@ enum handler {
     HANDLER_OPENAPI,
     HANDLER_USERS,
     HANDLER_GROUPS,
+    HANDLER_POLICY,
     HANDLER_ACCOUNT,
     HANDLER_COUNT,
 };
@@ -94,6 +95,7 @@ struct route {
     bool is_rationed; // ... or longer if it is slow, and also after a change (query_cache.h)
     bool is_filtered; // the role on some VMs suffices, and the handler shows only those (access.h)
     bool is_cancellable;   // SIGINT makes the command undo its work
+    bool is_for_enrolment; // open to a session that must first set up a second factor
     bool is_for_emergency; // it can end a hang, so a host's copy of the users suffices (rule 110)
 };
 

@@ -58,10 +58,10 @@ const struct route routes_people[] = {
      .is_filtered = true,
      .fields = {fields_proof, ROUTE_FIELDS({FIELD("new_password", TEXT, "8 to 256 bytes"),
                                             .is_required = true})}},
-    {ROUTE("POST", "/account/totp", "beginTotp", VIEWER, ACCOUNT),
+    {ROUTE("POST", "/account/totp", "beginTotp", VIEWER, ACCOUNT), .is_for_enrolment = true,
      .summary = "Make a key for an authenticator app; it counts once it is confirmed",
      .schema = "TotpKey", .is_filtered = true, .fields = {fields_proof}},
-    {ROUTE("PUT", "/account/totp", "confirmTotp", VIEWER, ACCOUNT),
+    {ROUTE("PUT", "/account/totp", "confirmTotp", VIEWER, ACCOUNT), .is_for_enrolment = true,
      .summary = "Confirm that key in the same session, which ends the caller's other sessions",
      .schema = "User", .is_filtered = true,
      .fields = {ROUTE_FIELDS(
@@ -77,5 +77,12 @@ const struct route routes_people[] = {
      .schema = "Group", .fields = {fields_role, fields_scope}},
     {ROUTE("DELETE", "/groups/{group}/permissions", "revokeGroup", ADMINISTRATOR, GROUPS),
      .summary = "Take that role away from a group", .schema = "Group", .fields = {fields_scope}},
+
+    {ROUTE("GET", "/policy", "getPolicy", ADMINISTRATOR, POLICY),
+     .summary = "Show the cluster's rule for logins", .schema = "Policy"},
+    {ROUTE("PUT", "/policy", "setPolicy", ADMINISTRATOR, POLICY),
+     .summary = "Make the second factor mandatory or optional", .schema = "Policy",
+     .fields = {ROUTE_FIELDS(
+         {FIELD("second_factor", TEXT, "required or optional"), .is_required = true})}},
     {0},
 };

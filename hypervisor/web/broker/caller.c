@@ -71,6 +71,7 @@ bool caller_find_roles(struct caller *caller, const struct people *people, enum 
     }
     caller->is_degraded |=
         people->source != PEOPLE_CURRENT && (count > 0 || !trusts_groups(people, name));
+    caller->must_enrol = people->totp_required && caller->token == NULL && user->totp[0] == '\0';
     caller->is_unconfirmed = people->source != PEOPLE_CURRENT && !account_is_root(name);
     text_copy(caller->doubt, sizeof(caller->doubt), people->doubt);
     return caller->best_role != ROLE_NONE;
@@ -112,5 +113,6 @@ bool caller_identify(struct caller *caller, const struct route *route)
 
 bool caller_is_still_allowed(struct request *request)
 {
-    return identify(&request->caller, PEOPLE_TAKE_COPY) && access_still_holds(request);
+    return identify(&request->caller, PEOPLE_TAKE_COPY) && !request->caller.must_enrol &&
+           access_still_holds(request);
 }

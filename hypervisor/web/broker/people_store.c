@@ -31,6 +31,7 @@ _Static_assert(USER_ID_BYTES == ID_LENGTH + 1, "an ID fits");
 static const struct layout people_layout = LAYOUT(
     struct people, LAYOUT_MEMBER(struct people, id, LAYOUT_TEXT),
     LAYOUT_MEMBER(struct people, revision, LAYOUT_NUMBER, .is_required = true),
+    LAYOUT_MEMBER(struct people, totp_required, LAYOUT_FLAG),
     LAYOUT_MEMBER(struct people, users, LAYOUT_MAP, .is_required = true, .item = &user_layout));
 
 void people_release(struct people *people)

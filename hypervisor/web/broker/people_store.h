@@ -23,6 +23,7 @@ struct people {
     char id[PEOPLE_WORD_BYTES];
     uint64_t revision;
     struct layout_list users; // struct user
+    bool totp_required;       // policy.h
     enum people_source source;
     char doubt[CALLER_DOUBT_BYTES]; // why it is not current, or this node's copy is not renewed
 };

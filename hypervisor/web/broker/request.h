@@ -35,6 +35,7 @@ struct caller {
     const char *address;
     char csrf[65];                  // of the session
     char origin[96];                // for events: "web 192.0.2.7"
+    bool must_enrol;                // a second factor is required, and the session's user has none
     bool is_unconfirmed;            // it is known only from this node's copy of the users
     bool is_degraded;               // the roles are lowered because no volume can confirm them
     char doubt[CALLER_DOUBT_BYTES]; // why not, if that is known

@@ -9,6 +9,7 @@
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/broker/people.h"
 #include "hypervisor/web/broker/people_store.h"
+#include "hypervisor/web/broker/policy.h"
 #include "hypervisor/web/broker/sessions.h"
 #include "hypervisor/web/handlers/handlers.h"
 #include "hypervisor/web/handlers/login.h"
@@ -101,6 +102,21 @@ void handle_groups(struct request *request)
                    });
 }
 
+void handle_policy(struct request *request)
+{
+    const char *rule = fields_value(request->values, "second_factor");
+    struct json_object *policy;
+    TEXT(said, 2 * PATH_MAX);
+    int status = rule != NULL ? policy_set(rule, &policy, &said) : policy_read(&policy, &said);
+    if (status != 0) {
+        request_refuse_why(request, status, &said);
+        return;
+    }
+    if (rule != NULL)
+        request_record(request, EVENT_INFO, "web.user", NULL, "%s", said.bytes);
+    request_reply_json(request, 200, policy, NULL);
+}
+
 // --- the caller's own account --------------------------------------------------------------------
 
 static void begin_totp(struct request *request)
@@ -161,6 +177,9 @@ void handle_account(struct request *request)
         request_reply_json(request, 200, people_describe(&people, name, entry), NULL);
     else if (request->caller.session == NULL)
         request_refuse(request, 403, "a token cannot change its user; log in with a password");
+    else if (is_route(request, "removeTotp") && people.totp_required)
+        request_refuse(request, 409,
+                       "this cluster requires a second factor; you can only replace it");
     else if (is_route(request, "confirmTotp"))
         confirm_totp(request);
     else

@@ -20,6 +20,8 @@ static struct json_object *describe(const struct caller *caller)
     json_add_text(session, "role", role_name(caller->role));
     json_add_text(session, "node", node);
     json_add_text(session, "csrf_token", caller->csrf[0] != '\0' ? caller->csrf : NULL);
+    if (caller->must_enrol)
+        json_add_flag(session, "must_set_up_totp", true);
     access_describe(caller, session);
     return session;
 }

@@ -18,6 +18,7 @@ void handle_token_revoke(struct request *request);
 // handle_people.c
 void handle_users(struct request *request);
 void handle_groups(struct request *request);
+void handle_policy(struct request *request);
 void handle_account(struct request *request);
 
 // handle_query.c

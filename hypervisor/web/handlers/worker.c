@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/web/api/channel.h"
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/api/limits.h"
@@ -28,6 +29,7 @@ static void (*const handlers[HANDLER_COUNT])(struct request *) = {
     [HANDLER_TOKEN_REVOKE] = handle_token_revoke,
     [HANDLER_USERS] = handle_users,
     [HANDLER_GROUPS] = handle_groups,
+    [HANDLER_POLICY] = handle_policy,
     [HANDLER_ACCOUNT] = handle_account,
     [HANDLER_STATUS] = handle_status,
     [HANDLER_STREAM] = handle_stream,
@@ -58,6 +60,14 @@ static bool find_route(struct request *request, struct json_object *head)
     return status == 0 || request_refuse(request, status, "no such route");
 }
 
+static bool refuse_unenrolled(struct request *request)
+{
+    TEXT(why, 200);
+    text_fail(&why, CODE_API_SECOND_FACTOR,
+              "this cluster requires a second factor; set one up in the console first");
+    return request_refuse_why(request, 403, &why);
+}
+
 static bool identify(struct request *request, struct json_object *head)
 {
     struct caller *caller = &request->caller;
@@ -84,7 +94,7 @@ static bool identify(struct request *request, struct json_object *head)
     if (caller->session != NULL && strcmp(route->method, "GET") != 0 &&
         !state_secrets_equal(json_string(head, "csrf"), caller->csrf))
         return request_refuse(request, 403, "the header X-CSRF-Token is missing or wrong");
-    return true;
+    return !caller->must_enrol || route->is_for_enrolment || refuse_unenrolled(request);
 }
 
 // The front's second message, or NULL if it has refused the request itself.

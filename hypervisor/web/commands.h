@@ -12,7 +12,7 @@ extern const struct cli_option serve_options[];
 int serve_run(const struct cli_call *call);
 
 extern const struct cli_command token_command, user_command, group_command, permission_command,
-    policy_command;
+    policy_command, certificate_command;
 
 // Prints the sentence, and returns WEB_EXIT_FAILURE.
 int web_fail(const char *sentence);

@@ -28,8 +28,9 @@ static const struct cli_program program = {
                       "Exit status: 0 success, 1 failure, 2 usage error.",
              .examples = "systemctl enable --now lunvm-web\n",
              .options = {serve_options},
-             .subcommands = CLI_COMMANDS(&user_command, &group_command, &permission_command,
-                                         &policy_command, &token_command, &openapi_command),
+             .subcommands =
+                 CLI_COMMANDS(&user_command, &group_command, &permission_command, &policy_command,
+                              &token_command, &certificate_command, &openapi_command),
              .run = serve_run},
     .usage_exit_code = WEB_EXIT_USAGE,
 };

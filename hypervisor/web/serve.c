@@ -14,13 +14,14 @@
 #include "base/cli/value.h"
 #include "base/escape.h"
 #include "base/host/descriptors.h"
+#include "base/host/local_socket.h"
 #include "base/text.h"
 #include "hypervisor/web/api/limits.h"
 #include "hypervisor/web/broker/state.h"
-#include "hypervisor/web/certificate.h"
 #include "hypervisor/web/commands.h"
 #include "hypervisor/web/front/front.h"
 #include "hypervisor/web/handlers/broker.h"
+#include "hypervisor/web/tls/certificate.h"
 
 #define DEFAULT_ADDRESS "127.0.0.1"
 #define DEFAULT_PORT    "7443"
@@ -146,6 +147,28 @@ static void name_cookie(struct front *front)
     text_add(&name, "__Host-lunvm-%.*s", (int)strspn(node, allowed), node);
 }
 
+// The port comes before the local socket, which a second start must not take from a running
+// service.
+static bool listen_with_certificate(const struct cli_call *call, const struct endpoint *endpoint,
+                                    struct front *front, struct certificate *certificate,
+                                    struct text *why)
+{
+    const char *chain = cli_value(call, "certificate"), *key = cli_value(call, "key");
+    CLEANUP_CLOSE int lock = certificate_lock(why);
+    if (lock < 0 || !(chain != NULL ? certificate_load(certificate, chain, key ?: chain, why)
+                                    : certificate_load_default(certificate, why)))
+        return false;
+    front->credentials.is_fixed = chain != NULL;
+    front->listener = listen_at(endpoint, why);
+    if (front->listener < 0)
+        return false;
+    front->replacements = local_socket_listen(CERTIFICATE_SOCKET, 1);
+    if (front->replacements < 0)
+        text_add(why, "cannot listen on " CERTIFICATE_SOCKET ": %s",
+                 strerror(-front->replacements));
+    return front->replacements >= 0;
+}
+
 // --- the two processes ---------------------------------------------------------------------------
 
 // Closes the listener and releases the key, which the broker and its workers must not have.
@@ -169,6 +192,7 @@ static int run_both(struct front *front, struct certificate *certificate, const 
     }
     close(ends[1]);
     close(front->listener);
+    close(front->replacements);
     certificate_deinit(certificate);
     assets_deinit(&front->assets);
     bool was_asked = broker_run(ends[0], programs);
@@ -182,7 +206,6 @@ static int run_both(struct front *front, struct certificate *certificate, const 
 
 int serve_run(const struct cli_call *call)
 {
-    const char *chain = cli_value(call, "certificate"), *key = cli_value(call, "key");
     struct front front = {.root = STATE_EMPTY};
     struct certificate certificate = {.chain = NULL};
     struct endpoint endpoint;
@@ -191,7 +214,7 @@ int serve_run(const struct cli_call *call)
     TEXT(url, NI_MAXHOST + 32);
     if (!parse_endpoint(cli_has(call, "listen") ? cli_value(call, "listen") : "", &endpoint, &why))
         return cli_refuse(call, "%s", why.bytes);
-    if (key != NULL && chain == NULL)
+    if (cli_has(call, "key") && !cli_has(call, "certificate"))
         return cli_refuse(call, "--key needs --certificate");
     if (geteuid() != 0)
         return web_fail("permission denied: run it as root; its network part drops the privileges");
@@ -201,16 +224,13 @@ int serve_run(const struct cli_call *call)
              endpoint.host, endpoint.port);
     front.url = url.bytes;
     name_cookie(&front);
-    bool is_ready =
-        find_user(&front, &why) && state_prepare(&why) && find_programs(programs, &why) &&
-        (chain != NULL ? certificate_load(&certificate, chain, key != NULL ? key : chain, &why)
-                       : certificate_load_own(&certificate, &why)) &&
-        load_console(&front, cli_value(call, "console"), programs, &why);
-    front.listener = is_ready ? listen_at(&endpoint, &why) : -1;
-    if (front.listener >= 0)
+    bool is_ready = find_user(&front, &why) && state_prepare(&why) &&
+                    find_programs(programs, &why) &&
+                    load_console(&front, cli_value(call, "console"), programs, &why) &&
+                    listen_with_certificate(call, &endpoint, &front, &certificate, &why);
+    if (is_ready)
         fprintf(stderr, "certificate fingerprint (SHA-256): %s\n", certificate.fingerprint);
-    int status =
-        front.listener >= 0 ? run_both(&front, &certificate, programs) : web_fail(why.bytes);
+    int status = is_ready ? run_both(&front, &certificate, programs) : web_fail(why.bytes);
     certificate_deinit(&certificate);
     assets_deinit(&front.assets);
     return status;
@@ -222,7 +242,8 @@ const struct cli_option serve_options[] = {
      .help = "Listen here; :: is every address (default: " DEFAULT_ADDRESS ":" DEFAULT_PORT ")"},
     {.name = "certificate",
      .value = "FILE",
-     .help = "The certificate and its chain, in PEM format (default: a self-signed one)"},
+     .help = "The certificate and its chain, in PEM format (default: that of 'certificate set', or "
+             "a self-signed one)"},
     {.name = "key", .value = "FILE", .help = "Its private key (default: in the same file)"},
     {.name = "console",
      .value = "DIR",

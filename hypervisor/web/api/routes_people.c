@@ -84,5 +84,17 @@ const struct route routes_people[] = {
      .summary = "Make the second factor mandatory or optional", .schema = "Policy",
      .fields = {ROUTE_FIELDS(
          {FIELD("second_factor", TEXT, "required or optional"), .is_required = true})}},
+
+    {ROUTE("GET", "/certificate", "getCertificate", ADMINISTRATOR, CERTIFICATE),
+     .summary = "Show this host's TLS certificate", .schema = "Certificate"},
+    {ROUTE("PUT", "/certificate", "setCertificate", ADMINISTRATOR, CERTIFICATE),
+     .summary = "Check a certificate, and use it for this host's new connections",
+     .schema = "Certificate",
+     .fields = {ROUTE_FIELDS(
+         {FIELD("certificate", CONTENT, "With its chain, in PEM format"), .is_required = true},
+         {FIELD("key", CONTENT, "Its private key (default: in the same text)")},
+         {FIELD("dry_run", FLAG, "Only check and show it")})}},
+    {ROUTE("DELETE", "/certificate", "resetCertificate", ADMINISTRATOR, CERTIFICATE),
+     .summary = "Return to this host's self-signed certificate", .schema = "Certificate"},
     {0},
 };

@@ -25,7 +25,17 @@ static size_t keep_escapes(void *context, struct MHD_Connection *connection, cha
     return strlen(text);
 }
 
-bool front_run(const struct front *front, struct text *why)
+// Until the broker ends.
+static void take_certificates(struct front *front)
+{
+    struct pollfd files[] = {{front->control, POLLIN, 0}, {front->replacements, POLLIN, 0}};
+    while (files[0].revents == 0) {
+        if (poll(files, 2, -1) > 0 && files[1].revents != 0)
+            credentials_answer(&front->credentials, front->replacements);
+    }
+}
+
+bool front_run(struct front *front, struct text *why)
 {
     const unsigned flags = MHD_USE_TLS | MHD_USE_THREAD_PER_CONNECTION |
                            MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_ITC | MHD_ALLOW_UPGRADE;
@@ -40,6 +50,7 @@ bool front_run(const struct front *front, struct text *why)
         {MHD_OPTION_CONNECTION_TIMEOUT, WEB_IDLE_S, NULL},
         {MHD_OPTION_THREAD_STACK_SIZE, STACK_BYTES, NULL},
         {MHD_OPTION_NOTIFY_COMPLETED, (intptr_t)exchange_end, (void *)front},
+        {MHD_OPTION_NOTIFY_CONNECTION, (intptr_t)credentials_present, &front->credentials},
         {MHD_OPTION_UNESCAPE_CALLBACK, (intptr_t)keep_escapes, NULL},
         {MHD_OPTION_END, 0, NULL},
     };
@@ -51,13 +62,13 @@ bool front_run(const struct front *front, struct text *why)
         text_add(why, "cannot give up the privileges: %s", strerror(-error));
         return false;
     }
-    if (MHD_start_daemon(flags, 0, NULL, NULL, exchange_advance, (void *)front, MHD_OPTION_ARRAY,
+    if (credentials_replace(&front->credentials, front->certificate, front->key) != 0 ||
+        MHD_start_daemon(flags, 0, NULL, NULL, exchange_advance, (void *)front, MHD_OPTION_ARRAY,
                          options, MHD_OPTION_END) == NULL) {
         text_add(why, "cannot start the HTTPS server with this certificate and key");
         return false;
     }
     fprintf(stderr, "listening on %s\n", front->url);
-    while (poll(&(struct pollfd){front->control, POLLIN, 0}, 1, -1) <= 0)
-        continue;
+    take_certificates(front);
     return true;
 }

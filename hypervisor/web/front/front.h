@@ -7,11 +7,14 @@
 #include <sys/types.h>
 
 #include "hypervisor/web/front/assets.h"
+#include "hypervisor/web/front/credentials.h"
 
 struct text;
 
 struct front {
     int listener, control;
+    int replacements; // the listener of credentials.h
+    struct credentials credentials;
     uid_t user;
     gid_t group;
     const char *root;              // an empty directory
@@ -23,4 +26,4 @@ struct front {
 };
 
 // Gives up its privileges and serves until the broker ends. False with a sentence in `why`.
-bool front_run(const struct front *front, struct text *why);
+bool front_run(struct front *front, struct text *why);

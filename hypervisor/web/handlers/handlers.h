@@ -21,6 +21,9 @@ void handle_groups(struct request *request);
 void handle_policy(struct request *request);
 void handle_account(struct request *request);
 
+// handle_certificate.c
+void handle_certificate(struct request *request);
+
 // handle_query.c
 void handle_query(struct request *request);
 void handle_screenshot(struct request *request);

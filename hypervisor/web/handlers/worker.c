@@ -30,6 +30,7 @@ static void (*const handlers[HANDLER_COUNT])(struct request *) = {
     [HANDLER_USERS] = handle_users,
     [HANDLER_GROUPS] = handle_groups,
     [HANDLER_POLICY] = handle_policy,
+    [HANDLER_CERTIFICATE] = handle_certificate,
     [HANDLER_ACCOUNT] = handle_account,
     [HANDLER_STATUS] = handle_status,
     [HANDLER_STREAM] = handle_stream,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/web/certificate.h"
+#include "hypervisor/web/tls/certificate.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,7 +9,6 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "hypervisor/web/broker/state.h"
@@ -27,7 +26,7 @@ enum {
 
 // --- loading -------------------------------------------------------------------------------------
 
-static char *read_file(const char *path, struct text *why)
+char *certificate_read_file(const char *path, struct text *why)
 {
     size_t length;
     CLEANUP_CLOSE int file = open(path, O_RDONLY | O_CLOEXEC);
@@ -53,22 +52,11 @@ static EVP_PKEY *parse_key(const char *pem)
     return key;
 }
 
-static void set_fingerprint(struct certificate *certificate, const X509 *first)
-{
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    unsigned length;
-    struct text text;
-    CHECK(X509_digest(first, EVP_sha256(), digest, &length) == 1);
-    text_init(&text, certificate->fingerprint, sizeof(certificate->fingerprint));
-    for (unsigned i = 0; i < length; i++)
-        text_add(&text, "%s%02X", i > 0 ? ":" : "", digest[i]);
-}
-
 bool certificate_load(struct certificate *certificate, const char *chain_path, const char *key_path,
                       struct text *why)
 {
-    certificate->chain = read_file(chain_path, why);
-    certificate->key = certificate->chain != NULL ? read_file(key_path, why) : NULL;
+    certificate->chain = certificate_read_file(chain_path, why);
+    certificate->key = certificate->chain != NULL ? certificate_read_file(key_path, why) : NULL;
     if (certificate->key == NULL)
         return false;
     X509 *first = parse_chain(certificate->chain);
@@ -80,7 +68,7 @@ bool certificate_load(struct certificate *certificate, const char *chain_path, c
     else if (X509_check_private_key(first, key) != 1)
         text_add(why, "%s is not the key of the first certificate in %s", key_path, chain_path);
     else
-        set_fingerprint(certificate, first);
+        chain_fingerprint(first, certificate->fingerprint);
     X509_free(first);
     EVP_PKEY_free(key);
     return certificate->fingerprint[0] != '\0';
@@ -189,4 +177,22 @@ bool certificate_load_own(struct certificate *certificate, struct text *why)
         return true;
     certificate_deinit(certificate);
     return make_own(why) && certificate_load(certificate, OWN_CHAIN, OWN_KEY, why);
+}
+
+bool certificate_load_default(struct certificate *certificate, struct text *why)
+{
+    if (access(CERTIFICATE_INSTALLED, F_OK) != 0 && errno == ENOENT)
+        return certificate_load_own(certificate, why);
+    if (certificate_load(certificate, CERTIFICATE_INSTALLED, CERTIFICATE_INSTALLED, why))
+        return true;
+    text_add(why, "; run `lunvm-web certificate set` or `lunvm-web certificate reset`");
+    return false;
+}
+
+int certificate_lock(struct text *why)
+{
+    int lock = state_lock(STATE_RUN "/certificate.lock");
+    if (lock < 0)
+        text_add(why, "cannot lock the certificate in " STATE_RUN ": %s", strerror(errno));
+    return lock;
 }

@@ -4,14 +4,16 @@ import { render } from "preact";
 
 import { Store, StoreContext, useStore } from "./api/store";
 import { Login } from "./pages/login";
+import { Enrolment } from "./pages/people/enrolment";
 import { Shell } from "./pages/shell";
 import { applyStoredTheme } from "./ui/theme";
 
 function Console() {
     const { session, lastSession } = useStore();
+    if (session?.must_set_up_totp) return <Enrolment user={session.user} />;
     return (
         <>
-            {lastSession && <Shell key={lastSession.user} session={lastSession} />}
+            {lastSession && !lastSession.must_set_up_totp && <Shell key={lastSession.user} session={lastSession} />}
             {session === null && <Login />}
         </>
     );

@@ -17,7 +17,28 @@ export interface User {
     disabled: boolean;
     totp: boolean;
     group_role: Role | null;
+    groups?: Group[];
     permissions: Permission[];
+}
+
+export interface Group {
+    name: string;
+    known: boolean;
+    permissions: Permission[];
+}
+
+export interface Policy {
+    second_factor: "required" | "optional";
+}
+
+export interface Certificate {
+    source: "self-signed" | "installed" | "option";
+    subject: string;
+    issuer: string;
+    names: string[];
+    expires_ms: number;
+    fingerprint: string;
+    warnings: string[];
 }
 
 export interface TotpKey {

@@ -109,7 +109,7 @@ export class Store {
 
     private begin(session: Session): void {
         if (this.session?.csrf_token === session.csrf_token) {
-            Object.assign(this.session, { permissions: [] }, session); // the role may have changed
+            Object.assign(this.session, { permissions: [], must_set_up_totp: false }, session); // they may have changed
             this.changed();
             return;
         }

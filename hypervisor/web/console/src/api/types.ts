@@ -12,6 +12,7 @@ export interface Session {
     permissions?: Permission[];
     node: string;
     csrf_token: string;
+    must_set_up_totp?: boolean;
 }
 
 export interface VolumeStatus {

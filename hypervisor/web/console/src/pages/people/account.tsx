@@ -7,7 +7,7 @@ import { Button } from "../../ui/controls";
 import { FormDialog, type Submission } from "../../ui/dialog";
 import { PasswordField, TextField } from "../../ui/fields";
 import { Badge, Card, Facts, Loaded, PageHead } from "../../ui/layout";
-import { describePermission } from "./users";
+import { describePermission } from "./permissions";
 
 const QUIET_MODULES = 4; // the margin that scanners need
 
@@ -37,6 +37,16 @@ function ProofFields({ user }: { user: User }) {
     );
 }
 
+export function NewKeyFields({ made }: { made: TotpKey }) {
+    return (
+        <>
+            <QrCode rows={made.qr_rows} />
+            <p class="code totp-key">{made.key.replace(/.{4}(?=.)/g, "$& ")}</p>
+            <TextField name="code" label="Code" hint="The six digits that the app shows." isRequired />
+        </>
+    );
+}
+
 function ConfirmDialog({ made }: { made: TotpKey }) {
     const store = useStore();
     const submit = ({ values }: Submission) =>
@@ -46,9 +56,7 @@ function ConfirmDialog({ made }: { made: TotpKey }) {
             <p>
                 Scan this with an authenticator app, or type the key there. Your other sessions end when you turn it on.
             </p>
-            <QrCode rows={made.qr_rows} />
-            <p class="code totp-key">{made.key.replace(/.{4}(?=.)/g, "$& ")}</p>
-            <TextField name="code" label="Code" hint="The six digits that the app shows." isRequired />
+            <NewKeyFields made={made} />
         </FormDialog>
     );
 }
@@ -109,6 +117,7 @@ function Account({ user }: { user: User }) {
     const roles = [
         ...(user.group_role ? [{ role: user.group_role, folder: null, tag: null }] : []),
         ...user.permissions,
+        ...(user.groups ?? []).flatMap(({ permissions }) => permissions),
     ];
     const changing = (
         <Button

@@ -1,55 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 // The users of the cluster and their permissions, for administrators.
-import { useRef, useState } from "preact/hooks";
+import { useRef } from "preact/hooks";
 
 import { type Method, messageOf, path } from "../../api/client";
-import { type Permission, ROLES, type User } from "../../api/people";
+import type { User } from "../../api/people";
 import { useQuery } from "../../api/query";
 import { type Store, useStore } from "../../api/store";
-import { type Action, Button, CloseButton, Menu } from "../../ui/controls";
-import { filled, FormDialog, type Submission, type Values } from "../../ui/dialog";
-import { PasswordField, SelectField, TextField } from "../../ui/fields";
+import { type Action, Button, Menu } from "../../ui/controls";
+import { FormDialog, type Submission } from "../../ui/dialog";
+import { PasswordField, TextField } from "../../ui/fields";
 import { capitalized } from "../../ui/format";
 import { Badge, Loaded, PageHead } from "../../ui/layout";
 import { type Column, Table } from "../../ui/table";
-import { useKnownLabels } from "../vms/labels";
-
-export function describePermission({ role, folder, tag }: Permission): string {
-    const place = folder !== null ? `folder ${folder}` : tag !== null ? `tag ${tag}` : "the cluster";
-    return `${capitalized(role)} of ${place}`;
-}
-
-async function change(store: Store, method: Method, route: string, body?: object): Promise<void> {
-    await store.request(method, route, { body });
-    store.refresh();
-}
-
-function PermissionFields() {
-    const [place, setPlace] = useState("folder");
-    const { folders, tags } = useKnownLabels();
-    const places = [
-        ["folder", "The VMs of a folder"],
-        ["tag", "The VMs with a tag"],
-        ["cluster", "The whole cluster"],
-    ] as const;
-    return (
-        <>
-            <SelectField name="role" label="Role" options={ROLES.map((role) => [role, capitalized(role)])} />
-            <div onChange={(event) => setPlace((event.target as HTMLSelectElement).value)}>
-                <SelectField name="place" label="Applies to" options={places} />
-            </div>
-            {place === "folder" && (
-                <TextField name="folder" label="Folder" hint="With its subfolders." suggestions={folders} isRequired />
-            )}
-            {place === "tag" && <TextField name="tag" label="Tag" suggestions={tags} isRequired />}
-        </>
-    );
-}
-
-// An empty folder or tag is sent and refused. Left out, it would stand for the whole cluster.
-function grant(store: Store, user: string, { role, folder, tag }: Values): Promise<void> {
-    return change(store, "PUT", path`/users/${user}/permissions`, { role, folder, tag });
-}
+import { CertificateCard } from "./certificate";
+import { GroupsCard } from "./groups";
+import { change, grant, PermissionChips, PermissionFields } from "./permissions";
+import { PolicyCard } from "./policy";
 
 function CreateDialog() {
     const store = useStore();
@@ -58,7 +24,7 @@ function CreateDialog() {
         const name = String(values.name);
         if (created.current !== name) await change(store, "POST", "/users", { name, password: values.password });
         created.current = name;
-        await grant(store, name, values);
+        await grant(store, path`/users/${name}`, values);
     }
     return (
         <FormDialog title="Add a user" verb="Add" submit={submit}>
@@ -76,7 +42,7 @@ function GrantDialog({ user }: { user?: string }) {
         <FormDialog
             title={user ? `Add a permission for ${user}` : "Add a permission"}
             verb="Add"
-            submit={({ values }) => grant(store, user ?? String(values.name), values)}
+            submit={({ values }) => grant(store, path`/users/${user ?? String(values.name)}`, values)}
         >
             {!user && (
                 <TextField name="name" label="User" hint="A stored user, or an account of this host." isRequired />
@@ -87,31 +53,16 @@ function GrantDialog({ user }: { user?: string }) {
 }
 
 function Permissions({ user }: { user: User }) {
-    const store = useStore();
-    const revoking = (permission: Permission) => {
-        const query = new URLSearchParams(
-            filled({ folder: permission.folder ?? "", tag: permission.tag ?? "" }) as Record<string, string>,
-        );
-        const revoke = () => change(store, "DELETE", `${path`/users/${user.name}/permissions`}?${query.toString()}`);
-        return (
-            <FormDialog title={`Revoke a permission of ${user.name}`} verb="Revoke" isDangerous submit={revoke}>
-                <p>{describePermission(permission)}. Screens and consoles that depend on it close within seconds.</p>
-            </FormDialog>
-        );
-    };
-    if (!user.group_role && user.permissions.length === 0) return <small>None: cannot log in</small>;
+    if (!user.group_role && !user.groups && user.permissions.length === 0) return <small>None: cannot log in</small>;
     return (
         <ul class="chips">
             {user.group_role && <li class="chip">{capitalized(user.group_role)} by this host’s groups</li>}
-            {user.permissions.map((permission) => (
-                <li key={describePermission(permission)} class="chip">
-                    {describePermission(permission)}
-                    <CloseButton
-                        label={`Revoke ${describePermission(permission)}`}
-                        onClick={() => store.show(revoking(permission))}
-                    />
+            {user.groups?.map(({ name }) => (
+                <li key={name} class="chip">
+                    Member of {name}
                 </li>
             ))}
+            <PermissionChips holder={user} route={path`/users/${user.name}`} />
         </ul>
     );
 }
@@ -231,6 +182,9 @@ export function UsersPage() {
                     )}
                 </Loaded>
             </div>
+            <GroupsCard />
+            <PolicyCard />
+            <CertificateCard />
         </>
     );
 }

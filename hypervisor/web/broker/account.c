@@ -50,16 +50,28 @@ void account_spell(char user[USER_NAME_BYTES])
         text_copy(user, USER_NAME_BYTES, account->pw_name);
 }
 
+static void add_members(struct paths *users, const struct group *group)
+{
+    for (size_t i = 0; group != NULL && group->gr_mem[i] != NULL; i++) {
+        if (!paths_have(users, group->gr_mem[i]))
+            paths_add(users, group->gr_mem[i]);
+    }
+}
+
+// Only an enumeration finds a directory's group behind a local one, and not every source has one.
 void account_list(struct paths *users)
 {
     paths_add(users, "root");
-    for (enum role role = ROLE_VIEWER; role <= ROLE_ADMINISTRATOR; role++) {
-        const struct group *group = getgrnam(group_names[role]);
-        for (size_t i = 0; group != NULL && group->gr_mem[i] != NULL; i++) {
-            if (!paths_have(users, group->gr_mem[i]))
-                paths_add(users, group->gr_mem[i]);
+    for (enum role role = ROLE_VIEWER; role <= ROLE_ADMINISTRATOR; role++)
+        add_members(users, getgrnam(group_names[role]));
+    setgrent();
+    for (const struct group *group; (group = getgrent()) != NULL;) {
+        for (enum role role = ROLE_VIEWER; role <= ROLE_ADMINISTRATOR; role++) {
+            if (strcmp(group->gr_name, group_names[role]) == 0)
+                add_members(users, group);
         }
     }
+    endgrent();
 }
 
 void account_groups_release(struct account_groups *groups)

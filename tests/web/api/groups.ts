@@ -15,6 +15,7 @@ export async function testGroups(admin: Client): Promise<void> {
     await testCase("the directory's lunvm-admin counts beside the local one", async () => {
         assert.doesNotMatch(await on("n1", "getent", "group", "lunvm-admin"), /30101|ada/);
         assert.equal((await (await Client.login("n1", "ada")).get("/session")).role, "administrator");
+        assert.ok((await names(admin, "/users")).includes("ada"));
         await new Client("n1").expect(401, "POST", "/session", { user: "ada", password: "of-ben" });
         await new Client("n1").refuses(403, /has no role/, "POST", "/session", { user: "ben", password: "of-ben" });
     });

@@ -11,6 +11,7 @@
 #include "fs/client/tool.h"
 #include "fs/tool/setup/setup_host.h"
 #include "fs/tool/setup/setup_mount.h"
+#include "fs/tool/setup/setup_pacemaker.h"
 
 // Once another host answers, those that are running appear within this time too.
 enum { MEMBERS_SETTLE_MS = 5000, TOKEN_DAYS = 7, DAY_S = 86400 };
@@ -162,10 +163,11 @@ static bool check_other_hosts(const struct setup_host *host)
             setup_volume_check_shared(&host->setup, &host->volume));
 }
 
-static bool set_up(struct setup_host *host)
+static bool set_up(const struct cli_call *call, struct setup_host *host)
 {
     bool is_new = host->corosync.conf.origin == COROSYNC_NONE;
     return (is_new ? plan_cluster(host) : check_same_cluster(host)) && setup_host_check(host) &&
+           (!is_new || !cli_has(call, "reset-pacemaker") || setup_pacemaker_reset(&host->setup)) &&
            (is_new ? corosync_host_install(&host->setup, &host->corosync)
                    : add_missed_nodes(host)) &&
            corosync_host_activate(&host->setup, &host->corosync) && check_other_hosts(host) &&
@@ -179,5 +181,6 @@ int setup_cluster_join(const struct cli_call *call, struct setup_host *host)
     int exit_code = setup_host_take_options(call, host);
     if (exit_code != TOOL_EXIT_OK)
         return exit_code;
-    return corosync_host_load(&host->corosync) && set_up(host) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+    return corosync_host_load(&host->corosync) && set_up(call, host) ? TOOL_EXIT_OK
+                                                                     : TOOL_EXIT_FAILURE;
 }

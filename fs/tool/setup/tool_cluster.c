@@ -149,7 +149,12 @@ static const struct cli_command join_command = {
              "days, and until a host is added.",
     .examples = "lunfs cluster join lunfs1-...\n"
                 "lunfs cluster join - < token.txt\n",
-    .options = {cluster_mount_options, cluster_common_options, cli_json_options},
+    .options = {cluster_mount_options,
+                CLI_OPTIONS(
+                    {.name = "reset-pacemaker",
+                     .help = "On a host that is new to the cluster, stop Pacemaker and move its "
+                             "configuration aside, which could replace the cluster's"}),
+                cluster_common_options, cli_json_options},
     .run = run_cluster,
     .id = JOIN,
 };

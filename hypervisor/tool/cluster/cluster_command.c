@@ -14,7 +14,7 @@
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/program.h"
 
-enum { OWN_OPTION = 1, ADD = 1, FIXED_WORDS = 6 };
+enum { OWN_OPTION = 1, JOIN = 1, ADD = 2, FIXED_WORDS = 7 };
 
 // It keeps the terminal, for its question and its warnings. Returns its exit status.
 static int run_lunfs(const struct cli_call *call, struct json_object **result)
@@ -28,6 +28,8 @@ static int run_lunfs(const struct cli_call *call, struct json_object **result)
     *next++ = "cluster";
     *next++ = call->command->name;
     *next++ = "--json";
+    if (call->command->id == JOIN && !cli_has(call, "no-ha"))
+        *next++ = "--reset-pacemaker";
     for (const struct cli_given *given = call->given; given < call->given + call->given_count;
          given++) {
         TEXT(name, CLI_NAME_BYTES_MAX);
@@ -156,6 +158,7 @@ static const struct cli_command join_command = {
     .examples = "lunvm cluster join lunfs1-...\n",
     .options = {cluster_mount_options, own_options, cluster_common_options, tool_outcome_options},
     .run = run,
+    .id = JOIN,
 };
 
 static const struct cli_command add_command = {

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
+#include "base/host/mount_type.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -51,6 +52,13 @@ static int run_lunfs(const struct cli_call *call, struct json_object **result)
     if (*result != NULL || child.status == TOOL_EXIT_USAGE)
         return child.status;
     return tool_fail(CODE_PROGRAM_FAILED, "`lunfs cluster %s` has failed", call->command->name);
+}
+
+static bool has_other_volume(const char *mount)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    mount_type_list_volumes(&volumes);
+    return volumes.count > (paths_have(&volumes, mount) ? 1 : 0);
 }
 
 static bool set_up(struct cluster_setup *setup, bool is_mounted)
@@ -116,6 +124,8 @@ static int run(const struct cli_call *call)
         cluster_setup_announce(&setup, "%s",
                                json_object_get_string(json_element(result, "actions", i)));
     setup.mount = json_text(result, "mount");
+    if (is_add || has_other_volume(setup.mount))
+        host_services_keep_console_off(&setup);
     bool is_done = is_add || set_up(&setup, json_flag(result, "mounted"));
     add_result(&setup, result);
     if (is_done && !cli_has(call, "json"))

@@ -54,6 +54,8 @@ bool setup_progress_store(struct record *record, const struct setup_progress *pr
 // host_services.c. The check changes nothing, and comes before the LUN is formatted.
 bool host_services_check(const struct cluster_setup *setup);
 bool host_services_start(struct cluster_setup *setup);
+// For a cluster that only grows: acts as --no-console if this host's console is off.
+void host_services_keep_console_off(struct cluster_setup *setup);
 // These two need the volume.
 bool first_login_create(struct cluster_setup *setup);
 // Succeeds with a note while other hosts have yet to join.

@@ -83,12 +83,23 @@ static bool open_console(struct cluster_setup *setup)
     return cluster_setup_fail(&why);
 }
 
+static bool is_console_on(void)
+{
+    return unit_is("is-enabled", WEB_UNIT) || unit_is("is-active", WEB_UNIT);
+}
+
+void host_services_keep_console_off(struct cluster_setup *setup)
+{
+    if (!setup->wants_console || is_console_on())
+        return;
+    setup->wants_console = false;
+    tool_say("The console stays off until `systemctl enable --now lunvm-web`.");
+}
+
 // A console that is in use on the loopback address was put there on purpose.
 static bool start_console(struct cluster_setup *setup)
 {
-    return (unit_is("is-enabled", WEB_UNIT) || unit_is("is-active", WEB_UNIT) ||
-            open_console(setup)) &&
-           start_unit(setup, WEB_UNIT);
+    return (is_console_on() || open_console(setup)) && start_unit(setup, WEB_UNIT);
 }
 
 // A block export would load it too. This finds missing headers or Secure Boot on the first day.

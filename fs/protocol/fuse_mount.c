@@ -46,6 +46,8 @@ int fuse_mount_attach(const char *source, const char *directory, unsigned long f
 int fuse_mount_detach(const char *directory, bool *was_busy)
 {
     *was_busy = false;
+    if (!fuse_mount_is_lunfs(directory, NULL, 0)) // only a bind mount is left
+        return -EINVAL;
     if (umount2(directory, UMOUNT_NOFOLLOW) == 0)
         return 0;
     if (errno != EBUSY)
@@ -62,6 +64,9 @@ int fuse_mount_abort(uint32_t connection, const char *directory)
     CLEANUP_CLOSE int control = open(path, O_WRONLY | O_CLOEXEC);
     if (control >= 0 && write(control, "1", 1) == 1)
         return 0;
+    uint32_t found = connection;
+    if (read_connection(directory, &found) == 0 && found != connection)
+        return -EINVAL;
     if (umount2(directory, MNT_FORCE | UMOUNT_NOFOLLOW) == 0 || errno == EBUSY)
         return 0;
     return -errno;

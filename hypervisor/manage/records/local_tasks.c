@@ -2,6 +2,7 @@
 #include "hypervisor/manage/records/local_tasks.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <string.h>
@@ -51,12 +52,21 @@ static void end(struct json_object *task, const char *state, const char *reason)
 struct json_object *local_task_read(const char *id)
 {
     TEXT(path, PATH_MAX);
+    if (id[strspn(id, "0123456789abcdef")] != '\0')
+        return NULL;
     text_add(&path, LOCAL_TASKS_FOLDER "/%s", id);
     bool had_runner = local_task_has_runner(id); // first: a runner stores the end before it lets go
     struct json_object *task = json_object_from_file(path.bytes);
     if (is_running(task) && !had_runner)
         end(task, "failed", "the task's process was killed");
     return task;
+}
+
+bool local_task_cancel(const char *id)
+{
+    TEXT(path, PATH_MAX);
+    text_add(&path, LOCAL_TASKS_FOLDER "/%s.cancel", id);
+    return mknod(path.bytes, S_IFREG | S_IRUSR | S_IWUSR, 0) == 0 || errno == EEXIST;
 }
 
 static struct json_object *abridge(struct json_object *task)
@@ -85,9 +95,7 @@ struct json_object *local_tasks_list(void)
     struct json_object *tasks = json_object_new_array();
     DIR *entries = opendir(LOCAL_TASKS_FOLDER);
     for (struct dirent *entry; entries != NULL && (entry = readdir(entries)) != NULL;) {
-        const char *id = entry->d_name;
-        struct json_object *task =
-            id[strspn(id, "0123456789abcdef")] == '\0' ? local_task_read(id) : NULL;
+        struct json_object *task = local_task_read(entry->d_name);
         if (task != NULL)
             json_object_array_add(tasks, abridge(task));
     }

@@ -12,8 +12,10 @@ struct json_object;
 enum { TASK_ARCHIVE_TASKS_MAX = 300 };
 
 bool local_task_has_runner(const char *id);
-// The caller's; NULL if there is none. `id` is one that lunvm-web has made.
+// The caller's; NULL if there is none.
 struct json_object *local_task_read(const char *id);
+// Asks its runner to interrupt the command. False with errno.
+bool local_task_cancel(const char *id);
 // All of them, newest first, without their results; the caller's.
 struct json_object *local_tasks_list(void);
 

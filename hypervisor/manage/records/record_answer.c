@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/manage/records/record_answer.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -45,11 +46,27 @@ static struct json_object *tell_vm_log(struct json_object *request, struct text 
                             (unsigned)json_number(request, "count"), why);
 }
 
+static struct json_object *tell_task(const char *id, bool cancels, struct text *why)
+{
+    CLEANUP_JSON struct json_object *task = local_task_read(id);
+    if (cancels && (task == NULL || !local_task_cancel(id))) {
+        text_fail(why, CODE_FAILED, "cannot cancel the task: %s",
+                  task == NULL ? "it is gone" : strerror(errno));
+        return NULL;
+    }
+    struct json_object *answer = json_object_new_object(), *tasks = json_add_array(answer, "tasks");
+    if (task != NULL)
+        json_object_array_add(tasks, json_object_get(task));
+    json_add_flag(answer, "cancelled", cancels);
+    return answer;
+}
+
+// Release 0.3.0 ignores the ID, and answers with all tasks.
 static struct json_object *tell_tasks(struct json_object *request, struct text *why)
 {
+    if (*json_text(request, "id") != '\0')
+        return tell_task(json_text(request, "id"), json_flag(request, "cancel"), why);
     struct json_object *answer = json_object_new_object();
-    (void)request;
-    (void)why;
     json_object_object_add(answer, "tasks", local_tasks_list());
     return answer;
 }

@@ -6,6 +6,7 @@
 //   {"what": "log", "source": S, "count": N}                       host_log.h
 //   {"what": "vm-log", "identity": I, "folder": F, "count": N}     the same
 //   {"what": "tasks"}                                              {"tasks": local_tasks_list}
+//   {"what": "tasks", "id": I, "cancel": B}                        only that one, with its result
 //   {"what": "conditions"}                                         RECORD_REPORT, if it is current
 //   {"what": "volumes", "volume": V}                               {"volumes"} as it would report
 //   {"what": "bridge", "name": B, "vlan": N}                       {"warnings": bridge.h}

@@ -2,11 +2,13 @@
 // Starting, showing and cancelling tasks.
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/manage/cluster/task_search.h"
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/api/limits.h"
 #include "hypervisor/web/api/members.h"
@@ -122,11 +124,31 @@ void handle_tasks(struct request *request)
     request_reply_json(request, 200, tasks, NULL);
 }
 
-static struct json_object *find(struct request *request, const char *id)
+static struct json_object *find(struct request *request, const char *id, bool *is_here)
 {
-    struct json_object *task = task_read_for(&request->caller, id);
-    if (task == NULL)
-        request_refuse(request, 404, "this node has no task '%.40s'", id);
+    CLEANUP_JSON struct json_object *task = task_read(id);
+    *is_here = task != NULL;
+    if (task == NULL && state_is_digits(id, ID_LENGTH))
+        task = task_search(id, NULL);
+    if (task != NULL && access_role_on(&request->caller, task) != ROLE_NONE)
+        return json_object_get(task);
+    request_refuse(request, 404, "there is no task '%.40s'", id);
+    return NULL;
+}
+
+// Takes `task`, and returns its latest state.
+static struct json_object *wait_elsewhere(const char *id, struct json_object *task,
+                                          int64_t deadline_ms)
+{
+    enum { STEP_MS = 500 };
+    while (task_is_running(task) && state_clock_ms() < deadline_ms) {
+        poll(NULL, 0, STEP_MS);
+        struct json_object *later = task_search(id, json_text(task, "node"));
+        if (later != NULL) {
+            json_object_put(task);
+            task = later;
+        }
+    }
     return task;
 }
 
@@ -134,13 +156,26 @@ void handle_task_show(struct request *request)
 {
     const char *id = route_parameter(&request->match, "id");
     unsigned wait_s;
+    bool is_here;
     if (!read_wait(request, &wait_s))
         return;
+    int64_t deadline_ms = state_clock_ms() + (int64_t)wait_s * 1000;
     if (state_is_digits(id, ID_LENGTH))
         task_wait(id, wait_s);
-    struct json_object *task = find(request, id);
+    struct json_object *task = find(request, id, &is_here);
     if (task != NULL)
-        request_reply_json(request, 200, task, NULL);
+        request_reply_json(request, 200, is_here ? task : wait_elsewhere(id, task, deadline_ms),
+                           NULL);
+}
+
+static bool cancel(struct request *request, struct json_object *task, bool is_here)
+{
+    const char *id = json_text(task, "id");
+    TEXT(why, PATH_MAX);
+    if (is_here)
+        return local_task_cancel(id) || request_refuse_errno(request, STATE_TASKS, errno);
+    return task_search_cancel(id, json_text(task, "node"), &why) ||
+           request_refuse_why(request, 503, &why);
 }
 
 static bool may_cancel(struct request *request, struct json_object *task)
@@ -157,15 +192,10 @@ static bool may_cancel(struct request *request, struct json_object *task)
 void handle_task_cancel(struct request *request)
 {
     const char *id = route_parameter(&request->match, "id");
-    char path[TASK_PATH_BYTES];
-    CLEANUP_JSON struct json_object *task = find(request, id);
-    if (task == NULL || !may_cancel(request, task))
+    bool is_here;
+    CLEANUP_JSON struct json_object *task = find(request, id, &is_here);
+    if (task == NULL || !may_cancel(request, task) || !cancel(request, task, is_here))
         return;
-    task_path(id, ".cancel", path);
-    if (!state_write(AT_FDCWD, path, "", 0)) {
-        request_refuse_errno(request, path, errno);
-        return;
-    }
     if (json_string(task, "vm") != NULL)
         text_copy(request->vm, sizeof(request->vm), json_string(task, "vm"));
     text_copy(request->vm_id, sizeof(request->vm_id), json_text(task, "vm_id"));

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/crc32c.h"
 #include "base/host/path_beneath.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/store/record_file.h"
@@ -18,6 +19,7 @@ static const struct {
 } kinds[] = {
     [STORE_LOCK_PLACEMENT] = {"placement.lock", F_SETLKW},
     [STORE_LOCK_REBALANCE] = {"rebalance.lock", F_SETLK},
+    [STORE_LOCK_KEYS] = {"declare.lock", F_SETLKW},
 };
 
 void store_lock_release(struct store_lock *lock)
@@ -50,13 +52,12 @@ void store_lock_close_inherited(void)
 }
 
 static bool take_on(struct store_lock *lock, const char *mount, enum store_lock_kind kind,
-                    struct text *why)
+                    struct flock range, struct text *why)
 {
-    struct flock whole = {.l_type = F_WRLCK};
     CLEANUP_CLOSE int folder = path_named_open_folder(mount, RECORD_ROOT, true);
     int file =
         folder >= 0 ? path_beneath_open(folder, kinds[kind].name, O_RDWR | O_CREAT, 0600) : -1;
-    if (file >= 0 && TEMP_FAILURE_RETRY(fcntl(file, kinds[kind].command, &whole)) == 0) {
+    if (file >= 0 && TEMP_FAILURE_RETRY(fcntl(file, kinds[kind].command, &range)) == 0) {
         lock->files[lock->count++] = file;
         return true;
     }
@@ -69,6 +70,7 @@ static bool take_on(struct store_lock *lock, const char *mount, enum store_lock_
 // The home's is always the last, so hosts with different volumes cannot wait for each other.
 bool store_lock_take(struct store_lock *lock, enum store_lock_kind kind, struct text *why)
 {
+    const struct flock whole = {.l_type = F_WRLCK};
     STORE(store);
     TEXT(problem, STORE_WHY_BYTES);
     if (!store_open(&store, why))
@@ -76,12 +78,21 @@ bool store_lock_take(struct store_lock *lock, enum store_lock_kind kind, struct 
     const struct store_volume *first = store.count > 1 ? &store.volumes[1] : NULL;
     if (first != NULL && first->role != STORE_UNUSABLE &&
         strcmp(first->mount, store.home->mount) < 0 &&
-        !take_on(lock, first->mount, kind, &problem) && problem.code == CODE_BUSY) {
+        !take_on(lock, first->mount, kind, whole, &problem) && problem.code == CODE_BUSY) {
         text_fail(why, problem.code, "%s", problem.bytes);
         return false;
     }
-    if (take_on(lock, store.home->mount, kind, why))
+    if (take_on(lock, store.home->mount, kind, whole, why))
         return true;
     store_lock_release(lock);
     return false;
+}
+
+// Keys with the same byte merely take turns.
+bool store_lock_take_key(struct store_lock *lock, const char *key, struct text *why)
+{
+    const struct flock byte = {
+        .l_type = F_WRLCK, .l_start = crc32c(0, key, strlen(key)), .l_len = 1};
+    STORE(store);
+    return store_open(&store, why) && take_on(lock, store.home->mount, STORE_LOCK_KEYS, byte, why);
 }

@@ -9,6 +9,7 @@ struct text;
 enum store_lock_kind {
     STORE_LOCK_PLACEMENT, // held while a command decides where VMs go; waited for
     STORE_LOCK_REBALANCE, // held while the migrations of a plan are made; CODE_BUSY if it is held
+    STORE_LOCK_KEYS,      // for store_lock_take_key
 };
 
 // Release 0.3.0 locks a file on the volume that sorts first, so that one is held too.
@@ -19,6 +20,9 @@ struct store_lock {
 
 // A child process does not inherit it. False with a sentence in `why`.
 bool store_lock_take(struct store_lock *lock, enum store_lock_kind kind, struct text *why);
+// Waits for the lock on one key, the ID or the name of a VM that is being declared. `lock` can hold
+// two.
+bool store_lock_take_key(struct store_lock *lock, const char *key, struct text *why);
 // For a child that outlives the command without running another program. It has not inherited the
 // locks, but their files, which would keep their volumes from being unmounted.
 void store_lock_close_inherited(void);

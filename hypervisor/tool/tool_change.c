@@ -80,8 +80,7 @@ static bool alter_hardware(struct vm *vm, const struct tool_options *options, st
     return true;
 }
 
-// Changes no file. Returns the exit status.
-static int alter(struct vm *vm, const struct tool_options *options)
+int tool_change_alter(struct vm *vm, const struct tool_options *options)
 {
     const struct hardware before = vm->machine.hardware;
     struct machine_options *machine = &vm->machine;
@@ -318,7 +317,7 @@ static int work_out(struct vm *changed, const struct vm *vm, bool is_running,
     TEXT(ignored, 1);
     bool has_standby = is_running && !standby_check_none(vm, "change", &ignored);
     bool may_add_memory = is_running && !has_standby && tool_is_given(options, "memory");
-    int status = alter(&next, options);
+    int status = tool_change_alter(&next, options);
     if (status == TOOL_EXIT_OK && ((has_standby && !suits_standby(vm, &next, options, &why)) ||
                                    !postpone(&next, vm, options, cloud_init, &why) ||
                                    !vm_pending_aim_at(changed, &next, may_add_memory, &why)))
@@ -499,7 +498,7 @@ static int try_options(const struct vm *vm, const struct tool_options *options)
     TEXT(why, WHY_BYTES);
     if (!load_next(&next, vm, &why))
         return tool_fail_why(CODE_CHANGE, &why);
-    int status = alter(&next, options);
+    int status = tool_change_alter(&next, options);
     vm_unload(&next);
     return status;
 }
@@ -539,7 +538,7 @@ static int set_stopped(struct vm *vm, const struct tool_options *options,
     if (status != TOOL_EXIT_OK)
         return status;
     const struct hardware before = vm->machine.hardware;
-    status = alter(vm, options);
+    status = tool_change_alter(vm, options);
     if (status != TOOL_EXIT_OK)
         return status;
     bool is_done = tool_cloud_init_change(cloud_init, vm, &why) &&

@@ -464,6 +464,34 @@ bool tool_cloud_init_recall(struct tool_cloud_init *wish, const struct vm *vm, s
     return !json_flag(pending, "user_data") || user_text_read(&wish->data, path, why);
 }
 
+bool tool_cloud_init_foresee(const struct tool_cloud_init *wish, const struct vm *vm,
+                             struct json_object **settings, struct text *why)
+{
+    CLEANUP_STORED struct stored stored = {.settings = NULL};
+    __attribute__((cleanup(tool_cloud_init_release))) struct tool_cloud_init pending;
+    *settings = NULL;
+    if (!tool_cloud_init_recall(&pending, vm, why))
+        return false;
+    const struct tool_cloud_init *last = wish->changes != NULL ? wish : &pending;
+    if (last->changes != NULL ? last->is_off : seed_find_disk(vm) < 0)
+        return true;
+    if (!load(&stored, vm, why))
+        return false;
+    merge(stored.settings, pending.changes);
+    if (!has(stored.settings, "hostname"))
+        json_object_object_add(stored.settings, "hostname", hostname_for(vm->directory));
+    if (wish->changes != NULL && !complete(stored.settings, wish, vm, vm->directory, why))
+        return false;
+    const struct user_text *data = wish->changes_data     ? &wish->data
+                                   : pending.changes_data ? &pending.data
+                                                          : &stored.data;
+    if (data->bytes != NULL)
+        json_object_object_add(stored.settings, "user-data",
+                               json_object_new_string_len(data->bytes, (int)data->length));
+    *settings = json_object_get(stored.settings);
+    return true;
+}
+
 void tool_cloud_init_keep_last(struct vm *vm)
 {
     int index = seed_find_disk(vm);

@@ -37,6 +37,10 @@ void tool_cloud_init_finish(const struct tool_cloud_init *wish, const struct vm 
 bool tool_cloud_init_postpone(const struct tool_cloud_init *wish, struct vm *vm, struct text *why);
 // The wish that is pending; to be released also after a failure.
 bool tool_cloud_init_recall(struct tool_cloud_init *wish, const struct vm *vm, struct text *why);
+// The settings of the VM's next boot if `wish` were made too, with the data as "user-data". They
+// are the caller's, and NULL without a seed.
+bool tool_cloud_init_foresee(const struct tool_cloud_init *wish, const struct vm *vm,
+                             struct json_object **settings, struct text *why);
 
 // After a disk was added to a stopped VM: moves it in front of the seed if that was the last disk.
 void tool_cloud_init_keep_last(struct vm *vm);

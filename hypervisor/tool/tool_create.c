@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/cli/value.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
@@ -117,6 +119,25 @@ static bool add_medium(struct making *making, unsigned drive, const char *partia
     return wish == NULL || vm_medium_take_in(partial, wish, making->medium_names[drive], why);
 }
 
+// Before the directory has its name, so that no VM is ever seen without its declared ID.
+static bool give_id(const struct making *making, const char *partial, struct text *why)
+{
+    const struct cli_call *call = making->options.call;
+    struct persistent_id id;
+    if (call->command != &tool_create_command || !cli_has(call, "declared-id"))
+        return true;
+    CLEANUP_CLOSE int folder = path_named_open(partial, O_RDONLY | O_DIRECTORY, 0);
+    int result = folder >= 0 ? persistent_id_read(folder, &id) : folder;
+    if (result == 0)
+        result = persistent_id_parse(cli_value(call, "declared-id"), id.text)
+                     ? persistent_id_give(folder, &id)
+                     : -EINVAL;
+    if (result != 0)
+        text_fail(why, code_of_errno(result), "%s: cannot give the VM its ID: %s",
+                  making->options.target, path_beneath_error_text(result));
+    return result == 0;
+}
+
 static bool fill(void *context, const char *partial, struct text *why)
 {
     struct making *making = context;
@@ -131,7 +152,7 @@ static bool fill(void *context, const char *partial, struct text *why)
         text_fail(why, code_of_errno(errno), "%s: %s", partial, strerror(errno));
         return false;
     }
-    if (!take_in(partial, &boot->kernel, "kernel", why) ||
+    if (!give_id(making, partial, why) || !take_in(partial, &boot->kernel, "kernel", why) ||
         !take_in(partial, &boot->initrd, "initrd", why) || !add_medium(making, 0, partial, why) ||
         !add_medium(making, 1, partial, why))
         return false;
@@ -282,6 +303,10 @@ static const struct cli_option create_options[] = {
      .help = "Grow that copy to this size, or by +SIZE (default: the image's size)"},
     {.name = "dry-run",
      .help = "Check the options, show the settings that result, and create no VM"},
+    {.name = "declared-id",
+     .value = "UUID",
+     .help = "For lunvm declare, which has checked it",
+     .is_hidden = true},
     {0},
 };
 

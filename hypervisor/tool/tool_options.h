@@ -106,6 +106,9 @@ struct tool_options {
 int tool_parse(const struct cli_call *call, struct tool_options *options);
 // tool_arguments.c, for tool_parse. Returns 0, or the exit status after it has reported the error.
 int tool_take_arguments(const struct cli_call *call, struct tool_options *options);
+// tool_change.c. Gives `vm` the settings of the options, except for files and cloud-init, and
+// checks the result. Changes no file. Returns the exit status, after it has reported an error.
+int tool_change_alter(struct vm *vm, const struct tool_options *options);
 // tool_create.c. The default memory of a new VM, which is larger with a CD.
 void tool_choose_memory(struct tool_options *options);
 // `name` is the option's long name.

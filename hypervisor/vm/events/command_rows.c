@@ -162,6 +162,7 @@ const struct command_event_row lunvm_command_rows[] = {
     {.name = "screenshot"},
     {.name = "settings show"},
     {.name = "show"},
+    {.name = "declare", .flags = COMMAND_BATCH},
     {.name = "snapshot list"},
     {.name = "tasks"},
     {.name = "users"},

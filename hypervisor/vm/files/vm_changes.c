@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/vm/vm_drives.h"
 
 static bool is_among(const char *name, const char *const *names)
 {
@@ -112,4 +113,23 @@ uint32_t vm_changes_basis(const struct vm *vm)
     json_object_object_del(description, "cpu_features"); // a full volume may lack the latest
     const char *text = json_object_to_json_string_ext(description, JSON_C_TO_STRING_PLAIN);
     return crc32c(0, text, strlen(text));
+}
+
+static const char *find_file(const struct vm *vm, const char *member)
+{
+    const struct boot_options *boot = &vm->machine.boot;
+    for (unsigned i = 0; i < MACHINE_CDROMS_MAX; i++) {
+        const struct machine_cdrom *drive = &vm->machine.cdroms[i];
+        if (strcmp(member, vm_cdrom_members[i]) == 0)
+            return drive->is_present ? drive->file ?: "empty" : "none";
+    }
+    return strcmp(member, "kernel") == 0   ? boot->kernel
+           : strcmp(member, "initrd") == 0 ? boot->initrd
+                                           : boot->firmware;
+}
+
+const char *vm_file_setting(const struct vm *vm, const char *member)
+{
+    const char *path = find_file(vm, member);
+    return path != NULL ? vm_inside(vm, path) ?: path : NULL;
 }

@@ -17,3 +17,6 @@ bool vm_changes_apply(struct vm *changed, const struct vm *vm, struct json_objec
 void vm_changes_take_live(struct vm *vm, const struct vm *from);
 // Tells whether changes were worked out for the description that the VM still has.
 uint32_t vm_changes_basis(const struct vm *vm);
+// The value of one of vm_file_members as its option takes it: a path or NULL, and for a drive a
+// path, "empty" or "none". A file of the VM's directory has only its name, which a rename keeps.
+const char *vm_file_setting(const struct vm *vm, const char *member);

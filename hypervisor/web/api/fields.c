@@ -29,8 +29,8 @@ static bool add_item(struct json_object *items, const struct field *field, struc
 {
     const char *text = json_object_get_string(item);
     bool is_string = json_object_is_type(item, json_type_string);
-    bool may_be_number =
-        field->kind == FIELD_NUMBER || field->kind == FIELD_TEXT || field->kind == FIELD_DISK;
+    bool may_be_number = field->kind == FIELD_NUMBER || field->kind == FIELD_TEXT ||
+                         field->kind == FIELD_DISK || field->kind == FIELD_OWN_DISK;
     if (field->kind == FIELD_SWITCH && json_object_is_type(item, json_type_boolean))
         text = json_object_get_boolean(item) ? "on" : "off";
     else if (!is_string && !(may_be_number && json_object_is_type(item, json_type_int)))
@@ -101,6 +101,9 @@ static bool add_all(struct json_object *values, const struct route *route,
             text_add(why, "unknown %s '%.80s'", is_body ? "member" : "query parameter", name);
             return false;
         }
+        if (route->declares && field->if_empty != NULL &&
+            json_object_is_type(value, json_type_array) && json_length(value) == 0)
+            json_append_text(value, field->if_empty);
         if (!add_field(values, field, value, why))
             return false;
     }

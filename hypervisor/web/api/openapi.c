@@ -41,12 +41,13 @@ static struct json_object *part_of(struct json_object *object, const char *name)
 
 static struct json_object *schema_of(const struct field *field)
 {
-    static const char *const types[FIELD_NEW_BACKUP + 1] = {[FIELD_FLAG] = "'boolean'",
-                                                            [FIELD_NUMBER] = "'integer'",
-                                                            [FIELD_TEXT] = "['string', 'integer']",
-                                                            [FIELD_DISK] = "['string', 'integer']",
-                                                            [FIELD_SWITCH] =
-                                                                "['string', 'boolean']"};
+    static const char *const types[FIELD_NEW_BACKUP + 1] = {
+        [FIELD_FLAG] = "'boolean'",
+        [FIELD_NUMBER] = "'integer'",
+        [FIELD_TEXT] = "['string', 'integer']",
+        [FIELD_DISK] = "['string', 'integer']",
+        [FIELD_OWN_DISK] = "['string', 'integer']",
+        [FIELD_SWITCH] = "['string', 'boolean']"};
     const char *type = types[field->kind] != NULL ? types[field->kind] : "'string'";
     struct json_object *schema =
         field->repeats ? literal("{'type': 'array', 'maxItems': %d, 'items': {'type': %s}}",
@@ -187,6 +188,17 @@ static struct json_object *merge_parts(void)
     return document;
 }
 
+// What is read has the very schema of what is written.
+static void add_declaration(struct json_object *document, const struct route *route)
+{
+    CLEANUP_JSON struct json_object *body = body_of(route);
+    struct json_object *schema =
+        part_of(part_of(part_of(body, "content"), "application/json"), "schema");
+    json_object_object_del(schema, "additionalProperties"); // a reply may gain members
+    json_object_object_add(part_of(part_of(document, "components"), "schemas"), "VmDeclaration",
+                           json_object_get(schema));
+}
+
 struct json_object *openapi_make(void)
 {
     struct json_object *document = merge_parts();
@@ -198,6 +210,8 @@ struct json_object *openapi_make(void)
             *letter = (char)(*letter - 'A' + 'a');
         json_object_object_add(part_of(part_of(document, "paths"), route->path), method,
                                operation_of(route));
+        if (route->declares)
+            add_declaration(document, route);
     }
     return document;
 }

@@ -69,7 +69,7 @@ enum scope route_scope(const struct route *route)
 
 bool route_files_vm(const struct route *route)
 {
-    return route_find_field(route, "untag") != NULL;
+    return route->declares || route_find_field(route, "untag") != NULL;
 }
 
 bool percent_decode(const char *from, size_t length, char *to, size_t capacity)

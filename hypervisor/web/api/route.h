@@ -26,6 +26,7 @@ enum field_kind {
     FIELD_FILE,      // a regular file, which is only read
     FIELD_IMAGE,     // a regular file that is named like a disk or CD image
     FIELD_DISK,      // an image, or the size of a new disk
+    FIELD_OWN_DISK,  // an image, or a word that the command looks up among the VM's disks
     FIELD_CD,        // an image, "empty" or "none"
     FIELD_SOURCE,    // a VM in the place that the field "place" names, or else one on a volume
     FIELD_NEW_OVA,
@@ -37,7 +38,8 @@ struct field {
     const char *name; // NULL ends a set
     enum field_kind kind;
     const char *help;
-    const char *option; // NULL: the name, with dashes for underscores
+    const char *option;   // NULL: the name, with dashes for underscores
+    const char *if_empty; // what an empty array stands for in a declaration
     bool is_required;
     bool repeats;            // an array, or one value
     bool concerns_other_vms; // so it needs the route's role in the whole cluster
@@ -95,6 +97,7 @@ struct route {
     unsigned cache_s; // callers share the output of an expensive query for so long
     bool is_rationed; // ... or longer if it is slow, and also after a change (query_cache.h)
     bool is_filtered; // the role on some VMs suffices, and the handler shows only those (access.h)
+    bool declares;    // {vm} is created if there is none (broker/declaring.h)
     bool is_cancellable;   // SIGINT makes the command undo its work
     bool is_for_enrolment; // open to a session that must first set up a second factor
     bool is_for_emergency; // it can end a hang, so a host's copy of the users suffices (rule 110)

@@ -43,7 +43,7 @@ const struct route routes_service[] = {
     {ROUTE("GET", "/tasks", "listTasks", VIEWER, TASKS), .is_filtered = true,
      .summary = "List this node's tasks, newest first", .schema = "Tasks"},
     {ROUTE("GET", "/tasks/{id}", "getTask", VIEWER, TASK_SHOW), .is_filtered = true,
-     .summary = "Show a task", .schema = "Task"},
+     .summary = "Show a task of any host", .schema = "Task"},
     {ROUTE("POST", "/tasks/{id}/cancel", "cancelTask", OPERATOR, TASK_CANCEL), .is_filtered = true,
      .summary = "Cancel a task that the caller's role could have started", .schema = "Task"},
 

@@ -88,6 +88,8 @@ static struct json_object *read_labels_by_id(const char *id, const char *last)
 
 struct json_object *access_read_own_labels(const struct request *request)
 {
+    if (request->is_new_vm)
+        return NULL;
     return request->vm_id[0] != '\0' ? read_labels_by_id(request->vm_id, request->vm)
                                      : access_read_labels(request->vm);
 }
@@ -135,6 +137,8 @@ bool access_admit(struct request *request)
         return true;
     if (!places_find_vm(request))
         return false;
+    if (request->is_new_vm) // its folder and tags decide
+        return true;
     CLEANUP_JSON struct json_object *labels = access_read_own_labels(request);
     enum role role = access_role_on(&request->caller, labels);
     if (role == ROLE_NONE)

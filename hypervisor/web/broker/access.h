@@ -21,7 +21,7 @@ enum role access_role_on(const struct caller *caller, struct json_object *labell
 // Such an object for the VM in `directory`, which has no links; the caller's. It has no labels if
 // they cannot be read, or the directory is hidden, as a snapshot's is.
 struct json_object *access_read_labels(const char *directory);
-// The same for the request's VM, by its ID.
+// The same for the request's VM, by its ID. NULL for one that is yet to be made.
 struct json_object *access_read_own_labels(const struct request *request);
 // The role on the VM with this ID, which was last in `directory`, or NULL.
 enum role access_role_by_id(const struct caller *caller, const char *id, const char *directory);

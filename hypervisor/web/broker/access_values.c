@@ -94,6 +94,7 @@ bool access_admit_word(struct request *request, const struct field *field, const
         return true;
     case FIELD_NEW_VM:
         return admit_new_vm(request, word);
+    case FIELD_OWN_DISK:
     case FIELD_DISK: // the guest writes to it
         return word[0] != '/' || is_of_own_vm(request, word) ||
                request_refuse(
@@ -154,9 +155,13 @@ static struct json_object *foresee(const struct request *request, struct json_ob
         if (is_valid)
             vm_labels_remove_tag(&labels, tag);
     }
+    bool replaces_tags = request->match.route->declares && value_at(request, "tag", 0) != NULL;
+    if (replaces_tags)
+        labels.tag_count = 0;
     for (size_t i = 0; is_valid && value_at(request, "tag", i) != NULL; i++)
-        is_valid = vm_labels_parse_tag(value_at(request, "tag", i), tag, why) &&
-                   vm_labels_add_tag(&labels, tag, why);
+        is_valid = (replaces_tags && *value_at(request, "tag", i) == '\0') ||
+                   (vm_labels_parse_tag(value_at(request, "tag", i), tag, why) &&
+                    vm_labels_add_tag(&labels, tag, why));
     struct json_object *after = is_valid ? json_object_new_object() : NULL;
     if (is_valid)
         vm_labels_describe(&labels, after);
@@ -197,10 +202,11 @@ static bool admit_folder(struct request *request, const char *folder)
                           folder != NULL ? folder : "");
 }
 
-static bool makes_vm(const struct route *route)
+static bool makes_vm(const struct request *request)
 {
+    const struct route *route = request->match.route;
     const struct field *name = route_find_field(route, "name");
-    return name != NULL && name->kind == FIELD_NEW_VM;
+    return route->declares ? request->is_new_vm : name != NULL && name->kind == FIELD_NEW_VM;
 }
 
 // Such a tag would give its other users the clone too, and its owner could not remove it.
@@ -241,7 +247,7 @@ static bool admit_labels(struct request *request)
 {
     const struct caller *caller = &request->caller;
     const char *vm = route_parameter(&request->match, "vm");
-    bool is_new = makes_vm(request->match.route);
+    bool is_new = makes_vm(request);
     TEXT(why, 400);
     if (vm != NULL && !places_find_vm(request))
         return false;
@@ -299,7 +305,7 @@ void access_label_task(const struct request *request, struct json_object *task)
     TEXT(ignored, 1);
     CLEANUP_JSON struct json_object *present =
         route_scope(route) == SCOPE_VM ? access_read_own_labels(request) : NULL;
-    CLEANUP_JSON struct json_object *labels = route_files_vm(route) && makes_vm(route)
+    CLEANUP_JSON struct json_object *labels = route_files_vm(route) && makes_vm(request)
                                                   ? foresee(request, present, &ignored)
                                                   : json_object_get(present);
     if (labels == NULL)

@@ -12,6 +12,7 @@
 #include "hypervisor/web/api/fields.h"
 #include "hypervisor/web/api/limits.h"
 #include "hypervisor/web/broker/access.h"
+#include "hypervisor/web/broker/declaring.h"
 #include "hypervisor/web/broker/places.h"
 
 struct builder {
@@ -92,7 +93,8 @@ static bool confine(struct request *request, const struct field *field, const ch
                begins_with(value, "sk-") || strcmp(value, "none") == 0 ||
                request_refuse(request, 400, "'ssh_key' must be a public key in OpenSSH's format");
     case FIELD_NEW_VM:
-        return find_vm(request, value, word);
+        return (request->is_new_vm && declaring_is_first_of_volume(value)) ||
+               find_vm(request, value, word);
     case FIELD_VM_DISK:
         return find_disk_of_vm(request, value, word);
     case FIELD_DIRECTORY:
@@ -104,6 +106,8 @@ static bool confine(struct request *request, const struct field *field, const ch
             return find_image(request, value, word);
         return value_parse_size(value, NULL, &bytes, &why) ||
                request_refuse(request, 400, "'disk' is neither a path nor a size: %s", why.bytes);
+    case FIELD_OWN_DISK:
+        return !has_slash || find_image(request, value, word);
     case FIELD_CD:
         return strcasecmp(value, "empty") == 0 || strcasecmp(value, "none") == 0 ||
                find_image(request, value, word);
@@ -194,7 +198,8 @@ static bool add_operand(struct builder *builder, const char *name)
         // lunfs knows only directories.
         bool takes_id =
             request->vm_id[0] != '\0' && begins_with(request->match.route->command, "lunvm ");
-        value = takes_id ? request->vm_id : request->vm;
+        if (!request->is_new_vm)
+            value = takes_id ? request->vm_id : request->vm;
     } else if (strcmp(name, "volume") == 0) {
         if (!places_find_volume(request, value, volume))
             return false;
@@ -219,6 +224,8 @@ bool arguments_build(struct request *request, const char *content_path, struct a
         if (!add_option(&builder, route_field_at(route, i)))
             return false;
     }
+    if (route->declares)
+        paths_add(&arguments->words, request->is_new_vm ? "--expect=new" : "--expect=existing");
     paths_add(&arguments->words, "--");
     for (; word != NULL; word = strtok_r(NULL, " ", &rest)) {
         word[strlen(word) - 1] = '\0';
@@ -240,6 +247,8 @@ void arguments_add_title(const struct request *request, struct text *title)
         length = strcspn(at, "}");
         text_copy(name, length, at + 1);
         at += length + 1;
+        if (request->is_new_vm && strcmp(name, "vm") == 0)
+            text_copy(name, sizeof(name), "name");
         const char *value = route_parameter(&request->match, name);
         if (value == NULL)
             value = fields_value(request->values, name);
@@ -249,4 +258,7 @@ void arguments_add_title(const struct request *request, struct text *title)
                  : strcmp(name, "name") == 0 ? basename(value)
                                              : value);
     }
+    if (request->match.route->declares &&
+        json_object_object_get_ex(request->values, "dry_run", NULL))
+        text_add(title, " (dry run)");
 }

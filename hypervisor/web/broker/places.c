@@ -195,6 +195,9 @@ static bool find_by_name(struct request *request, const char *name, char directo
                               name);
     if (count == 1)
         return places_find(request, path, S_IFDIR, directory);
+    request->is_new_vm = has_all && request->match.route->declares;
+    if (request->is_new_vm)
+        return true;
     return has_all ? request_refuse(request, 404, "there is no VM '%.255s'", name)
                    : request_refuse_why(request, 503, &why);
 }
@@ -240,7 +243,7 @@ bool places_find_vm(struct request *request)
     const char *name = route_parameter(&request->match, "vm");
     char id[PERSISTENT_ID_BYTES];
     TEXT(why, PATH_MAX + MOUNT_REASON_BYTES);
-    if (request->vm[0] != '\0')
+    if (request->vm[0] != '\0' || request->is_new_vm)
         return true;
     if (persistent_id_parse(name, id) && !find_by_id(id, &found, &why))
         return request_refuse_why(request, 503, &why);
@@ -250,7 +253,7 @@ bool places_find_vm(struct request *request)
         return false;
     if (found.count > 0 && strstr(request->vm, "/.") == NULL)
         text_copy(request->vm_id, sizeof(request->vm_id), id);
-    else
+    else if (!request->is_new_vm)
         note_id(request);
     if (request->vm_id[0] != '\0')
         vm_id_remember(request->vm_id, request->vm);

@@ -22,7 +22,8 @@ bool places_usable_volumes(struct paths *volumes, struct text *why);
 // A mount point, or its last part. Does not touch the volume.
 bool places_find_volume(struct request *request, const char *name, char volume[PATH_MAX]);
 // {vm}: an ID, a name or a directory. Sets `vm` and `vm_id` of the request, once: all checks and
-// the command then mean one VM, whatever has its name by then.
+// the command then mean one VM, whatever has its name by then. If there is none and the route
+// declares it, sets `is_new_vm` instead.
 bool places_find_vm(struct request *request);
 // An existing path. `type` is S_IFREG or S_IFDIR.
 bool places_find(struct request *request, const char *path, unsigned type, char found[PATH_MAX]);

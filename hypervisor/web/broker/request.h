@@ -49,6 +49,7 @@ struct request {
     struct json_object *values;      // fields.h
     char vm[PATH_MAX];               // the directory of {vm}, or empty
     char vm_id[PERSISTENT_ID_BYTES]; // its ID; empty if it is no whole VM, or a hidden one
+    bool is_new_vm;                  // {vm} does not exist, and the route declares it
     int64_t upload_bytes;
     const char *warnings; // the file for those of its commands, or NULL
 };

@@ -15,6 +15,7 @@
 #include "hypervisor/web/api/members.h"
 #include "hypervisor/web/broker/access.h"
 #include "hypervisor/web/broker/caller.h"
+#include "hypervisor/web/broker/declaring.h"
 #include "hypervisor/web/broker/state.h"
 #include "hypervisor/web/handlers/handlers.h"
 
@@ -121,8 +122,9 @@ static bool accept_request(struct request *request, struct json_object *head,
         return request_refuse(request, 413, "the body is too large");
     request->values = fields_read(route, json_object_object_get(head, "query"),
                                   json_object_get_string(body), length, &why);
-    return request->values != NULL ? access_admit_values(request)
-                                   : request_refuse_why(request, 400, &why);
+    if (request->values == NULL)
+        return request_refuse_why(request, 400, &why);
+    return (!route->declares || declaring_prepare(request)) && access_admit_values(request);
 }
 
 void worker_serve(int channel, const char *programs)

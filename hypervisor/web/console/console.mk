@@ -3,16 +3,17 @@
 #
 #   make console        $(BUILD)/console/, which lunvm-web serves
 #   make format-console lays its source out with Prettier
-#   make node-modules   only the libraries and tools of package-lock.json, in build/node/
+#   make node-modules   only the libraries and tools of package-lock.json, and the types of the API, in build/node/
 
 console_source := hypervisor/web/console
 # The same for every BUILD: tsconfig.json names it, and nothing in it depends on the C compiler.
 node_root      := build/node
 node_stamp     := $(node_root)/node_modules/.installed
+api_types      := $(node_root)/openapi.d.ts
 
 .PHONY: console format-console node-modules
 console: $(BUILD)/console/index.html
-node-modules: $(node_stamp)
+node-modules: $(node_stamp) $(api_types)
 format-console: $(node_stamp)
 	@$(node_root)/node_modules/.bin/prettier --write --log-level warn '$(console_source)/src/**/*.{ts,tsx,css}'
 
@@ -24,7 +25,12 @@ $(node_stamp): $(addprefix $(console_source)/,package.json package-lock.json .np
 	@cd $(node_root) && npm ci --ignore-scripts --include=dev --loglevel=error > /dev/null
 	@touch $@
 
-$(BUILD)/console/index.html: $(node_stamp) $(addprefix $(console_source)/,bundle.mjs tsconfig.json) \
+$(api_types): docs/reference/openapi.json $(node_stamp)
+	@echo "  TYPES   $@"
+	@$(node_root)/node_modules/.bin/openapi-typescript $< --root-types --root-types-no-schema-prefix \
+	    --empty-objects-unknown --output $@ > /dev/null
+
+$(BUILD)/console/index.html: $(api_types) $(addprefix $(console_source)/,bundle.mjs tsconfig.json) \
                              $(shell find $(console_source)/src)
 	@echo "  BUNDLE  $(@D)"
 	@node $(console_source)/bundle.mjs $(node_root) $(@D)

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // HTTP requests to lunvm-web. Every failure becomes an ApiError whose message can be shown as it is.
+import type { ErrorReply } from "./types";
 
 export const API = "/api/v1";
 export type Method = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
@@ -38,13 +39,13 @@ function parse(status: number, text: string): unknown {
         throw new ApiError(`The server's reply (status ${status}) is not JSON.`, status);
     }
     if (status < 400) return body;
-    const { error, code } = (body ?? {}) as { error?: string; code?: number };
+    const { error, code } = (body ?? {}) as Partial<ErrorReply>;
     throw new ApiError(error ?? `The request failed with status ${status}.`, status, code);
 }
 
 export interface RequestOptions {
     body?: object;
-    csrfToken?: string;
+    csrfToken?: string | null;
     signal?: AbortSignal;
 }
 

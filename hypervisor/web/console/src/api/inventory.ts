@@ -4,7 +4,7 @@ import { useRef } from "preact/hooks";
 
 import { type Query, useQuery } from "./query";
 import { useStore } from "./store";
-import type { VmRow } from "./types";
+import type { Inventory, VmRow } from "./types";
 
 /** Empty and absent members do not filter. */
 export interface VmFilter {
@@ -27,30 +27,6 @@ export interface VmPaging {
     offset?: number;
     /** At most 1000. */
     limit: number;
-}
-
-export interface VmCount {
-    name: string;
-    vms: number;
-}
-
-export interface Inventory {
-    version: number;
-    complete: boolean;
-    problem: string | null;
-    matched: number;
-    offset: number;
-    vms: VmRow[];
-    /** Of all VMs, without the filter. A folder's count leaves out the folders below it. */
-    counts: {
-        vms: number;
-        templates: number;
-        troubled: number;
-        statuses: VmCount[];
-        hosts: (VmCount & { vcpus: number; memory_bytes: number })[];
-        folders: VmCount[];
-        tags: VmCount[];
-    };
 }
 
 /** Names the VM in a route, a link or a selection. Unlike its name and its directory, the ID never means another VM. */

@@ -9,7 +9,7 @@ import { withWizardTerms } from "./import_advice";
 import { KeptTasks, needsAttention } from "./kept_tasks";
 import { hasRole, type Place } from "./people";
 import { followStream } from "./stream";
-import type { ClusterEvent, Role, Session, Task, VmChanges, VolumeStatus } from "./types";
+import type { ClusterEvent, InventoryChanges, Role, Session, Status, Task, VolumeStatus } from "./types";
 
 const TASKS_MAX = 500;
 const NOTICE_MS = 6000;
@@ -38,7 +38,7 @@ export class Store {
     volumes: VolumeStatus[] | undefined;
     /** Each grows when something of its kind has changed in the cluster; queries are then repeated. */
     readonly revisions = { all: 0, hosts: 0, inventory: 0 };
-    vmChanges: VmChanges | undefined;
+    vmChanges: InventoryChanges | undefined;
     dialog: VNode | null = null;
     readonly tasks = new Map<Task["id"], Task>();
     /** Their outcome is shown by the open dialog, and needs no notice. */
@@ -123,11 +123,11 @@ export class Store {
             opened: () => void this.catchUp(),
             lost: () => this.lose(),
             received: (kind, data) => {
-                if (kind === "status") this.takeVolumes((data as { volumes: VolumeStatus[] }).volumes);
+                if (kind === "status") this.takeVolumes((data as Status).volumes);
                 else if (kind === "roles") void this.catchUp();
                 else if (kind === "task") this.takeTask(data as Task);
                 else if (kind === "event") this.takeEvent(data as ClusterEvent);
-                else this.takeVmChanges(data as VmChanges);
+                else this.takeVmChanges(data as InventoryChanges);
             },
         });
         this.changed();
@@ -207,7 +207,7 @@ export class Store {
         this.refresh({ hosts: !vm && !kind.startsWith("web."), inventory: false });
     }
 
-    private takeVmChanges(changes: VmChanges): void {
+    private takeVmChanges(changes: InventoryChanges): void {
         this.vmChanges = changes;
         this.refresh({ hosts: false, inventory: true });
     }

@@ -6,7 +6,7 @@ import { messageOf, path } from "../api/client";
 import { useInventory } from "../api/inventory";
 import { type Query, useQuery } from "../api/query";
 import { useStore } from "../api/store";
-import type { BalancePlan, HaStatus, Host } from "../api/types";
+import type { BalancePlan, Ha, Host } from "../api/types";
 import { Button } from "../ui/controls";
 import { FormDialog } from "../ui/dialog";
 import { TextField } from "../ui/fields";
@@ -192,7 +192,7 @@ function Balancing() {
 
 function HighAvailability() {
     const store = useStore();
-    const query = useQuery<HaStatus>("/ha");
+    const query = useQuery<Ha>("/ha");
     const ha = query.error ? undefined : query.data;
     const enabling = (
         <FormDialog

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The cluster at a glance, and what is wrong with it.
 import { path } from "../api/client";
-import { type Inventory, useInventory } from "../api/inventory";
+import { useInventory } from "../api/inventory";
 import { useQuery } from "../api/query";
 import { useStore } from "../api/store";
-import type { Host, Space, VolumeNodes, VolumeStatus } from "../api/types";
+import type { ClusterHealth, Host, Inventory, Nodes, Space, VolumeStatus } from "../api/types";
 import { capitalized, NONE, time } from "../ui/format";
 import { Icon } from "../ui/icon";
 import { Badge, Card, Empty, Facts, Loaded, Meter, PageHead, type Tone } from "../ui/layout";
@@ -12,7 +12,6 @@ import { link } from "../ui/route";
 import { EventList } from "./events";
 import { HostTable, useHosts } from "./hosts";
 import { HealthCard, useCurrentHealth, useHealth } from "./monitor/health";
-import type { ClusterHealth } from "./monitor/types";
 
 function Tile({ label, tone, value, href }: { label: string; tone?: Tone; value: string; href?: string }) {
     const content = (
@@ -79,7 +78,7 @@ function Tiles({ health, hosts, vms }: { health?: ClusterHealth; hosts?: Host[];
     );
 }
 
-export function NodeBadges({ nodes, fenced = [] }: VolumeNodes) {
+export function NodeBadges({ nodes, fenced = [] }: Nodes) {
     return (
         <div class="badges">
             {nodes.map(({ name, state }) => (
@@ -102,7 +101,7 @@ function Volume({ mount, state }: VolumeStatus) {
         needs: mount,
         follows: "hosts",
     }).data;
-    const nodes = useQuery<VolumeNodes>(path`/volumes/${mount}/nodes`, { everyMs: 30000, follows: "hosts" });
+    const nodes = useQuery<Nodes>(path`/volumes/${mount}/nodes`, { everyMs: 30000, follows: "hosts" });
     const used = space && space.size_bytes - space.free_bytes;
     return (
         <Facts

@@ -5,11 +5,11 @@ import { useState } from "preact/hooks";
 import { withWizardTerms } from "../api/import_advice";
 import { useQuery } from "../api/query";
 import { type Store, useStore } from "../api/store";
+import type { ClusterTask, ClusterTasks } from "../api/types";
 import { Button, Filter, Search } from "../ui/controls";
 import { duration, matches, NONE, time } from "../ui/format";
 import { Alert, Badge, PageHead, ProgressBar, Warnings } from "../ui/layout";
 import { type Column, Table } from "../ui/table";
-import type { ClusterTask, ClusterTasks } from "./monitor/types";
 
 const PAGE_TASKS = 100;
 const TONES = {
@@ -28,7 +28,7 @@ function allTasks(store: Store, listed: ClusterTask[]): ClusterTask[] {
     const tasks = new Map(listed.map((task) => [task.id, withWizardTerms(task)]));
     for (const own of store.tasks.values()) {
         const state = tasks.get(own.id)?.state ?? "running";
-        if (state === "running") tasks.set(own.id, { ...own, node: store.session?.node ?? "" });
+        if (state === "running") tasks.set(own.id, { warnings: [], ...own });
     }
     return [...tasks.values()].sort((a, b) => b.started_ms - a.started_ms);
 }

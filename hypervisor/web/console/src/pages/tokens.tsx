@@ -4,7 +4,7 @@ import { messageOf, path } from "../api/client";
 import { ROLES } from "../api/people";
 import { useQuery } from "../api/query";
 import { useStore } from "../api/store";
-import type { Token } from "../api/types";
+import type { NewToken, Token } from "../api/types";
 import { Button } from "../ui/controls";
 import { Dialog, FormDialog, type Submission } from "../ui/dialog";
 import { SelectField, TextField } from "../ui/fields";
@@ -45,7 +45,7 @@ function CreateDialog() {
     const store = useStore();
     async function submit({ values: { name, role, days } }: Submission) {
         const body = { name, role, expires_days: days ? Number(days) : undefined };
-        const { secret } = await store.request<{ secret: string }>("POST", "/tokens", { body });
+        const { secret } = await store.request<NewToken>("POST", "/tokens", { body });
         store.show(<SecretDialog secret={secret} />);
         store.refresh();
     }

@@ -3,8 +3,7 @@
 // apart and need the same choices.
 import { useState } from "preact/hooks";
 
-import type { ImportOfSource, ImportPlan } from "../../api/import_types";
-import type { Task } from "../../api/types";
+import type { ImportOfSource, ImportPlan, ImportsResult, Task } from "../../api/types";
 import { baseName } from "../../ui/format";
 
 /** The limit of a list in the API. */
@@ -64,7 +63,7 @@ export function useDraft(user: string): [Draft, Change] {
 }
 
 export function importsOf(task: Task | undefined): ImportOfSource[] {
-    return (task?.result as { imports?: ImportOfSource[] } | null | undefined)?.imports ?? [];
+    return (task?.result as ImportsResult | null | undefined)?.imports ?? [];
 }
 
 export function plansOf({ result }: ImportOfSource): ImportPlan[] {

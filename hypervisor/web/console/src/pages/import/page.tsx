@@ -6,7 +6,7 @@ import { useEffect, useState } from "preact/hooks";
 import { messageOf } from "../../api/client";
 import { inWizardTerms } from "../../api/import_advice";
 import { useStore } from "../../api/store";
-import type { Task } from "../../api/types";
+import type { ImportsResult, Task } from "../../api/types";
 import { Button } from "../../ui/controls";
 import { Alert, Card, Empty, PageHead, ProgressBar } from "../../ui/layout";
 import { type Draft, EMPTY, importsOf, requestOf, SOURCES_MAX, useDraft } from "./draft";
@@ -28,7 +28,7 @@ function Outcome({ task, isCheck, isCurrent }: { task: Task; isCheck: boolean; i
     const imports = importsOf(task);
     const isCopied = imports.some(({ state }) => state === "copied");
     // Those of single VMs are shown beside them.
-    const { warnings = [] } = (task.result ?? {}) as { warnings?: string[] };
+    const { warnings = [] } = (task.result ?? {}) as Partial<ImportsResult>;
     return (
         <>
             {isCheck && !isCurrent && (

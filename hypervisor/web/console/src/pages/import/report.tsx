@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a check or an import says about one source: its errors and warnings, its plan, and all that is lost.
 import { inWizardTerms } from "../../api/import_advice";
-import type { ImportNic, ImportOfSource, ImportPlan, ImportResult } from "../../api/import_types";
+import type { ImportNic, ImportOfSource, ImportPlan, ImportResult } from "../../api/types";
 import { count, size } from "../../ui/format";
 import { Alert, Badge, Facts, type Tone } from "../../ui/layout";
 import { link } from "../../ui/route";

@@ -4,7 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useId } from "preact/hooks";
 
 import { LABELS } from "../../api/import_advice";
-import type { ImportOfSource } from "../../api/import_types";
+import type { ImportOfSource } from "../../api/types";
 import { Filter, type Option, Options } from "../../ui/controls";
 import { size } from "../../ui/format";
 import { Card } from "../../ui/layout";

@@ -3,10 +3,9 @@
 import { useRef, useState } from "preact/hooks";
 
 import { path } from "../../api/client";
-import type { Source } from "../../api/import_types";
-import type { Place } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
+import type { Place, Source } from "../../api/types";
 import { Button, Filter, Search } from "../../ui/controls";
 import { FormDialog } from "../../ui/dialog";
 import { FileField } from "../../ui/fields";

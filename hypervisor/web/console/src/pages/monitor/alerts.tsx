@@ -5,6 +5,7 @@ import { useRef } from "preact/hooks";
 import { path } from "../../api/client";
 import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
+import type { AlertDestination, Alerts } from "../../api/types";
 import { Button } from "../../ui/controls";
 import { filled, FormDialog, type Submission } from "../../ui/dialog";
 import { CheckField, PasswordField, SelectField, TextField } from "../../ui/fields";
@@ -13,7 +14,6 @@ import { Alert, Badge, Card, Loaded, PageHead } from "../../ui/layout";
 import { type Column, Table } from "../../ui/table";
 import { EventTabs } from "../events";
 import { HealthCard, useHealth } from "./health";
-import type { Alerts, Destination } from "./types";
 
 const LEVELS = [
     ["warning", "Warnings and errors"],
@@ -46,7 +46,7 @@ const TYPES = {
     },
 };
 
-function MailFields({ old }: { old?: Destination }) {
+function MailFields({ old }: { old?: AlertDestination }) {
     return (
         <>
             <TextField
@@ -77,7 +77,7 @@ function MailFields({ old }: { old?: Destination }) {
     );
 }
 
-function DestinationDialog({ type, old }: { type: Destination["type"]; old?: Destination }) {
+function DestinationDialog({ type, old }: { type: AlertDestination["type"]; old?: AlertDestination }) {
     const added = useRef<string>();
     // A request has one secret at most, so the proxy's login follows. If that fails, the destination exists.
     async function submit({ values, changes, task }: Submission) {
@@ -126,7 +126,7 @@ function DestinationDialog({ type, old }: { type: Destination["type"]; old?: Des
     );
 }
 
-function Actions(destination: Destination) {
+function Actions(destination: AlertDestination) {
     const store = useStore();
     const route = path`/alerts/${destination.name}`;
     const editing = <DestinationDialog type={destination.type} old={destination} />;
@@ -149,7 +149,7 @@ function Actions(destination: Destination) {
     );
 }
 
-function State({ error, waiting, sent_ms }: Destination) {
+function State({ error, waiting, sent_ms }: AlertDestination) {
     const details = [
         error,
         waiting > 0 && `${count(waiting, "alert")} waiting`,
@@ -168,7 +168,7 @@ function State({ error, waiting, sent_ms }: Destination) {
     );
 }
 
-const COLUMNS: Column<Destination>[] = [
+const COLUMNS: Column<AlertDestination>[] = [
     { title: "Name", cell: ({ name }) => name },
     {
         title: "To",
@@ -210,7 +210,7 @@ export function AlertsPage() {
     const store = useStore();
     const alerts = useQuery<Alerts>("/alerts", { everyMs: 5000 });
     const health = useHealth();
-    const adding = (label: string, type: Destination["type"]) => (
+    const adding = (label: string, type: AlertDestination["type"]) => (
         <Button
             label={label}
             icon="plus"

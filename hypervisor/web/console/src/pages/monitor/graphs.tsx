@@ -3,13 +3,12 @@
 import { useMemo, useState } from "preact/hooks";
 
 import { useQuery } from "../../api/query";
-import type { Vm } from "../../api/types";
+import type { LoadHistory, Series, Vm } from "../../api/types";
 import { Filter } from "../../ui/controls";
 import { capitalized, size } from "../../ui/format";
 import { Alert, Card, Loaded } from "../../ui/layout";
 import { Plot } from "../../ui/plot";
 import { routeOf } from "../vms/state";
-import type { LoadHistory, Series } from "./types";
 
 export const SAMPLE_MS = 20000;
 const PERIODS = [

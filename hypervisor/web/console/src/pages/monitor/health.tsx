@@ -2,11 +2,11 @@
 // The cluster's list of conditions. The console shows it, and judges nothing itself.
 import { type Query, useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
+import type { ClusterHealth, Condition } from "../../api/types";
 import { capitalized, count, duration } from "../../ui/format";
 import { Icon } from "../../ui/icon";
 import { Card, Loaded } from "../../ui/layout";
 import { link } from "../../ui/route";
-import type { ClusterHealth, Condition } from "./types";
 
 const STALE_MS = 180000;
 const SHOWN_MAX = 8;

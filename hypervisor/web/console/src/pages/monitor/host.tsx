@@ -2,7 +2,7 @@
 // One host: its state and load, its VMs, and its journal.
 import { path } from "../../api/client";
 import { useQuery } from "../../api/query";
-import type { Host } from "../../api/types";
+import type { Host, LoadHistory, Series } from "../../api/types";
 import { count, size } from "../../ui/format";
 import { Card, Empty, Facts, Loaded, Meter, PageHead, Tabs } from "../../ui/layout";
 import { link } from "../../ui/route";
@@ -10,7 +10,6 @@ import { HostState, MaintenanceButton, useHosts } from "../hosts";
 import { VmListPage } from "../vms/list";
 import { Graphs, percent, SAMPLE_MS } from "./graphs";
 import { HostLog } from "./log";
-import type { LoadHistory, Series } from "./types";
 
 const TABS = [
     ["summary", "Summary"],

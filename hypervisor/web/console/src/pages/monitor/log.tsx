@@ -4,12 +4,11 @@ import { useState } from "preact/hooks";
 
 import { path } from "../../api/client";
 import { useQuery } from "../../api/query";
-import type { Vm } from "../../api/types";
+import type { Log, LogLine, Vm } from "../../api/types";
 import { Button, Filter, Search } from "../../ui/controls";
 import { matches, time } from "../../ui/format";
 import { Empty, Loaded } from "../../ui/layout";
 import { routeOf } from "../vms/state";
-import type { Log, LogLine } from "./types";
 
 const LINES_FIRST = 200;
 const LINES_MAX = 2000;

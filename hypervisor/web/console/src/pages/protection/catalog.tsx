@@ -3,9 +3,9 @@
 import { useMemo, useState } from "preact/hooks";
 
 import { path } from "../../api/client";
-import type { Backup, BackupSeries, Catalog } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
 import { type Store, useStore } from "../../api/store";
+import type { Backup, BackupSeries, Catalog } from "../../api/types";
 import { type Action, Button, Filter, Menu, Search } from "../../ui/controls";
 import { filled, FormDialog, type Values } from "../../ui/dialog";
 import { CheckField, SelectField, TextField } from "../../ui/fields";

@@ -3,9 +3,9 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 
 import { API, ApiError, messageOf, path } from "../../api/client";
-import type { GuestFile, GuestListing } from "../../api/protection_types";
 import type { Query } from "../../api/query";
 import { type Store, useStore } from "../../api/store";
+import type { GuestFile, GuestListing } from "../../api/types";
 import { Button, Menu, Search } from "../../ui/controls";
 import { matches, NONE, size, time } from "../../ui/format";
 import { Icon } from "../../ui/icon";

@@ -4,9 +4,9 @@ import { useState } from "preact/hooks";
 
 import { path } from "../../api/client";
 import { keyOf } from "../../api/inventory";
-import type { BackupExclusion, BackupJob, Place } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
 import { type Store, useStore } from "../../api/store";
+import type { BackupExclusion, BackupJob, Place } from "../../api/types";
 import { FormDialog, type Submission, type Values } from "../../ui/dialog";
 import { CheckField, Group, SelectField, TextArea, TextField } from "../../ui/fields";
 import { baseName } from "../../ui/format";

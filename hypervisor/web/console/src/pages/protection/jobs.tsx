@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The backup jobs, and the VMs of one.
 import { path } from "../../api/client";
-import type { BackupJob, BackupJobVm, Place } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
 import { type Store, useStore } from "../../api/store";
+import type { BackupJob, BackupJobVm, Place } from "../../api/types";
 import { type Action, Button, Menu } from "../../ui/controls";
 import { baseName, count, duration, NONE, size } from "../../ui/format";
 import { Alert, Card, Empty, Facts, Loaded } from "../../ui/layout";

@@ -2,10 +2,9 @@
 // The section Protection, and the tab of that name on a VM's page.
 import { path } from "../../api/client";
 import { keyOf } from "../../api/inventory";
-import type { BackupJob, BackupJobVm } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
-import type { Vm } from "../../api/types";
+import type { BackupJob, BackupJobVm, Vm } from "../../api/types";
 import { Card, Loaded, PageHead, Tabs } from "../../ui/layout";
 import { link } from "../../ui/route";
 import { type Column, Table } from "../../ui/table";

@@ -3,10 +3,9 @@
 import type { ComponentChildren } from "preact";
 
 import type { Method } from "../../api/client";
-import type { BackupExclusion, Place } from "../../api/protection_types";
 import { type Query, useQuery } from "../../api/query";
 import { type Store, useStore } from "../../api/store";
-import type { Role } from "../../api/types";
+import type { BackupExclusion, Place, Role } from "../../api/types";
 import type { Action } from "../../ui/controls";
 import { filled, FormDialog, type Values } from "../../ui/dialog";
 import { baseName, directoryName, time } from "../../ui/format";

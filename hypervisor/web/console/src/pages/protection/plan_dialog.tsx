@@ -4,8 +4,8 @@ import { Fragment } from "preact";
 import { useState } from "preact/hooks";
 
 import { path } from "../../api/client";
-import type { Place, Plan, PlanFile, PlanSite } from "../../api/protection_types";
 import { useStore } from "../../api/store";
+import type { Place, Plan, PlanFile, PlanSite } from "../../api/types";
 import { Button } from "../../ui/controls";
 import { FormDialog, type Submission, type Values } from "../../ui/dialog";
 import { SelectField, TextArea, TextField } from "../../ui/fields";

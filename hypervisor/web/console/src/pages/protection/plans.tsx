@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Recovery plans: their list, and one plan with its copies at both sites, its test and its fail-over.
 import { path } from "../../api/client";
-import type { Plan, PlanCopy, PlanFile, PlanStatus, Side } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
 import { type Store, useStore } from "../../api/store";
-import type { Task } from "../../api/types";
+import type { Outcome, Plan, PlanCopy, PlanFile, PlanStatus, Side, Task } from "../../api/types";
 import { type Action, Button, Menu } from "../../ui/controls";
 import { CheckField } from "../../ui/fields";
 import { capitalized, count, size, time } from "../../ui/format";
@@ -113,7 +112,7 @@ function actionsOf(store: Store, status: PlanStatus): Action[] {
 
 // What the last command through this host has said: the steps of a test or a fail-over.
 function LastStep({ task }: { task: Task }) {
-    const { notes = [] } = (task.result ?? {}) as { notes?: string[] };
+    const { notes = [] } = (task.result ?? {}) as Partial<Outcome>;
     return (
         <Card title={`${task.title}, ${time(task.started_ms)}`}>
             {task.error && <Alert tone="error">{task.error}</Alert>}

@@ -2,10 +2,9 @@
 // Replication to and from another site, with the age of each copy: all of it, or that of one VM.
 import { path } from "../../api/client";
 import { keyOf } from "../../api/inventory";
-import type { Place, Replication } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
 import { type Store, useStore } from "../../api/store";
-import type { Vm } from "../../api/types";
+import type { Place, Replication, Vm } from "../../api/types";
 import { type Action, Button, Menu } from "../../ui/controls";
 import { FormDialog, type Submission } from "../../ui/dialog";
 import { SelectField, TextField } from "../../ui/fields";

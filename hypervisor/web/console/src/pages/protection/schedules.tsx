@@ -2,10 +2,9 @@
 // Scheduled snapshots: all of them, or those of one VM.
 import { path } from "../../api/client";
 import { keyOf } from "../../api/inventory";
-import type { Schedule } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
-import type { Vm } from "../../api/types";
+import type { Schedule, Vm } from "../../api/types";
 import { Button, Menu } from "../../ui/controls";
 import { FormDialog, type Submission } from "../../ui/dialog";
 import { TextField } from "../../ui/fields";

@@ -4,22 +4,14 @@ import type { ComponentChildren } from "preact";
 
 import { path } from "../../api/client";
 import { useStore } from "../../api/store";
-import type { Task } from "../../api/types";
+import type { ScrubResult, StorageResult, Task } from "../../api/types";
 import { Button } from "../../ui/controls";
 import { filled, FormDialog } from "../../ui/dialog";
 import { TextField } from "../../ui/fields";
 import { count, size, time } from "../../ui/format";
 import { Alert, Card, ProgressBar } from "../../ui/layout";
 
-interface Result {
-    size_bytes?: number;
-    trimmed_bytes?: number;
-    blocks_read?: number;
-    problems?: number;
-    lines?: string[];
-    needs_fsck?: boolean;
-    links_compared?: boolean;
-}
+type Result = Partial<StorageResult & ScrubResult>;
 
 interface Operation {
     verb: "Grow" | "Scrub" | "Trim";

@@ -5,7 +5,7 @@ import { useMemo, useState } from "preact/hooks";
 import { path } from "../../api/client";
 import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
-import type { Devices, Holder, VolumeNodes } from "../../api/types";
+import type { Devices, Holder, Nodes } from "../../api/types";
 import { Filter, Search } from "../../ui/controls";
 import { matches, NONE, size } from "../../ui/format";
 import { Card, Empty, Facts, Loaded, PageHead, Tabs } from "../../ui/layout";
@@ -20,7 +20,7 @@ import { QuotasTab } from "./quotas";
 
 function SummaryTab({ mount }: { mount: string }) {
     const devices = useQuery<Devices>(path`/volumes/${mount}/devices`, { everyMs: 30000, needs: mount });
-    const nodes = useQuery<VolumeNodes>(path`/volumes/${mount}/nodes`, { everyMs: 3000 });
+    const nodes = useQuery<Nodes>(path`/volumes/${mount}/nodes`, { everyMs: 3000 });
     const columns: Column<Devices["devices"][number]>[] = [
         { title: "Device", cell: ({ device }) => device },
         { title: "Size", class: "number", cell: (lun) => size(lun.size_bytes) },
@@ -36,7 +36,7 @@ function SummaryTab({ mount }: { mount: string }) {
                                 label="LUNs"
                                 columns={columns}
                                 rows={data.devices}
-                                keyOf={({ device }) => device}
+                                keyOf={({ id = "first" }) => id}
                                 empty="No LUNs."
                             />
                         )}

@@ -4,7 +4,7 @@ import { useMemo, useState } from "preact/hooks";
 
 import { path } from "../../api/client";
 import { useQuery } from "../../api/query";
-import type { History, Rate } from "../../api/types";
+import type { Rate, Stats } from "../../api/types";
 import type { Line } from "../../ui/chart";
 import { Filter } from "../../ui/controls";
 import { latency, size } from "../../ui/format";
@@ -38,7 +38,7 @@ function measuresOf(statistic: "latency_us" | "latency_p99_us"): Measure[] {
     ];
 }
 
-function linesOf({ nodes }: History, lun: number, minutes: number, measure: Measure): Line[] {
+function linesOf({ nodes }: Pick<Stats, "nodes">, lun: number, minutes: number, measure: Measure): Line[] {
     const lastMs = Math.max(...nodes.map(({ history }) => history?.at(-1)?.time_ms ?? 0));
     return nodes.map(({ node, history }) => {
         const samples = (history ?? []).filter((sample) => sample.time_ms >= lastMs - minutes * 60000);
@@ -55,7 +55,7 @@ export function PerformanceTab({ mount }: { mount: string }) {
     const [lun, setLun] = useState("0");
     const [minutes, setMinutes] = useState("60");
     const [statistic, setStatistic] = useState("mean");
-    const query = useQuery<History>(path`/volumes/${mount}/stats?history=true`);
+    const query = useQuery<Stats>(path`/volumes/${mount}/stats?history=true`);
     const nodes = query.data?.nodes ?? [];
     const luns = new Set(nodes.flatMap(({ history }) => history?.at(-1)?.luns.map(({ index }) => String(index)) ?? []));
     const charts = useMemo(() => {

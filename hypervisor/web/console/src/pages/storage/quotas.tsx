@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // A volume's quotas: turning them on and off, and the use and limits of each owner.
 import { path } from "../../api/client";
-import type { Quota } from "../../api/protection_types";
 import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
+import type { Quota, QuotaState } from "../../api/types";
 import { Button } from "../../ui/controls";
 import { filled, FormDialog, type Submission } from "../../ui/dialog";
 import { Group, SelectField, TextField } from "../../ui/fields";
@@ -125,7 +125,7 @@ function QuotaTable({ mount, route }: { mount: string; route: string }) {
 export function QuotasTab({ mount }: { mount: string }) {
     const store = useStore();
     const route = path`/volumes/${mount}/quotas`;
-    const state = useQuery<{ phase: string }>(`${route}/state`, { needs: mount });
+    const state = useQuery<QuotaState>(`${route}/state`, { needs: mount });
     const isOn = state.data?.phase === "on";
     const verb = isOn ? "Turn off" : "Turn on";
     const switching = (

@@ -4,9 +4,9 @@ import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { type Method, messageOf } from "../../api/client";
-import { type Inventory, inventoryRoute, keyOf, type VmFilter } from "../../api/inventory";
+import { inventoryRoute, keyOf, type VmFilter } from "../../api/inventory";
 import { type Store, useStore } from "../../api/store";
-import type { Role, VmRow } from "../../api/types";
+import type { Inventory, Role, VmRow } from "../../api/types";
 import { type Action, Button, Menu } from "../../ui/controls";
 import { filled, FormDialog, type Submission, type Values } from "../../ui/dialog";
 import { TextField } from "../../ui/fields";

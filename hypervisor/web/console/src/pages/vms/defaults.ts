@@ -4,17 +4,10 @@
 import { useRef } from "preact/hooks";
 
 import { useQuery } from "../../api/query";
+import type { VmDefaults } from "../../api/types";
 import { filled, type Values } from "../../ui/dialog";
 
-export interface Defaults {
-    engine?: string;
-    vcpus?: number;
-    memory_bytes?: number;
-    uefi?: string | null;
-    display?: string;
-    disk_bus?: string;
-    nic_model?: string | null;
-}
+export type Defaults = Partial<VmDefaults["settings"]>;
 
 /**
  * `options` are members of POST /vms. The result lacks what is not known, and what they already say. `engine` is the
@@ -24,7 +17,7 @@ export function useDefaults(options: Values): { defaults: Defaults; engine: stri
     const given = filled(options);
     const query = Object.entries(given).map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`);
     const route = `/vm-defaults?${query.join("&")}`;
-    const { settings } = useQuery<{ settings: Defaults }>(route, { everyMs: 600000, follows: "hosts" }).data ?? {};
+    const { settings } = useQuery<VmDefaults>(route, { everyMs: 600000, follows: "hosts" }).data ?? {};
     // Fields that depend on it must not vanish while the next reply is awaited.
     const engine = useRef("");
     engine.current = String(given.engine ?? settings?.engine ?? engine.current);

@@ -2,7 +2,7 @@
 // Writing a VM as an OVA file on its volume.
 import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
-import type { Snapshot, VmState } from "../../api/types";
+import type { ExportResult, Snapshot, VmState } from "../../api/types";
 import { Button } from "../../ui/controls";
 import { Dialog, filled, FormDialog, type Submission } from "../../ui/dialog";
 import { SelectField, TextField } from "../../ui/fields";
@@ -38,7 +38,7 @@ export function ExportDialog({ vm }: { vm: VmState }) {
     async function submit({ values, task }: Submission) {
         const dialog = store.dialog;
         const { result } = await task("POST", routeOf(vm, "/export"), filled(values));
-        const lost = (result as { not_carried_over?: string[] } | null)?.not_carried_over ?? [];
+        const lost = (result as ExportResult | null)?.not_carried_over ?? [];
         if (store.dialog === dialog) store.show(<Exported file={String(values.file)} volume={volume} lost={lost} />);
     }
     return (

@@ -2,7 +2,8 @@
 // The folders beside the list of VMs, and its filters by folder, tag and kind.
 import type { ComponentChildren } from "preact";
 
-import type { Inventory, VmFilter } from "../../api/inventory";
+import type { VmFilter } from "../../api/inventory";
+import type { Inventory } from "../../api/types";
 import { isWithin } from "../../api/people";
 import { Filter } from "../../ui/controls";
 import { baseName, directoryName } from "../../ui/format";

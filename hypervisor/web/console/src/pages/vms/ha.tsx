@@ -2,7 +2,7 @@
 // A VM's protection by Pacemaker: its priority, placement rules and policies.
 import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
-import type { HaStatus, HaVm, Vm } from "../../api/types";
+import type { Ha, HaVm, Vm } from "../../api/types";
 import { Button } from "../../ui/controls";
 import { FormDialog, type Submission } from "../../ui/dialog";
 import { SelectField, TextField } from "../../ui/fields";
@@ -43,7 +43,7 @@ function isSame(row: HaVm, vm: Vm): boolean {
 }
 
 function HaDialog({ vm, ha }: { vm: Vm; ha?: HaVm }) {
-    const now = useQuery<HaStatus>("/ha").data?.vms.find((row) => isSame(row, vm));
+    const now = useQuery<Ha>("/ha").data?.vms.find((row) => isSame(row, vm));
     const { if_revision, conflict } = useRevision(ha?.revision, now?.revision);
     const mayNameOthers = useStore().may("operator");
     function submit({ changes, task }: Submission) {
@@ -94,7 +94,7 @@ function HaDialog({ vm, ha }: { vm: Vm; ha?: HaVm }) {
 
 function RestartCard({ vm }: { vm: Vm }) {
     const store = useStore();
-    const { data, error } = useQuery<HaStatus>("/ha");
+    const { data, error } = useQuery<Ha>("/ha");
     if (!data || error) {
         return (
             <Card
@@ -124,7 +124,7 @@ function RestartCard({ vm }: { vm: Vm }) {
                 role="operator"
                 run={() =>
                     store.show(
-                        <Fresh<HaStatus>
+                        <Fresh<Ha>
                             route="/ha"
                             dialog={(now) => <HaDialog vm={vm} ha={now?.vms.find((row) => isSame(row, vm)) ?? ha} />}
                         />,

@@ -57,7 +57,7 @@ function withDefaults(vm: Vm) {
         cpu: "default",
         clock: "utc",
     };
-    return { ...defaults, disk_shares: "1000", on_disk_loss: "pause", on_host_shutdown: "migrate", ...vm };
+    return { ...defaults, disk_shares: "1000", on_host_shutdown: "migrate", ...vm };
 }
 
 function SettingsDialog({ vm: given }: { vm: Vm }) {

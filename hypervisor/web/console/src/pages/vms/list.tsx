@@ -3,9 +3,9 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 
-import { type Inventory, keyOf, useInventory, type VmCount, type VmFilter, type VmSortKey } from "../../api/inventory";
+import { keyOf, useInventory, type VmFilter, type VmSortKey } from "../../api/inventory";
 import { type Store, useStore } from "../../api/store";
-import type { VmRow } from "../../api/types";
+import type { Inventory, VmCount, VmRow } from "../../api/types";
 import { Button, Filter, Menu, Search } from "../../ui/controls";
 import { capitalized, count, NONE, size } from "../../ui/format";
 import { Alert, Loaded, PageHead } from "../../ui/layout";

@@ -2,7 +2,7 @@
 // A VM's fault tolerance: its standby on another host, and the figures of its checkpoints.
 import { useQuery } from "../../api/query";
 import { useStore } from "../../api/store";
-import type { Vm, VmState } from "../../api/types";
+import type { FaultTolerance as Tolerance, Vm, VmState } from "../../api/types";
 import { Button } from "../../ui/controls";
 import { filled, FormDialog } from "../../ui/dialog";
 import { CheckField, Group, SelectField, TextField } from "../../ui/fields";
@@ -13,27 +13,6 @@ import { nameOf, routeOf, unlessVm } from "./state";
 
 const ROUTE = "/fault-tolerance";
 const REFRESH_MS = 2000;
-
-interface Tolerance {
-    enabled: boolean;
-    preferred_standby: string | null;
-    timeout_ms: number;
-    compress: boolean;
-    unsupported: string | null;
-    state: "off" | "copying" | "ready" | "deciding" | "unknown";
-    reason: string | null;
-    host: string | null;
-    standby: string | null;
-    since_s: number;
-    left_bytes: number;
-    epochs: number;
-    sent_bytes: number;
-    commit_us: number;
-    pause_median_us: number;
-    pause_max_us: number;
-    losses: number;
-    last_loss: string | null;
-}
 
 const STATES: Record<Tolerance["state"], [Tone, string]> = {
     off: ["warning", "no standby"],

@@ -59,6 +59,7 @@ TEST_PROGRAMS :=
                     mkfs/module.mk fsck/module.mk hypervisor/module.mk tests/module.mk \
                     tests/*/module.mk)
 include hypervisor/web/console/console.mk packaging/install.mk packaging/release.mk
+include packaging/ansible.mk
 
 # cmocka programs, run by the part `unit` of the checks.
 TEST_PROGRAMS += $(UNIT_TESTS)

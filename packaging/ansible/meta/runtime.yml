@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+requires_ansible: ">=2.14.0"

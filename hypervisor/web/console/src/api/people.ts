@@ -2,7 +2,7 @@
 // Users and permissions. The console only dims what a user may not do; the server decides.
 import type { Permission, Role, Session, Task } from "./types";
 
-export type { Permission, TotpKey, User } from "./types";
+export type { Certificate, Group, Permission, Policy, TotpKey, User } from "./types";
 
 export const ROLES: Role[] = ["viewer", "operator", "administrator"];
 

@@ -10,6 +10,7 @@
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
 #include "fs/tool/tool_fence_test.h"
+#include "fs/tool/top/node_stakes.h"
 
 enum { NAME_BYTES = 256 };
 
@@ -63,7 +64,7 @@ static bool find_target(const struct cli_call *call, int mount_index, struct too
     return target->is_mounted;
 }
 
-// Copies the name of the node that has this name or id; `node` NULL: of the first other node.
+// Copies the name of the node that has this name or id.
 // 1 if there is one, 0 if not, -1 if the daemon does not answer.
 static int find_node(const struct tool_target *target, const char *node, char name[NAME_BYTES])
 {
@@ -76,17 +77,15 @@ static int find_node(const struct tool_target *target, const char *node, char na
         char id[24];
         snprintf(id, sizeof(id), "%llu", json_number(row, "node_id"));
         snprintf(name, NAME_BYTES, "%s", json_text(row, "name"));
-        is_there = node == NULL ? !json_flag(row, "self")
-                                : strcmp(name, node) == 0 || strcmp(id, node) == 0;
+        is_there = strcmp(name, node) == 0 || strcmp(id, node) == 0;
     }
     json_object_put(result);
     return is_there;
 }
 
 // Whether the cluster knows a node of that name or id; says so if not.
-static bool is_known(const struct tool_target *target, const char *node)
+static bool is_known(const struct tool_target *target, const char *node, char name[NAME_BYTES])
 {
-    char name[NAME_BYTES];
     int found = find_node(target, node, name);
     if (found == 0)
         tool_fail(0, "%s: unknown node %s (see 'lunfs nodes')", target->name, node);
@@ -96,7 +95,8 @@ static bool is_known(const struct tool_target *target, const char *node)
 static int fence(const struct cli_call *call, const struct tool_target *target, const char *node,
                  bool is_confirm)
 {
-    if (!is_known(target, node))
+    char name[NAME_BYTES];
+    if (!is_known(target, node, name))
         return TOOL_EXIT_FAILURE;
     if (!cli_has(call, "yes") && !is_sure(is_confirm, node))
         return tool_fail(TOOL_EXIT_FAILURE, "not confirmed; nothing was changed");
@@ -115,6 +115,47 @@ static int fence(const struct cli_call *call, const struct tool_target *target, 
                        node);
 }
 
+// Copies the name of the other node that has the least at stake. False if there is none.
+static bool choose_node(const struct tool_target *target, struct json_object *volumes,
+                        char name[NAME_BYTES])
+{
+    CLEANUP_JSON struct json_object *result = tool_target_ask(target, "nodes", NULL);
+    unsigned long long least = ULLONG_MAX;
+    for (unsigned i = 0; i < json_count(result, "nodes"); i++) {
+        struct json_object *row = json_element(result, "nodes", i);
+        CLEANUP_STAKES struct node_stakes stakes = {0};
+        node_stakes_read(volumes, json_text(row, "name"), &stakes);
+        if (!json_flag(row, "self") && node_stakes_weight(&stakes) < least) {
+            least = node_stakes_weight(&stakes);
+            text_copy(name, NAME_BYTES, json_text(row, "name"));
+        }
+    }
+    return least != ULLONG_MAX;
+}
+
+// `node` is a name, an id or NULL.
+static int test_node(const struct cli_call *call, const struct tool_target *target,
+                     const char *node)
+{
+    char name[NAME_BYTES];
+    CLEANUP_JSON struct json_object *volumes = node_stakes_ask();
+    CLEANUP_STAKES struct node_stakes stakes = {0};
+    if (node != NULL && !is_known(target, node, name))
+        return TOOL_EXIT_FAILURE;
+    if (node == NULL && !choose_node(target, volumes, name))
+        return tool_fail(TOOL_EXIT_FAILURE, "%s: the fence test needs a second node", target->name);
+    node = node != NULL ? node : name;
+    node_stakes_read(volumes, name, &stakes);
+    if (!cli_has(call, "yes") || !cli_has(call, "json"))
+        node_stakes_print(&stakes, name);
+    if (!cli_has(call, "yes")) {
+        fputs("This test really fences a node. A fence command may power it off.\n", stderr);
+        if (!is_sure(false, node))
+            return tool_fail(TOOL_EXIT_FAILURE, "not confirmed; nothing was changed");
+    }
+    return tool_fence_test(call, target, node, &stakes.vms);
+}
+
 // Without a NODE, "test" is the node's name if the cluster has such a node.
 static int run_test(const struct cli_call *call)
 {
@@ -129,17 +170,7 @@ static int run_test(const struct cli_call *call)
     int found = has_node ? 0 : find_node(&target, "test", name);
     if (found != 0)
         return found == 1 ? fence(call, &target, "test", false) : TOOL_EXIT_FAILURE;
-    const char *node = has_node ? call->operands[0] : name;
-    if (has_node && !is_known(&target, node))
-        return TOOL_EXIT_FAILURE;
-    if (!has_node && find_node(&target, NULL, name) != 1)
-        return tool_fail(TOOL_EXIT_FAILURE, "%s: the fence test needs a second node", target.name);
-    if (!cli_has(call, "yes")) {
-        fputs("This test really fences a node. A fence command may power it off.\n", stderr);
-        if (!is_sure(false, node))
-            return tool_fail(TOOL_EXIT_FAILURE, "not confirmed; nothing was changed");
-    }
-    return tool_fence_test(call, &target, node);
+    return test_node(call, &target, has_node ? call->operands[0] : NULL);
 }
 
 static int fence_and_wait(const struct cli_call *call, const struct tool_target *target,
@@ -196,8 +227,8 @@ static const struct cli_command test_command = {
     .name = "test",
     .operands = "[NODE] [MOUNT]",
     .summary = "Fence a node and check that its writes stop",
-    .notes = "The default NODE is the first other node. Run this on an idle cluster: a fence "
-             "command may power the node off.",
+    .notes = "The default NODE is an idle one, or else the one with the fewest VMs. Its VMs are "
+             "named before the confirmation. A fence command may power the node off.",
     .examples = "lunfs fence test n2\n",
     .options = {yes_options, cli_json_options},
     .run = run_test,

@@ -14,6 +14,7 @@
 #include "base/block/reservation_device.h"
 #include "base/cleanup.h"
 #include "base/error.h"
+#include "base/host/paths.h"
 #include "base/json.h"
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
@@ -27,6 +28,7 @@ enum { STEP_MS = 250, BEATS_WATCHED = 3, PATIENCE_MS = 120000 };
 struct test {
     const struct cli_call *call;
     const struct tool_target *mount;
+    const struct paths *vms;
     struct tool_target lun;
     struct block_device *device;
     struct {
@@ -230,6 +232,9 @@ static int report_success(const struct test *test, const char *method)
     struct json_object *result = tool_result_text("node", test->victim.name);
     json_add_text(result, "method", method);
     json_add_number(result, "watched_ms", test->watch_ms);
+    struct json_object *vms = json_add_array(result, "vms");
+    for (size_t i = 0; i < test->vms->count; i++)
+        json_append_text(vms, test->vms->each[i]);
     return tool_report(test->call, result,
                        "fence test passed: no heartbeat of %s reached the LUN in the %u ms after "
                        "the fence, and the cluster has fenced the node",
@@ -279,9 +284,10 @@ static int run_strongest(struct test *test)
                      "fence test failed: no safe fencing method is configured (see 'lunfs nodes')");
 }
 
-int tool_fence_test(const struct cli_call *call, const struct tool_target *mount, const char *node)
+int tool_fence_test(const struct cli_call *call, const struct tool_target *mount, const char *node,
+                    const struct paths *vms)
 {
-    struct test test = {.call = call, .mount = mount};
+    struct test test = {.call = call, .mount = mount, .vms = vms};
     int exit_code = prepare(&test, node);
     if (exit_code != TOOL_EXIT_OK)
         return exit_code;

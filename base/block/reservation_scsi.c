@@ -127,7 +127,7 @@ static int reserve_out(int path, uint8_t action, uint64_t key, uint64_t other_ke
 }
 
 // Returns the number of bytes that follow the answer's 8-byte header, or a negative errno.
-static int reserve_in(int path, uint8_t action, uint8_t *answer, uint16_t size)
+static int reserve_in_once(int path, uint8_t action, uint8_t *answer, uint16_t size)
 {
     uint8_t command[10] = {RESERVE_IN, action, [7] = (uint8_t)(size >> 8), (uint8_t)size};
     uint32_t length;
@@ -137,6 +137,15 @@ static int reserve_in(int path, uint8_t action, uint8_t *answer, uint16_t size)
         return result;
     memcpy(&length, answer + 4, sizeof(length));
     return be32toh(length) <= size - 8u ? (int)be32toh(length) : -EOVERFLOW;
+}
+
+// istgt never answers a request for more than 8 KiB, so more is asked for only when it is needed.
+static int reserve_in(int path, uint8_t action, uint8_t *answer, uint16_t size)
+{
+    enum { USUAL_BYTES = 8192 };
+    int length =
+        size > USUAL_BYTES ? reserve_in_once(path, action, answer, USUAL_BYTES) : -EOVERFLOW;
+    return length == -EOVERFLOW ? reserve_in_once(path, action, answer, size) : length;
 }
 
 // --- what kind of target it is -------------------------------------------------------------------

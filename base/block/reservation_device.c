@@ -246,6 +246,18 @@ struct reservation_commands reservation_device_commands(int descriptor)
     };
 }
 
+const char *reservation_device_fence_method(int path)
+{
+    return path_open(reservation_device_commands(path).context, PATH_SELF)
+        .protocol->fence_method(path);
+}
+
+int reservation_device_erase(int path, uint64_t key)
+{
+    struct open_path on = path_open(reservation_device_commands(path).context, PATH_SELF);
+    return on.protocol->erase != NULL ? on.protocol->erase(path, key) : -EOPNOTSUPP;
+}
+
 // --- what it stands for ------------------------------------------------------------------------
 
 static bool is_partition(const char *directory)

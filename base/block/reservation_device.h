@@ -15,3 +15,10 @@ bool reservation_device_is_lun(int descriptor);
 // The commands of a device that is open for as long as they are used. They need CAP_SYS_ADMIN and
 // CAP_SYS_RAWIO. Each waits for the LUN.
 struct reservation_commands reservation_device_commands(int descriptor);
+
+// The names of the commands with which RESERVATION_SHUT_OUT fences over `path`, an open disk that
+// has reservations. Asks the LUN.
+const char *reservation_device_fence_method(int path);
+// SCSI's CLEAR over such a path, which has `key`: removes all keys and the reservation, and with
+// them every fence. 0 or a negative errno.
+int reservation_device_erase(int path, uint64_t key);

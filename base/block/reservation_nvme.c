@@ -149,9 +149,15 @@ static int drain(int path, bool follows_preempt)
     return follows_preempt ? 0 : -EOPNOTSUPP;
 }
 
+static const char *fence_method(int path)
+{
+    (void)path;
+    return "NVMe Preempt and Abort";
+}
+
 const struct reservation_protocol *reservation_protocol_nvme(void)
 {
-    static const struct reservation_protocol protocol = {register_key, reserve, preempt,
-                                                         report,       drain,   NULL};
+    static const struct reservation_protocol protocol = {
+        register_key, reserve, preempt, report, drain, NULL, fence_method, NULL};
     return &protocol;
 }

@@ -13,6 +13,8 @@ struct reservation_protocol {
     int (*drain)(int path, bool follows_preempt);
     // Whether `key` was registered under this iSCSI name. NULL: the protocol has no such names.
     bool (*is_of_name)(int path, uint64_t key, const char *name);
+    const char *(*fence_method)(int path);
+    int (*erase)(int path, uint64_t key); // may be NULL
 };
 
 const struct reservation_protocol *reservation_protocol_scsi(void);

@@ -35,7 +35,14 @@ enum {
     RESERVE_OUT = 0x5f,
 };
 enum { IN_READ_KEYS, IN_READ_RESERVATION, IN_READ_FULL_STATUS = 3 };
-enum { OUT_REGISTER, OUT_RESERVE, OUT_PREEMPT = 4, OUT_PREEMPT_AND_ABORT, OUT_REGISTER_IGNORING };
+enum {
+    OUT_REGISTER,
+    OUT_RESERVE,
+    OUT_CLEAR = 3,
+    OUT_PREEMPT,
+    OUT_PREEMPT_AND_ABORT,
+    OUT_REGISTER_IGNORING
+};
 enum { STATUS_CHECK_CONDITION = 0x02, STATUS_BUSY = 0x08, STATUS_CONFLICT = 0x18 };
 enum { STATUS_TASK_SET_FULL = 0x28, STATUS_TASK_ABORTED = 0x40 };
 enum { SENSE_RECOVERED = 1, SENSE_NOT_READY, SENSE_ILLEGAL_REQUEST = 5, SENSE_UNIT_ATTENTION };
@@ -264,9 +271,21 @@ static int drain(int path, bool follows_preempt)
     return result == -EOPNOTSUPP || result == -EBUSY ? 0 : result;
 }
 
+static int erase(int path, uint64_t key)
+{
+    return reserve_out(path, OUT_CLEAR, key, 0, 0);
+}
+
+static const char *fence_method(int path)
+{
+    if (lacks_abort(path))
+        return "PREEMPT, LOGICAL UNIT RESET";
+    return aborts_silently(path) ? "PREEMPT AND ABORT" : "PREEMPT AND ABORT, LOGICAL UNIT RESET";
+}
+
 const struct reservation_protocol *reservation_protocol_scsi(void)
 {
-    static const struct reservation_protocol protocol = {register_key, reserve, preempt,
-                                                         report,       drain,   is_of_name};
+    static const struct reservation_protocol protocol = {
+        register_key, reserve, preempt, report, drain, is_of_name, fence_method, erase};
     return &protocol;
 }

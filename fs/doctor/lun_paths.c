@@ -115,9 +115,8 @@ static void add_disk(struct lun_paths *lun, const char *name)
     globfree(&controllers);
 }
 
-static void visit_lun(struct walk *walk, const char *name, const glob_t *map_paths)
+static void read_lun(const char *name, const glob_t *map_paths, struct lun_paths *lun)
 {
-    CLEANUP_FREE struct lun_paths *lun = memory_new(sizeof(*lun));
     text_copy(lun->name, sizeof(lun->name), name);
     lun_stack_path("/dev", name, lun->device);
     lun->is_map = map_paths != NULL;
@@ -125,6 +124,22 @@ static void visit_lun(struct walk *walk, const char *name, const glob_t *map_pat
         add_disk(lun, name);
     for (size_t i = 0; map_paths != NULL && i < map_paths->gl_pathc; i++)
         add_disk(lun, last_component(map_paths->gl_pathv[i]));
+}
+
+void lun_paths_read(const char *name, struct lun_paths *lun)
+{
+    char directory[PATH_MAX];
+    glob_t slaves = {0};
+    bool is_map = resolve(name, ".", directory) && list(directory, "slaves/*", &slaves) > 0;
+    memset(lun, 0, sizeof(*lun));
+    read_lun(name, is_map ? &slaves : NULL, lun);
+    globfree(&slaves);
+}
+
+static void visit_lun(struct walk *walk, const char *name, const glob_t *map_paths)
+{
+    CLEANUP_FREE struct lun_paths *lun = memory_new(sizeof(*lun));
+    read_lun(name, map_paths, lun);
     if (!lun->is_map && lun->paths[0].transport == TRANSPORT_OTHER)
         return;
     walk->count++;

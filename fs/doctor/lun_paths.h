@@ -36,6 +36,9 @@ struct lun_paths {
 // `dmsetup status` for its map, or "".
 bool lun_path_works(const struct lun_path *path, const char *map_status);
 
+// The paths of the disk or multipath map that the kernel calls `name`. A loop device has none.
+void lun_paths_read(const char *name, struct lun_paths *lun);
+
 typedef void lun_paths_visitor(const struct volume_facts *volume, const struct lun_paths *lun);
 
 // Calls `visit`, unless it is NULL, for each LUN of the volume. Returns their number.

@@ -32,6 +32,7 @@ extern const struct cli_command tool_metrics_command;
 extern const struct cli_command tool_nodes_command;
 extern const struct cli_command tool_probe_command;
 extern const struct cli_command tool_protect_command;
+extern const struct cli_command tool_qualify_command;
 extern const struct cli_command tool_quota_command;
 extern const struct cli_command tool_replicate_command;
 extern const struct cli_command tool_report_command;
@@ -91,6 +92,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_protect_command,
 
     CLI_HEADING("Operate the cluster"),
+    &tool_qualify_command,
     &tool_cluster_command,
     &tool_freeze_command,
     &tool_thaw_command,
@@ -117,7 +119,8 @@ static const struct cli_program program = {
                      "device, an image file, UUID=UUID or LABEL=LABEL.\n"
                      "Exit status: 0 success, 1 failure, 2 usage error, 3 no lunfs volume (probe) "
                      "or the offered disk is no longer available (export create), 4 damage (scrub) "
-                     "or problems (doctor) were found, 5 some checks could not run (doctor).",
+                     "or problems (doctor, qualify) were found, 5 some checks could not run "
+                     "(doctor) or the LUN needs certain options (qualify).",
             .subcommands = subcommands,
         },
     .usage_exit_code = TOOL_EXIT_USAGE,

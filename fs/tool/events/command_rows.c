@@ -80,6 +80,7 @@ const struct command_event_row lunfs_command_rows[] = {
     {.name = "metrics"},
     {.name = "nodes"},
     {.name = "probe"},
+    {.name = "qualify"}, // its LUN has no volume
     {.name = "quota report"},
     {.name = "quota show"},
     {.name = "report"},

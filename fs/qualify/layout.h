@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+// Where lunfs qualify writes. All of it was read as zeroes before, and is zeroes again afterwards.
+//
+//   0       2 MiB   3 MiB    4 MiB                                far blocks: FAR_BASE + 2^n,
+//   │ never │ board │ shared │ host 1 │ host 2 │ ...              and the LUN's last block
+//
+// The board lies in the part that `lunfs cluster init` reads in full, so that refuses a LUN under
+// test.
+#pragma once
+
+#include <stdint.h>
+
+#include "base/block/block_device.h"
+
+enum {
+    QUALIFY_HOSTS_MAX = 16,
+    MIB = 1 << 20,
+    LUN_BYTES_MIN = 64 * MIB,
+
+    BOARD_OFFSET = 2 * MIB,
+    BOARD_SEATS = 64,
+    BOARD_BYTES = BOARD_SEATS * BLOCK_BYTES,
+
+    CONTESTED_OFFSET = 3 * MIB, // a sector that all hosts write
+    FAR_BASE = CONTESTED_OFFSET + BLOCK_BYTES,
+    ADJACENT_OFFSET = CONTESTED_OFFSET + MIB / 2, // a sector for each host
+    FAR_BLOCKS_MAX = 40,
+
+    // A host's region has a part for large transfers, and then single blocks.
+    REGIONS_OFFSET = 4 * MIB,
+    BULK_BYTES = 2 * MIB,
+    SINGLE_BLOCKS = 256,
+    REGION_BYTES = BULK_BYTES + SINGLE_BLOCKS * BLOCK_BYTES,
+};
+
+static inline uint64_t region_offset(unsigned rank)
+{
+    return REGIONS_OFFSET + (uint64_t)rank * REGION_BYTES;
+}
+
+static inline uint64_t single_offset(unsigned rank, uint64_t index)
+{
+    return region_offset(rank) + BULK_BYTES + index % SINGLE_BLOCKS * BLOCK_BYTES;
+}
+
+// Returns their number. A target that drops a bit of the address maps one of them to the first.
+static inline unsigned far_offsets(uint64_t lun_bytes, uint64_t offsets[FAR_BLOCKS_MAX])
+{
+    uint64_t last = (lun_bytes / BLOCK_BYTES - 1) * BLOCK_BYTES;
+    unsigned count = 0;
+    offsets[count++] = FAR_BASE;
+    for (uint64_t bit = LUN_BYTES_MIN; FAR_BASE + bit < last; bit *= 2)
+        offsets[count++] = FAR_BASE + bit;
+    offsets[count++] = last;
+    return count;
+}

@@ -4,7 +4,7 @@ import { useRef } from "preact/hooks";
 
 import { type Query, useQuery } from "./query";
 import { useStore } from "./store";
-import type { Inventory, VmRow } from "./types";
+import type { Inventory } from "./types";
 
 /** Empty and absent members do not filter. */
 export interface VmFilter {

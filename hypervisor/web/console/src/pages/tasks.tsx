@@ -21,7 +21,7 @@ const TONES = {
 } as const;
 const SELECTIONS: Record<string, (task: ClusterTask) => boolean> = {
     running: ({ state }) => state === "running",
-    troubled: ({ state, warnings }) => TONES[state] === "error" || !!warnings?.length,
+    troubled: ({ state, warnings }) => TONES[state] === "error" || warnings.length > 0,
 };
 
 function allTasks(store: Store, listed: ClusterTask[]): ClusterTask[] {
@@ -63,7 +63,7 @@ const COLUMNS: Column<ClusterTask>[] = [
     {
         title: "State",
         cell: ({ state, warnings }) =>
-            state === "succeeded" && warnings?.length ? (
+            state === "succeeded" && warnings.length > 0 ? (
                 <Badge tone="warning" text="with warnings" />
             ) : (
                 <Badge tone={TONES[state]} text={state} />

@@ -78,7 +78,7 @@ function SettingsDialog({ vm: given }: { vm: Vm }) {
                 <Alert tone="note">What cannot change while the guest runs waits for its next boot.</Alert>
             )}
             <TextField name="vcpus" label="vCPUs" value={String(vm.vcpus)} isNumber isRequired />
-            <TextField name="memory" label="Memory" value={sizeInput(vm.memory_bytes ?? 0)} isRequired />
+            <TextField name="memory" label="Memory" value={sizeInput(vm.memory_bytes)} isRequired />
             {SIZES.map(([name, member, label, hint]) => (
                 <TextField
                     key={name}
@@ -226,7 +226,7 @@ function Disks({ vm }: { vm: Vm }) {
     const buses = busesInUse(vm);
     const rows = vm.disks.map((file, index) => ({
         file,
-        bytes: vm.disk_capacity_bytes?.[index],
+        bytes: vm.disk_capacity_bytes[index],
         bus: buses[index] ?? "virtio",
     }));
     // The guest has a driver for the bus that it uses. Windows may have none for another.

@@ -42,12 +42,7 @@ function NotesDialog({ vm }: { vm: Vm }) {
             submit={({ values, task }) => task("PUT", routeOf(vm, "/notes"), { ...values, if_revision })}
             note={conflict}
         >
-            <TextArea
-                name="notes"
-                label="Notes"
-                value={vm.notes ?? ""}
-                hint="The first line is shown in the list of VMs."
-            />
+            <TextArea name="notes" label="Notes" value={vm.notes} hint="The first line is shown in the list of VMs." />
         </FormDialog>
     );
 }

@@ -7,6 +7,7 @@ from a receiver that is away. Texts of exceptions may contain the URL, so only t
 import json
 import re
 import sys
+from typing import Any, NoReturn
 from urllib.parse import quote
 
 OWN_TYPES = {"NotifyMSTeams": "teams", "NotifyWorkflows": "teams", "NotifyPagerDuty": "pagerduty",
@@ -14,7 +15,7 @@ OWN_TYPES = {"NotifyMSTeams": "teams", "NotifyWorkflows": "teams", "NotifyPagerD
 MENTION = re.compile(r"(?<![A-Za-z0-9])@|@(?=everyone|here)|<(?=!)")
 
 
-def finish(outcome, detail=None):
+def finish(outcome: str, detail: object = None) -> NoReturn:
     print(json.dumps({"outcome": outcome, "detail": detail}))
     sys.exit()
 
@@ -26,7 +27,7 @@ except ImportError:
     finish("missing")
 
 
-def open_service(request):
+def open_service(request: dict[str, Any]) -> Any:
     service = apprise.Apprise.instantiate(request["url"])
     if service is None:
         finish("invalid", f"invalid URL for apprise {apprise.__version__}; see `apprise --details`")
@@ -39,14 +40,14 @@ def open_service(request):
     return service
 
 
-def watch_requests(request, failures):
+def watch_requests(request: dict[str, Any], failures: list[tuple[str, object]]) -> None:
     """apprise has no settings for a proxy and for redirects, and returns no status."""
     original = requests.adapters.HTTPAdapter.send
     proxy = request["proxy"]
     if request["proxy_login"]:
         proxy = proxy.replace("://", f"://{quote(request['proxy_login'], safe=':')}@")
 
-    def send(adapter, prepared, **options):
+    def send(adapter: Any, prepared: Any, **options: Any) -> Any:
         options["proxies"] = {"all": proxy} if proxy else {}
         try:
             response = original(adapter, prepared, **options)
@@ -64,19 +65,19 @@ def watch_requests(request, failures):
     requests.adapters.HTTPAdapter.send = send
 
 
-def notify(service, request):
+def notify(service: Any, request: dict[str, Any]) -> None:
     # Names come from users and guests. A space of no width keeps them from calling a whole channel.
     text = MENTION.sub("\\g<0>\u200b", request["text"].rstrip())
     # apprise would cut within a notice, and leave out lines.
     if request["notices"] > 1 and (len(text.encode()) > service.body_maxlen or service.body_max_line_count):
         finish("rejected", "the notices do not fit into one message")
-    failures = [("rejected", "the service has not accepted the message")]
+    failures: list[tuple[str, object]] = [("rejected", "the service has not accepted the message")]
     watch_requests(request, failures)
     if not apprise.Apprise([service]).notify(text, notify_type=request["type"], body_format="text"):
         finish(*failures[-1])
 
 
-def main():
+def main() -> None:
     request = json.load(sys.stdin)
     service = open_service(request)
     if "text" in request:

@@ -104,12 +104,13 @@ class Vm:
         self.key = wish["id"] or wish["name"]
         self.found = self._find()
 
-    def _find(self) -> dict[str, Any] | None:
+    def _find(self) -> dict[str, Any]:
+        """Empty if there is no such VM."""
         try:
             found = self.api.request("GET", vm_route(self.key))
         except ApiError as error:
             if error.status == 404:
-                return None
+                return {}
             raise
         self._take_id(found.get("id"))
         return found

@@ -6,7 +6,6 @@
 #include <sys/stat.h>
 
 #include "base/cli/json.h"
-#include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/store/locks.h"
@@ -211,19 +210,6 @@ static int change(const struct declaring *declaring)
     return status;
 }
 
-// `create` makes vms/ only for a bare name, and reports it if that is missing.
-static void make_usual_folder(const char *directory)
-{
-    char copy[PATH_MAX];
-    text_copy(copy, sizeof(copy), directory);
-    char *slash = strrchr(copy, '/');
-    if (slash == NULL)
-        return;
-    *slash = '\0';
-    if (strcmp(basename(copy), VM_FOLDER) == 0)
-        path_named_mkdir(copy, 0755);
-}
-
 // A dry run passes its option on.
 static int create(struct declaring *declaring)
 {
@@ -233,8 +219,6 @@ static int create(struct declaring *declaring)
     if (declaring->name == NULL)
         return tool_fail(CODE_NO_VM, "%s: no VM has this ID; give a name to create it",
                          declaring->id);
-    if (!declaring->is_dry)
-        make_usual_folder(declaring->name);
     if (!check_free(declaring->name, ".", declaring->directory, &why) ||
         !plan_creation(&steps, declaring->id, &why) || !steps_run(&steps, &why) ||
         (!declaring->is_dry && !vm_id_read_directory(declaring->directory, &id, &why)))

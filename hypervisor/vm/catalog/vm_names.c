@@ -200,6 +200,20 @@ static bool place_new(const struct paths *volumes, const char *name, const char 
     return true;
 }
 
+// For VOLUME/vms/NAME, which is the only way to choose among several volumes.
+static bool make_usual_folder(const char *path, struct text *why)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    TEXT(folder, PATH_MAX);
+    mount_type_list_volumes(&volumes);
+    const char *volume = paths_find_holder(&volumes, path);
+    if (volume == NULL)
+        return true;
+    text_add(&folder, "%s" MACHINES, volume);
+    return !path_is_below(path, folder.bytes) || mkdir(folder.bytes, 0755) == 0 ||
+           errno == EEXIST || fail(why, folder.bytes);
+}
+
 static void find_remains(const struct paths *volumes, const char *name, struct paths *found)
 {
     for (size_t i = 0; i < volumes->count * FOLDERS; i++) {
@@ -255,7 +269,8 @@ static bool resolve(const char *name, const char *near, bool creates, char direc
     text_init(&out, directory, PATH_MAX);
     if (is_path(name)) {
         text_add(&out, "%s", name);
-        return check_no_replica(name, why);
+        return check_no_replica(name, why) &&
+               (near == NULL || !creates || make_usual_folder(name, why));
     }
     bool is_sure = find_volumes(&volumes, why) && find_in_usual_places(&volumes, name, &found, why);
     for (size_t i = 0; i < volumes.count * FOLDERS && is_sure && found.count == 0; i++) {

@@ -93,8 +93,7 @@ static bool confine(struct request *request, const struct field *field, const ch
                begins_with(value, "sk-") || strcmp(value, "none") == 0 ||
                request_refuse(request, 400, "'ssh_key' must be a public key in OpenSSH's format");
     case FIELD_NEW_VM:
-        return (request->is_new_vm && declaring_is_first_of_volume(value)) ||
-               find_vm(request, value, word);
+        return declaring_is_first_of_volume(value) || find_vm(request, value, word);
     case FIELD_VM_DISK:
         return find_disk_of_vm(request, value, word);
     case FIELD_DIRECTORY:

@@ -7,6 +7,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Iterator
 
+from ansible.constants import LOCALHOST
 from ansible.errors import AnsibleParserError
 from ansible.plugins.inventory import BaseInventoryPlugin, Constructable
 from ansible.utils.unsafe_proxy import wrap_var
@@ -19,7 +20,7 @@ description:
   - Reads a file whose name ends in C(lunvm.yml) or C(lunvm.yaml). Templates are left out.
   - The groups are C(lunvm_vms), C(folder_F) with its subfolders, C(tag_T), C(host_H) and C(status_S).
   - The variable C(lunvm) has the VM's row of C(GET /vms), and C(lunvm.addresses).
-  - A VM whose name is not unique, or is no usual host name, is listed by its ID.
+  - A VM whose name is not unique, could be that of a group, or is no usual host name is listed by its ID.
 author: The lunfs authors
 extends_documentation_fragment: [constructed]
 options:
@@ -87,6 +88,13 @@ class InventoryModule(BaseInventoryPlugin, Constructable):
             self.display.vv(f"{key} has no known address: {error}")
             return []
 
+    def _may_be_group(self, name: str) -> bool:
+        """Ansible would give the group this host's variables, and run the group's plays on this host alone."""
+        keyed = [re.sub(r"\W", "_", f"{rule.get('prefix', '')}{rule.get('separator', '_')}")
+                 for rule in self.get_option("keyed_groups")]
+        return (name == "lunvm_vms" or name in self.inventory.groups or name in self.get_option("groups")
+                or name.startswith(("folder_", "tag_", "host_", "status_", *filter(None, keyed))))
+
     def _add(self, host: str, vm: dict[str, Any]) -> None:
         # Others write a VM's name and notes, so they must never be taken for a template.
         variables = {"lunvm": wrap_var(vm)}
@@ -108,11 +116,12 @@ class InventoryModule(BaseInventoryPlugin, Constructable):
             vms = [vm for vm in api.request("GET", "/vms") if not vm.get("template")]
         except ApiError as error:
             raise AnsibleParserError(str(error)) from None
-        names = Counter(["localhost", *(vm["name"] for vm in vms)])
+        # A host named 127.0.0.1 would get the plays for localhost, and their token.
+        names = Counter([*LOCALHOST, *(vm.get(member) for vm in vms for member in ("name", "id"))])
         with ThreadPoolExecutor(PARALLEL_REQUESTS) as pool:
             for vm, addresses in zip(vms, pool.map(lambda vm: self._addresses(api, vm), vms)):
                 is_usual = names[vm["name"]] == 1 and re.fullmatch(r"\w[\w.-]*", vm["name"])
-                host = vm["name"] if is_usual else vm.get("id")
+                host = vm["name"] if is_usual and not self._may_be_group(vm["name"]) else vm.get("id")
                 if host:
                     self._add(host, {**vm, "addresses": addresses})
                 else:

@@ -58,6 +58,30 @@ static int find_card(const struct vm *vm, const struct card_options *wanted, str
 
 // --- a machine that is off -----------------------------------------------------------------------
 
+// It keeps its place in the list, by which cloud-init and declarations go.
+static bool replace_card(struct vm *vm, const struct card_options *card, struct text *why)
+{
+    struct card_options *cards = vm->machine.cards;
+    TEXT(mac, 20);
+    card_add_mac(&mac, card->mac);
+    int index = vm_find_card(vm, mac.bytes, why);
+    if (index < 0)
+        return false;
+    vm_remove_card(vm, (unsigned)index);
+    if (!vm_add_card(vm, card, why))
+        return false;
+    unsigned last = vm->machine.card_count - 1;
+    const struct card_options added = cards[last];
+    memmove(cards + index + 1, cards + index, (last - (unsigned)index) * sizeof(*cards));
+    cards[index] = added;
+    return true;
+}
+
+static bool replaces(const struct tool_options *options)
+{
+    return options->call->command == &tool_attach_command && tool_is_given(options, "replace");
+}
+
 static bool attach_all(struct vm *vm, const struct tool_options *options,
                        const char *made[MACHINE_DISKS_MAX], unsigned *made_count, struct text *why)
 {
@@ -76,7 +100,7 @@ static bool attach_all(struct vm *vm, const struct tool_options *options,
             tool_cloud_init_keep_last(vm);
     }
     for (unsigned i = 0; i < wanted->card_count && is_done; i++)
-        is_done = vm_add_card(vm, &wanted->cards[i], why);
+        is_done = (replaces(options) ? replace_card : vm_add_card)(vm, &wanted->cards[i], why);
     return is_done && card_pool_claim(vm, vm_id_find, why) && vm_save(vm, vm->directory, why);
 }
 
@@ -292,7 +316,7 @@ static int attach(struct vm *vm, const struct tool_options *given)
             vm->machine.hardware.has_hyperv ? " if Windows has the drivers of virtio-win" : "");
     // The supervisor would refuse too, but only after the list of disks has been written.
     if ((options->disk_count > 0 && !standby_check_none(vm, "attach a disk", &why)) ||
-        !take_unless_running(vm, &why))
+        !(replaces(options) ? vm_presence_take_stopped(vm, &why) : take_unless_running(vm, &why)))
         return tool_fail_why(CODE_CHANGE, &why);
     char directory[PATH_MAX];
     text_copy(directory, sizeof(directory), vm->directory);
@@ -393,6 +417,13 @@ static const struct cli_option attach_options[] = {
     {0},
 };
 
+static const struct cli_option replace_options[] = {
+    {.name = "replace",
+     .help = "For lunvm declare: the NIC replaces the one with its MAC address",
+     .is_hidden = true},
+    {0},
+};
+
 const struct cli_command tool_attach_command = {
     .name = "attach",
     .operands = "NAME",
@@ -400,7 +431,8 @@ const struct cli_command tool_attach_command = {
     .notes = "A VM can have up to 16 disks and 8 NICs.",
     .examples = "lunvm attach web --disk 100G\n"
                 "lunvm attach web --net bridge=br0,vlan=20\n",
-    .options = {tool_new_disk_options, attach_options, tool_nic_options, tool_outcome_options},
+    .options = {tool_new_disk_options, attach_options, tool_nic_options, replace_options,
+                tool_outcome_options},
     .run = run_attach,
 };
 

@@ -13,7 +13,7 @@
 #include "hypervisor/tool/tool_defaults.h"
 #include "hypervisor/vm/vm_nics.h"
 
-enum likeness { BY_ADDRESS, BY_DEVICE, BY_NETWORK, BY_ORDER, LIKENESSES };
+enum likeness { BY_ADDRESS, BY_PLACE, BY_DEVICE, BY_NETWORK, BY_ORDER, LIKENESSES };
 enum { MAC_TEXT_BYTES = 20 };
 
 static bool has_same_network(const struct card_options *one, const struct card_options *other)
@@ -46,7 +46,7 @@ static unsigned match(const struct machine_options *wanted, const struct machine
     for (enum likeness likeness = 0; likeness < LIKENESSES; likeness++) {
         for (unsigned i = 0; i < wanted->card_count; i++) {
             for (unsigned k = 0; k < present->card_count && meant[i] == NULL; k++) {
-                if ((taken >> k & 1) != 0 ||
+                if ((taken >> k & 1) != 0 || (likeness == BY_PLACE && k != i) ||
                     !is_like(&wanted->cards[i], &present->cards[k], likeness))
                     continue;
                 meant[i] = &present->cards[k];
@@ -65,8 +65,20 @@ static void add_change(struct steps *steps, const char *subcommand, const char *
     paths_add(&step->operands, value);
 }
 
-// Either may be NULL.
-static void plan_one(struct steps *steps, const struct card_options *card,
+// One step, so that no failure leaves the VM without the NIC and its address. It comes before the
+// settings, which the former NIC may stand in the way of, unless it needs them.
+static void add_replacement(struct steps *steps, const struct vm *vm,
+                            const struct card_options *wish, const char *item)
+{
+    TEXT(ignored, 1); // the NIC is checked with the declared settings
+    bool fits = vm_nic_check_level(wish, &vm->machine.hardware, &ignored);
+    struct step *attach = steps_add(steps, fits ? STEP_REMOVE : STEP_ADD, "attach");
+    step_add_option(attach, "replace", NULL);
+    step_add_option(attach, "net", item);
+}
+
+// Either NIC may be NULL.
+static void plan_one(struct steps *steps, const struct vm *vm, const struct card_options *card,
                      const struct card_options *wish)
 {
     bool stays = card != NULL && wish != NULL && has_same_device(wish, card);
@@ -83,10 +95,12 @@ static void plan_one(struct steps *steps, const struct card_options *card,
         card_add_network(&network, wish);
         declaration_add_nic(&to, wish);
     }
-    if (!stays && card != NULL)
+    if (wish == NULL)
         step_add_option(steps_add(steps, STEP_REMOVE, "detach"), "net", mac.bytes);
-    if (!stays && wish != NULL)
+    else if (card == NULL)
         step_add_option(steps_add(steps, STEP_ADD, "attach"), "net", to.bytes);
+    else if (!stays)
+        add_replacement(steps, vm, wish, to.bytes);
     if (stays && !has_same_network(wish, card))
         add_change(steps, "nic", mac.bytes, network.bytes);
     if (stays && wish->is_link_down != card->is_link_down)
@@ -136,7 +150,7 @@ bool plan_nics(struct steps *steps, const struct vm *vm, struct paths *items,
     unsigned taken = match(wanted, &vm->machine, meant);
     for (unsigned i = 0; i < vm->machine.card_count; i++) {
         if ((taken >> i & 1) == 0)
-            plan_one(steps, &vm->machine.cards[i], NULL);
+            plan_one(steps, vm, &vm->machine.cards[i], NULL);
     }
     for (unsigned i = 0; i < wanted->card_count; i++) {
         if (meant[i] != NULL)
@@ -144,12 +158,12 @@ bool plan_nics(struct steps *steps, const struct vm *vm, struct paths *items,
         else
             tool_defaults_suit_nic(&vm->machine, &wanted->cards[i]);
         if (wanted->cards[i].slot != 0)
-            plan_one(steps, meant[i], &wanted->cards[i]);
+            plan_one(steps, vm, meant[i], &wanted->cards[i]);
     }
     // Last, so that they take no slot that another is to have.
     for (unsigned i = 0; i < wanted->card_count; i++) {
         if (wanted->cards[i].slot == 0)
-            plan_one(steps, meant[i], &wanted->cards[i]);
+            plan_one(steps, vm, meant[i], &wanted->cards[i]);
     }
     return true;
 }

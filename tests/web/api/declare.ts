@@ -108,6 +108,19 @@ await testCase("a running VM takes what it can, and the rest is pending once", a
     assert.ok(!(await declare(id, { memory: "64M" })).pending_settings.includes("memory"));
 });
 
+await testCase("of two NICs on one network the declared one changes, and keeps its place and address", async () => {
+    await declare("nics", { ...small, net: ["auto", "auto"] });
+    const cards = async () => (await admin.get("/vms/nics")).cards.map((card: Json) => [card.mac, card.mtu]);
+    const [first, second] = await cards();
+    await converge("nics", { net: ["auto,mtu=1400", "auto"] }, ["net"]);
+    assert.deepEqual(await cards(), [[first[0], 1400], second]);
+    await declare("nics", { net: ["bridge=br0", "bridge=br0"], engine: "compact" });
+    await declare("nics", { net: ["bridge=br0,model=e1000e,mtu=1300", "bridge=br0"], engine: "qemu" });
+    assert.deepEqual(await cards(), [[first[0], 1300], second]);
+    await declare("nics", { net: ["bridge=br0,model=virtio", "bridge=br0"], engine: "compact" });
+    assert.deepEqual(await cards(), [first, second]);
+});
+
 await testCase("the same request through two hosts at once makes one VM, and adds one disk", async () => {
     for (const vm of [randomUUID(), "twin"]) {
         for (const disk of [["16M"], ["16M", "8M"]]) {

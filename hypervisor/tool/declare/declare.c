@@ -13,6 +13,7 @@
 #include "hypervisor/tool/declare/steps.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
+#include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/files/vm_pending.h"
@@ -113,7 +114,8 @@ static int plan_with(struct steps *steps, const struct declaring *declaring, con
 {
     CLEANUP_PATHS struct paths nics = {.count = 0};
     TEXT(why, WHY_BYTES);
-    if (!plan_disks(steps, next, &why) || !plan_nics(steps, next, &nics, &wanted->machine, &why))
+    if (!plan_disks(steps, next, &why) || !plan_nics(steps, next, &nics, &wanted->machine, &why) ||
+        (steps_change(steps, "net") && !card_pool_check(wanted, vm_id_find, &why)))
         return tool_fail_why(CODE_CHANGE, &why);
     int status = tool_change_alter(wanted, &declaring->options);
     if (status != TOOL_EXIT_OK)

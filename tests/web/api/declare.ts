@@ -121,6 +121,13 @@ await testCase("of two NICs on one network the declared one changes, and keeps i
     assert.deepEqual(await cards(), [first, second]);
 });
 
+await testCase("the NICs of its original are refused for a clone, which keeps its own", async () => {
+    await admin.run("POST", "/vms/nics/clone", { name: "copy" });
+    const [{ net }, before] = [await read("nics"), await read("copy")];
+    for (const dry_run of [false, true]) await admin.fails(/already used/, "PUT", route("copy"), { net, dry_run });
+    assert.deepEqual(await read("copy"), before);
+});
+
 await testCase("the same request through two hosts at once makes one VM, and adds one disk", async () => {
     for (const vm of [randomUUID(), "twin"]) {
         for (const disk of [["16M"], ["16M", "8M"]]) {

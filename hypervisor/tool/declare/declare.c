@@ -109,6 +109,30 @@ static bool plan_name(struct steps *steps, const struct vm *vm, const char *name
     return check_free(basename(name), vm->directory, directory, why);
 }
 
+// A dry run only tells that the VM runs, because its caller may be going to stop it.
+static bool check_state(const struct steps *steps, const struct vm *vm, bool is_dry,
+                        struct text *why)
+{
+    struct vm_runner runner;
+    TEXT(obstacle, WHY_BYTES);
+    if (!steps_change(steps, "disk") && !steps_change(steps, "net"))
+        return true;
+    vm_find_runner(vm, &runner);
+    if (!runner.is_running && vm_is_saved(vm)) {
+        text_fail(why, CODE_VM_SAVED,
+                  "%s: the VM is saved; restore it before you change its disks or NICs", vm->name);
+        return false;
+    }
+    if (!runner.is_running || steps->needs_stop == NULL)
+        return true;
+    text_add(&obstacle, "%s: the VM is running; stop it to %s", vm->name, steps->needs_stop);
+    if (!is_dry)
+        text_fail(why, CODE_VM_RUNNING, "%s", obstacle.bytes);
+    else if (!tool_outcome_add("needs_stop", json_object_new_string(obstacle.bytes)))
+        tool_say_warning("warning: %s", obstacle.bytes);
+    return is_dry;
+}
+
 static int plan_with(struct steps *steps, const struct declaring *declaring, const struct vm *next,
                      struct vm *wanted)
 {
@@ -120,7 +144,8 @@ static int plan_with(struct steps *steps, const struct declaring *declaring, con
     int status = tool_change_alter(wanted, &declaring->options);
     if (status != TOOL_EXIT_OK)
         return status;
-    return plan_settings(steps, next, wanted, &why) &&
+    return check_state(steps, next, declaring->is_dry, &why) &&
+                   plan_settings(steps, next, wanted, &why) &&
                    (steps->count == 0 || vm_check_no_template(next, &why)) &&
                    plan_labels(steps, next, &why) && plan_name(steps, next, declaring->name, &why)
                ? TOOL_EXIT_OK

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The disks of a declaration. An item is NAME[=SIZE] for a disk that the VM owns, a path, or a size
 // alone, which means the next disk that no item names, or else a new one. No step loses data: a
-// disk only grows, and one that is left out is detached.
+// disk only grows, and one that is left out is detached, but not from a running guest, which
+// would lose what it has not written.
 #include <string.h>
 
 #include "base/cli/value.h"
@@ -201,6 +202,7 @@ bool plan_disks(struct steps *steps, const struct vm *vm, struct text *why)
         declaration_add_disk(&from, &disks, disk, declaration_disk_bytes(disk));
         step_add_option(steps_add(steps, STEP_REMOVE, "detach"), "disk", disk->path);
         steps_note(steps, "disk", from.bytes, NULL);
+        steps->needs_stop = "detach the disk that is left out";
         detaches = true;
     }
     for (const struct item *item = list.each; item < list.each + list.words.count; item++) {

@@ -75,6 +75,7 @@ static void add_replacement(struct steps *steps, const struct vm *vm,
     struct step *attach = steps_add(steps, fits ? STEP_REMOVE : STEP_ADD, "attach");
     step_add_option(attach, "replace", NULL);
     step_add_option(attach, "net", item);
+    steps->needs_stop = "change the model, MTU, queues or slot of a NIC";
 }
 
 // Either NIC may be NULL.

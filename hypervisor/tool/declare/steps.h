@@ -23,6 +23,7 @@ struct steps {
     struct step *each;
     size_t count;
     struct json_object *changes; // [{"member", "from", "to"}]
+    const char *needs_stop;      // what a running VM must not get, such as "detach a disk"; or NULL
 };
 
 void steps_deinit(struct steps *steps);

@@ -128,6 +128,18 @@ await testCase("the NICs of its original are refused for a clone, which keeps it
     assert.deepEqual(await read("copy"), before);
 });
 
+await testCase("an outdated declaration takes no disk from a running VM, and a saved VM can still be restored", async () => {
+    await declare("busy", { ...small, disk: ["16M", "8M"] });
+    await other.run("POST", "/vms/busy/start");
+    assert.match((await declare("busy", { ...small, dry_run: true })).needs_stop, /stop it to detach/);
+    await admin.fails(/stop it to detach/, "PUT", route("busy"), small);
+    await other.run("POST", "/vms/busy/save");
+    for (const body of [small, { disk: ["16M", "8M", "8M"] }, { net: ["user"] }]) await admin.fails(/is saved/, "PUT", route("busy"), body);
+    await declare("busy", { memory: "96M", tag: ["a"] });
+    await other.run("POST", "/vms/busy/restore");
+    await other.run("POST", "/vms/busy/stop", { force: true });
+});
+
 await testCase("the same request through two hosts at once makes one VM, and adds one disk", async () => {
     for (const vm of [randomUUID(), "twin"]) {
         for (const disk of [["16M"], ["16M", "8M"]]) {

@@ -38,7 +38,7 @@ options:
   memory: {description: Such as C(4G)., type: str}
   vcpus: {description: The number of vCPUs., type: int}
   disk:
-    description: All disks, each as C(40G), C(disk1.raw=40G) or a path. Others are detached, and keep their data.
+    description: All disks, each as C(40G), C(disk1.raw=40G) or a path. Others are detached, once the VM is stopped.
     type: list
     elements: str
   net: {description: "All NICs, such as C(bridge=br0,vlan=7). A string is one NIC.", type: raw}
@@ -162,6 +162,8 @@ class Vm:
         declared = self._run("PUT", vm_route(self.key, "/declaration"), {**body, "dry_run": self.module.check_mode})
         if declared is None:
             raise ApiError("the task has succeeded, but its result was lost with its host; run the play again")
+        if "needs_stop" in declared and self.wish["state"] != "stopped":
+            raise ApiError(declared["needs_stop"])
         self._take_id(declared["vm_id"])
         self.result["changes"] += declared["changes"]
         self.result["pending"] = declared.get("pending_settings", [])

@@ -139,6 +139,26 @@ static bool match(struct list *list, const struct vm *vm, const struct vm_disks 
     return true;
 }
 
+// Attached disks keep their order and the others follow, and a list of buses goes by that order.
+static bool check_order(const struct steps *steps, const struct list *list, struct text *why)
+{
+    int last = 0;
+    if (strchr(cli_value(steps->call, "disk-bus") ?: "", ',') == NULL)
+        return true;
+    for (const struct item *item = list->each; item < list->each + list->words.count; item++) {
+        int place = item->disk != NULL && item->disk->index >= 0 ? item->disk->index : INT_MAX;
+        if (place < last) {
+            text_fail(why, CODE_SETTING,
+                      "%s would get another disk's bus; list the attached disks first, in their "
+                      "present order",
+                      item->name ?: item->size);
+            return false;
+        }
+        last = place;
+    }
+    return true;
+}
+
 // If 20G is taken out of 10G, 20G, 30G, the second disk must not grow and the third go.
 static bool check_size(const struct item *item, uint64_t bytes, bool detaches, struct text *why)
 {
@@ -193,7 +213,7 @@ bool plan_disks(struct steps *steps, const struct vm *vm, struct text *why)
     if (!cli_has(steps->call, "disk"))
         return true;
     if (!parse(steps, &list, why) || !vm_disks_read(vm, &disks, why) ||
-        !match(&list, vm, &disks, why))
+        !match(&list, vm, &disks, why) || !check_order(steps, &list, why))
         return false;
     for (const struct vm_disk *disk = disks.each; disk < disks.each + disks.count; disk++) {
         TEXT(from, DECLARATION_ITEM_BYTES);

@@ -84,6 +84,7 @@ await testCase("invalid input changes nothing, and a dry run refuses it too", as
         [/invalid --memory/, { memory: "lots" }],
         [/no such disk/, { disk: ["vm.json"] }],
         [/listed twice/, { disk: ["disk0.raw", "disk0.raw"] }],
+        [/another disk's bus/, { disk: ["8M", "disk0.raw", "disk2.raw"], disk_bus: "ahci,virtio" }],
         [/vlan/, { net: ["bridge=br0,vlan=5000"] }],
         [/e1000e/, { net: ["bridge=br0,model=e1000e"], engine: "compact" }],
         [/has the ID/, { id: randomUUID() }],

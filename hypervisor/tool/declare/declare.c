@@ -285,6 +285,20 @@ static bool find_in_turn(struct declaring *declaring, struct store_lock *lock, s
            (*declaring->id == '\0' || store_lock_take_key(lock, declaring->id, why));
 }
 
+// The comparison and each step read these files anew.
+static int check_inputs(const struct cli_call *call)
+{
+    struct stat found;
+    for (const struct cli_given *given = call->given; given < call->given + call->given_count;
+         given++) {
+        const char *name = given->option->name;
+        if ((strcmp(name, "user-data") == 0 || strcmp(name, "ssh-key") == 0) &&
+            stat(given->value, &found) == 0 && S_ISFIFO(found.st_mode))
+            return tool_refuse("--%s %s: give a file, not a pipe", name, given->value);
+    }
+    return TOOL_EXIT_OK;
+}
+
 static int run_declare(const struct cli_call *call)
 {
     static struct declaring declaring;
@@ -294,7 +308,7 @@ static int run_declare(const struct cli_call *call)
     int status = tool_parse(call, &declaring.options);
     if (status != CLI_CONTINUE)
         return status;
-    status = identify(&declaring);
+    status = check_inputs(call) ?: identify(&declaring);
     if (status != TOOL_EXIT_OK)
         return status;
     if (cli_has(call, "print"))

@@ -91,6 +91,7 @@ await testCase("invalid input changes nothing, and a dry run refuses it too", as
     ];
     for (const [cause, body] of cases)
         for (const dry_run of [true, false]) await admin.fails(cause, "PUT", route(id), { disk: ["16M"], vcpus: 3, ...body, dry_run });
+    await assert.rejects(on("n1", "bash", "-c", "lunvm declare piped --disk 8M --user-data <(echo '#!/bin/sh')"), /not a pipe/);
     await admin.fails(/name web is in use/, "PUT", route(randomUUID()), { ...small, name: "web", dry_run: true });
     await admin.refuses(404, /give 'name'/, "PUT", route(randomUUID()), small);
     await admin.refuses(400, /by its ID/, "PUT", route("web"), { name: "other" });

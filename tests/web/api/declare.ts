@@ -142,6 +142,11 @@ await testCase("an outdated declaration takes no disk from a running VM, and a s
     await other.run("POST", "/vms/busy/stop", { force: true });
 });
 
+await testCase("a NIC that is moved to `auto` gets the chosen network", async () => {
+    await on("n1", "lunvm", "nic", "set", "copy", (await admin.get("/vms/copy")).cards[0].mac, "auto");
+    assert.match((await read("copy")).net[0], /^user,/);
+});
+
 await testCase("the same request through two hosts at once makes one VM, and adds one disk", async () => {
     for (const vm of [randomUUID(), "twin"]) {
         for (const disk of [["16M"], ["16M", "8M"]]) {

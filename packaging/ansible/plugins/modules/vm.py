@@ -91,6 +91,7 @@ ARGUMENTS = {
     "settings": {"type": "dict"},
 }
 MEMBERS = ("name", "image", "memory", "vcpus", "disk", "net", "folder", "tag", "user_data")
+INVALID_INPUT = (2000, 2111, 2112, 2118, 2122)  # docs/reference/error-codes.md
 
 
 class Vm:
@@ -144,11 +145,20 @@ class Vm:
             body["name"] = f"{self.wish['volume'].rstrip('/')}/vms/{self.wish['name']}"
         return body
 
+    def _try_on(self, original: str, body: dict[str, Any]) -> None:
+        """Other refusals concern only the original, which may be a template or saved."""
+        settings = {name: value for name, value in body.items() if name not in ("name", "folder", "tag")}
+        try:
+            self.api.run("PUT", vm_route(original, "/declaration"), {**settings, "dry_run": True}, self.wish["timeout"])
+        except ApiError as error:
+            if error.status in (400, 404) or error.code in INVALID_INPUT:
+                raise
+
     def _clone(self, body: dict[str, Any]) -> None:
         original = self.wish["clone_from"]
-        if self.module.check_mode:
-            self.api.request("GET", vm_route(original))
-        else:
+        self.api.request("GET", vm_route(original))
+        self._try_on(original, body)
+        if not self.module.check_mode:
             self._run("POST", vm_route(original, "/clone"), {name: body.get(name) for name in ("name", "folder")})
         self._note("name", None, self.wish["name"])
 

@@ -50,6 +50,7 @@ enum {
     TYPE_ALL_REGISTRANTS = 7,
     PERSIST_THROUGH_POWER_LOSS = 1,
     RESET_NO_ESCALATE = 0x100, // <scsi/sg.h> of the C library lacks it
+    SHORT_ANSWER_BYTES = 8192, // istgt never answers a request for more
     TIMEOUT_MS = 30000,
     TRIES = 10, // unit attentions queue up, and each takes the place of one answer
 };
@@ -134,7 +135,7 @@ static int reserve_out(int path, uint8_t action, uint64_t key, uint64_t other_ke
 }
 
 // Returns the number of bytes that follow the answer's 8-byte header, or a negative errno.
-static int reserve_in_once(int path, uint8_t action, uint8_t *answer, uint16_t size)
+static int reserve_in(int path, uint8_t action, uint8_t *answer, uint16_t size)
 {
     uint8_t command[10] = {RESERVE_IN, action, [7] = (uint8_t)(size >> 8), (uint8_t)size};
     uint32_t length;
@@ -146,13 +147,23 @@ static int reserve_in_once(int path, uint8_t action, uint8_t *answer, uint16_t s
     return be32toh(length) <= size - 8u ? (int)be32toh(length) : -EOVERFLOW;
 }
 
-// istgt never answers a request for more than 8 KiB, so more is asked for only when it is needed.
-static int reserve_in(int path, uint8_t action, uint8_t *answer, uint16_t size)
+// An answer that fills the buffer may be cut: an older LIO gives the length of what fits.
+static int read_keys(int path, uint8_t *answer, uint16_t size)
 {
-    enum { USUAL_BYTES = 8192 };
-    int length =
-        size > USUAL_BYTES ? reserve_in_once(path, action, answer, USUAL_BYTES) : -EOVERFLOW;
-    return length == -EOVERFLOW ? reserve_in_once(path, action, answer, size) : length;
+    int length = reserve_in(path, IN_READ_KEYS, answer, SHORT_ANSWER_BYTES);
+    return length == -EOVERFLOW || length == SHORT_ANSWER_BYTES - 8
+               ? reserve_in(path, IN_READ_KEYS, answer, size)
+               : length;
+}
+
+// LIO cuts a list that does not fit without a sign, and may write past its own buffer then. So the
+// number of keys decides, with room for twice as many descriptors of the longest iSCSI name.
+static int read_full_status(int path, uint8_t *answer, uint16_t size)
+{
+    enum { FEW_KEYS = 14 };
+    int length = reserve_in(path, IN_READ_KEYS, answer, SHORT_ANSWER_BYTES);
+    bool is_short = length >= 0 && length / 8 <= FEW_KEYS;
+    return reserve_in(path, IN_READ_FULL_STATUS, answer, is_short ? SHORT_ANSWER_BYTES : size);
 }
 
 // --- what kind of target it is -------------------------------------------------------------------
@@ -219,7 +230,7 @@ static bool is_of_name(int path, uint64_t key, const char *name)
     enum { HEADER = 24, NAME_AT = HEADER + 4, PROTOCOL_ISCSI = 5 };
     uint8_t answer[UINT16_MAX - 7];
     size_t name_bytes = strlen(name);
-    int length = reserve_in(path, IN_READ_FULL_STATUS, answer, sizeof(answer));
+    int length = read_full_status(path, answer, sizeof(answer));
     for (size_t at = 0, id_bytes; length > 0 && at + HEADER <= (size_t)length;
          at += HEADER + id_bytes) {
         const uint8_t *entry = answer + 8 + at;
@@ -248,7 +259,7 @@ static int report(int path, struct reservation_report *found)
     found->type = length == 0                                   ? RESERVATION_TYPE_NONE
                   : (answer[21] & 0x0f) == TYPE_ALL_REGISTRANTS ? RESERVATION_TYPE_ALL_REGISTRANTS
                                                                 : RESERVATION_TYPE_FOREIGN;
-    length = reserve_in(path, IN_READ_KEYS, answer, sizeof(answer));
+    length = read_keys(path, answer, sizeof(answer));
     if (length < 0)
         return length;
     found->key_count = (uint32_t)length / 8;

@@ -478,6 +478,10 @@ tests/unit/test_reservation_SOURCES   := tests/unit/base/test_reservation.c test
 tests/unit/test_reservation_LIBRARIES := base
 tests/unit/test_reservation_LDLIBS    := -lcmocka -Wl,--wrap=ioctl
 
+UNIT_TESTS += tests/unit/test_reservation_scsi
+tests/unit/test_reservation_scsi_SOURCES := tests/unit/base/test_reservation_scsi.c base/block/reservation_scsi.c
+tests/unit/test_reservation_scsi_LDLIBS  := -lcmocka -Wl,--wrap=ioctl
+
 UNIT_TESTS += tests/unit/test_cluster_keys
 tests/unit/test_cluster_keys_SOURCES   := tests/unit/fs/cluster/test_cluster_keys.c fs/cluster/cluster_keys.c \
                                          fs/cluster/cluster_proof.c fs/cluster/cluster_reservation.c tests/sim/lib/reservations.c

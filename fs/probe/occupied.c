@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "fs/format/format_find.h"
 #include "fs/probe/lun_find.h"
+#include "fs/probe/qualify_mark.h"
 #include "fs/probe/signatures.h"
 
 #define SILENT_WAIT_NS ((uint64_t)10 * 1000 * 1000 * 1000)
@@ -194,6 +195,11 @@ int occupied_check(const struct occupied_question *question, struct occupied *oc
                    struct text *why)
 {
     *occupied = (struct occupied){.has_claim = false};
+    if (qualify_mark_is_on(question->device)) {
+        text_add(why, "the device is in use by 'lunfs qualify' (--force does not override this); "
+                      "if no host runs that any more, use 'lunfs qualify --clean'");
+        return -EBUSY;
+    }
     int result = check_volume(question, occupied, why);
     if (result == 0)
         result = check_signatures(question->path, question->is_forced, why);

@@ -3,23 +3,16 @@
 //
 //   0       2 MiB   3 MiB    4 MiB                                far blocks: FAR_BASE + 2^n,
 //   │ never │ board │ shared │ host 1 │ host 2 │ ...              and the LUN's last block
-//
-// The board lies in the part that `lunfs cluster init` reads in full, so that refuses a LUN under
-// test.
 #pragma once
 
 #include <stdint.h>
 
-#include "base/block/block_device.h"
+#include "fs/probe/qualify_mark.h"
 
 enum {
     QUALIFY_HOSTS_MAX = 16,
     MIB = 1 << 20,
     LUN_BYTES_MIN = 64 * MIB,
-
-    BOARD_OFFSET = 2 * MIB,
-    BOARD_SEATS = 64,
-    BOARD_BYTES = BOARD_SEATS * BLOCK_BYTES,
 
     CONTESTED_OFFSET = 3 * MIB, // a sector that all hosts write
     FAR_BASE = CONTESTED_OFFSET + BLOCK_BYTES,

@@ -6,8 +6,6 @@
 #include "base/endian.h"
 #include "fs/qualify/layout.h"
 
-#define SEAT_MARK "lunfs qualify s"
-
 // In the order in which they run.
 enum qualify_check {
     QUALIFY_LUN,

@@ -10,12 +10,7 @@
 #include "base/memory.h"
 #include "fs/protocol/mount_options.h"
 
-enum {
-    CONFIRM_EVERY_MS = 1000,
-    CONFIRMED_MS_MAX = 10000,
-    SIGNATURE_BYTES = 128 << 10,
-    PAUSE_STEP_MS = 100
-};
+enum { CONFIRM_EVERY_MS = 1000, CONFIRMED_MS_MAX = 10000, PAUSE_STEP_MS = 100 };
 
 uint64_t trial_now_ms(void)
 {
@@ -110,9 +105,9 @@ int trial_confirm(struct trial *trial)
     uint64_t now_ms = trial_now_ms();
     if (!must_confirm(trial, now_ms))
         return 0;
-    CLEANUP_FREE void *start = block_buffer_new_unfilled(SIGNATURE_BYTES);
-    int result = subject_transfer(&trial->lun.whole, TRANSFER_READ, start, SIGNATURE_BYTES, 0);
-    if (result == 0 && !memory_is_zero(start, SIGNATURE_BYTES)) {
+    CLEANUP_FREE void *start = block_buffer_new_unfilled(QUALIFY_BLANK_BYTES);
+    int result = subject_transfer(&trial->lun.whole, TRANSFER_READ, start, QUALIFY_BLANK_BYTES, 0);
+    if (result == 0 && !memory_is_zero(start, QUALIFY_BLANK_BYTES)) {
         trial_abort(trial, "another program has written to the LUN during the test");
         result = -ESTALE;
     }

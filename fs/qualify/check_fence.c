@@ -146,18 +146,33 @@ uint64_t qualify_fence_each(struct trial *trial, const struct subject_path *path
     return fence_ms;
 }
 
+// The daemon fences over the idlest path that takes a RESERVE, which is often one in standby.
+static const struct subject_path *choose_standby(struct trial *trial, unsigned index)
+{
+    const struct subject *lun = &trial->lun;
+    bool can_fence = index < lun->standby_count &&
+                     keys_act(trial, &lun->standbys[index], RESERVATION_RESERVE, 0) == 0;
+    return can_fence ? &lun->standbys[index] : &lun->whole;
+}
+
 void qualify_fence(struct trial *trial)
 {
-    uint64_t max_ms = 0;
+    uint64_t max_ms = 0, standbys = board_max(trial, trial->lun.standby_count);
     unsigned round = 0;
-    for (; board_repeats(trial, round); round++) {
-        uint64_t ms = qualify_fence_each(trial, subject_disk(&trial->lun, round));
+    bool has_used_standby = false;
+    for (; round < standbys || board_repeats(trial, round - (unsigned)standbys); round++) {
+        const struct subject_path *path =
+            round < standbys ? choose_standby(trial, round) : subject_disk(&trial->lun, round);
+        uint64_t ms = qualify_fence_each(trial, path);
         max_ms = ms > max_ms ? ms : max_ms;
+        has_used_standby |= round < standbys && path != &trial->lun.whole;
     }
     max_ms = board_max(trial, max_ms);
+    has_used_standby = board_max(trial, has_used_standby) != 0;
     trial_find(trial, OUTCOME_PASSED,
-               "no late write in %u fences at queue depth %d; the longest took %llu ms",
-               round * trial->options.host_count, WRITER_COUNT, (unsigned long long)max_ms);
+               "no late write in %u fences at queue depth %d%s; the longest took %llu ms",
+               round * trial->options.host_count, WRITER_COUNT,
+               has_used_standby ? ", also over standby paths" : "", (unsigned long long)max_ms);
 }
 
 // Each host resets the LUN in turn while all of them write.

@@ -167,6 +167,8 @@ void subject_drop_unusable_paths(struct subject *lun)
     for (unsigned i = 0; i < lun->path_count; i++) {
         if (subject_transfer(&lun->paths[i], TRANSFER_READ, block, BLOCK_BYTES, 0) == 0)
             lun->paths[kept++] = lun->paths[i];
+        else if (lun->paths[i].namespace_id == 0)
+            lun->standbys[lun->standby_count++] = lun->paths[i];
         else
             close(lun->paths[i].device.fd);
     }
@@ -245,5 +247,7 @@ void subject_close(struct subject *lun)
         if (lun->paths[i].device.fd != lun->whole.device.fd)
             close(lun->paths[i].device.fd);
     }
+    for (unsigned i = 0; i < lun->standby_count; i++)
+        close(lun->standbys[i].device.fd);
     cleanup_close_descriptor(&lun->whole.device.fd);
 }

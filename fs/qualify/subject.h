@@ -27,8 +27,10 @@ struct subject_path {
 struct subject {
     struct subject_path whole; // the device that was named, held with O_EXCL
     struct subject_path paths[LUN_PATHS_MAX];
-    unsigned path_count;             // at least 1 after subject_drop_unusable_paths
-    unsigned unusable_count;         // further paths, which take no I/O
+    unsigned path_count;                         // at least 1 after subject_drop_unusable_paths
+    unsigned unusable_count;                     // further paths, which take no I/O
+    struct subject_path standbys[LUN_PATHS_MAX]; // those of them that are connected disks
+    unsigned standby_count;
     char wwid[HOST_ATTRIBUTE_BYTES]; // not for the report; may be empty
     char product[128];
     const char *transport;

@@ -92,6 +92,12 @@ static bool read_wwid(const char *disk, char wwid[HOST_ATTRIBUTE_BYTES])
     return read_attribute(disk, "wwid", wwid) || read_attribute(disk, "device/wwid", wwid);
 }
 
+// These targets give the administrator's name for the LUN as their model.
+static bool has_private_model(const char *vendor)
+{
+    return strcmp(vendor, "LIO-ORG") == 0 || strncmp(vendor, "SCST_", strlen("SCST_")) == 0;
+}
+
 static void describe(struct subject *lun, const struct lun_paths *found)
 {
     static const char *const parts[] = {"device/vendor", "device/model", "device/rev",
@@ -106,6 +112,8 @@ static void describe(struct subject *lun, const struct lun_paths *found)
     TEXT(layers, 300); // names devices, so it is not for the report
     text_init(&product, lun->product, sizeof(lun->product));
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        if (strcmp(parts[i], "device/model") == 0 && has_private_model(lun->product))
+            continue;
         if (read_attribute(disk, parts[i], value))
             text_add(&product, "%s%s", product.length > 0 ? " " : "", value);
     }

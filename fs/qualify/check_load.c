@@ -133,7 +133,7 @@ void qualify_watch(struct trial *trial)
     writers_stop(&writers);
     unsigned long long seconds = (trial_now_ms() - begin_ms) / 1000;
     trial->stall_ms_max = board_max(trial, trial->stall_ms_max);
-    trial->is_interrupted = false;
+    fputs("the watch has ended; finishing\n", stderr);
     trial->is_watching = false;
     if (qualify_can_fence(trial))
         qualify_fence_each(trial, &trial->lun.whole);

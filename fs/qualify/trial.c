@@ -28,7 +28,7 @@ uint64_t trial_patience_ms(const struct trial *trial)
 bool trial_continues(struct trial *trial)
 {
     trial->progress_ms = trial_now_ms();
-    if (getppid() != trial->command || (trial->is_interrupted && !trial->is_watching))
+    if (getppid() != trial->command || (trial->is_interrupted && trial->check < QUALIFY_WATCH))
         trial_abort(trial, "interrupted");
     return !trial->is_aborted;
 }

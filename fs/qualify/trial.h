@@ -31,7 +31,7 @@ struct trial {
     uint8_t *buffer; // BULK_BYTES, for the worker's main thread
 
     pid_t command;              // the worker's parent
-    atomic_bool is_interrupted; // set by the command
+    atomic_bool is_interrupted; // set by the command; from the watch on it only ends that
     atomic_bool is_aborted;
     atomic_bool is_watching;       // failures of paths are expected
     _Atomic uint64_t progress_ms;  // when the worker's main thread was last seen to run

@@ -124,8 +124,9 @@ static void add_untested_paths(struct json_object *lines, const struct trial *tr
 
 static void add_untested(struct json_object *lines, const struct trial *trial)
 {
-    if (trial->options.watch_ms == 0)
-        add_line(lines, "failures of paths and controllers (use --watch)");
+    add_line(lines, "failures of paths and controllers%s",
+             trial->options.watch_ms > 0 ? ", except those that happened during the watch"
+                                         : " (use --watch)");
     add_line(lines, "that writes, whole sectors and keys survive a power failure of the array%s",
              trial->options.watch_ms > 0 ? ", unless one happened during the watch" : "");
     add_line(

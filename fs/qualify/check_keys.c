@@ -21,7 +21,9 @@ static void register_unless_twin(struct trial *trial)
             return;
         }
     }
-    if (keys_expect(trial, keys_take(trial, RESERVATION_REGISTER), "registering a key"))
+    int result = keys_take(trial, RESERVATION_REGISTER);
+    trial->rejects_fencing = result == -EOPNOTSUPP || result == RESERVATION_CANNOT_PREEMPT;
+    if (keys_expect(trial, result, "registering a key"))
         trial->fence_method =
             reservation_device_fence_method(subject_disk(&trial->lun, 0)->device.fd);
 }
@@ -32,6 +34,7 @@ void qualify_identities(struct trial *trial)
     for (unsigned rank = 0; rank < trial->options.host_count; rank++) {
         if (rank == trial->rank)
             register_unless_twin(trial);
+        trial->rejects_fencing = board_max(trial, trial->rejects_fencing) != 0;
         if (!board_is_well(trial))
             return;
     }

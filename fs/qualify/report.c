@@ -37,7 +37,9 @@ enum verdict qualify_verdict(const struct trial *trial)
 {
     TEXT(options, 128);
     for (enum qualify_check check = 0; check < QUALIFY_CHECK_COUNT; check++) {
-        if (has_failed(trial, check) && check != QUALIFY_KEYS)
+        bool is_of_keys =
+            check == QUALIFY_KEYS || (check == QUALIFY_IDENTITIES && trial->rejects_fencing);
+        if (has_failed(trial, check) && !is_of_keys)
             return VERDICT_FAILED;
     }
     if (trial->check < QUALIFY_CHECK_COUNT)

@@ -47,6 +47,7 @@ struct trial {
     enum qualify_check check; // that runs; QUALIFY_CHECK_COUNT after the last
     uint64_t check_end_ms;
     bool has_reservations, has_lost_keys, shares_kernel, is_clean;
+    bool rejects_fencing;     // the LUN lists keys, but lacks REGISTER or PREEMPT
     const char *fence_method; // NULL: none was tried
     uint64_t scanned_bytes, heartbeat_us_max, stall_ms_max, settle_ms;
 };

@@ -183,6 +183,8 @@ int array_flush(int fd)
 
 // --- reservations --------------------------------------------------------------------------------
 
+enum { REGISTER, RESERVE, PREEMPT = 4, PREEMPT_AND_ABORT, REGISTER_IGNORING };
+
 static uint8_t preempt(uint64_t victim)
 {
     uint8_t status = CONFLICT;
@@ -200,7 +202,6 @@ static uint8_t preempt(uint64_t victim)
 
 static uint8_t reserve_out(int lock, uint8_t action, const void *parameters)
 {
-    enum { REGISTER, RESERVE, PREEMPT_AND_ABORT = 5, REGISTER_IGNORING };
     uint64_t keys[2];
     memcpy(keys, parameters, sizeof(keys));
     if (action != REGISTER_IGNORING && keys[0] != array->keys[host])
@@ -235,11 +236,22 @@ static void reserve_in(uint8_t action, uint8_t *answer)
     }
 }
 
+static void reject(sg_io_hdr_t *io)
+{
+    enum { CHECK_CONDITION = 2, FIXED_FORMAT = 0x70, ILLEGAL_REQUEST = 5 };
+    io->status = CHECK_CONDITION;
+    io->sbp[0] = FIXED_FORMAT;
+    io->sbp[2] = ILLEGAL_REQUEST;
+}
+
 static int execute(sg_io_hdr_t *io)
 {
     enum { MODE_SENSE = 0x5a, RESERVE_IN = 0x5e, RESERVE_OUT = 0x5f, CONTROL_PAGE = 0x0a };
     LOCKED;
-    if (io->cmdp[0] == RESERVE_OUT)
+    if (io->cmdp[0] == RESERVE_OUT && has("no-preempt") &&
+        (io->cmdp[1] == PREEMPT || io->cmdp[1] == PREEMPT_AND_ABORT))
+        reject(io);
+    else if (io->cmdp[0] == RESERVE_OUT)
         io->status = reserve_out(lock, io->cmdp[1], io->dxferp);
     else if (io->cmdp[0] == RESERVE_IN)
         reserve_in(io->cmdp[1], io->dxferp);

@@ -6,7 +6,8 @@
 #include "fs/qualify/trial.h"
 
 #define BLANK_HAS_TEST                                                                             \
-    "other hosts are testing it, or a test was cut off. If none runs, use 'lunfs qualify --clean'"
+    "other hosts are testing it (their --hosts must count this one), or a test was cut off. If "   \
+    "none runs, use 'lunfs qualify --clean'"
 
 // Looks for other programs' keys and signatures. On each path, it reads both ends of the LUN and
 // all that the test writes. Sets trial->has_reservations. False: aborted, with what it has found.

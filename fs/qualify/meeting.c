@@ -41,12 +41,23 @@ static bool is_available(const struct trial *trial)
     return le64_get(seat->id) == le64_get(trial->seat.id) || memory_is_zero(seat, BLOCK_BYTES);
 }
 
+static bool has_test_begun(const struct trial *trial)
+{
+    for (unsigned place = 0; place < BOARD_SEATS; place++) {
+        const struct seat_disk *seat = seat_at(trial, place);
+        if (board_is_seat(seat) && le64_get(seat->group) != 0)
+            return true;
+    }
+    return false;
+}
+
+// Other hosts may have begun while this one searched the LUN for data.
 static bool sit_down(struct trial *trial, struct random *random)
 {
     unsigned first = (unsigned)random_below(random, BOARD_SEATS);
     for (unsigned i = 0; i < BOARD_SEATS && !is_available(trial); i++)
         trial->place = (first + i) % BOARD_SEATS;
-    if (!is_available(trial))
+    if (!is_available(trial) || (!trial->is_seated && has_test_begun(trial)))
         return trial_abort(trial, BLANK_HAS_TEST);
     trial->is_seated = true;
     int result = board_publish(trial, subject_disk(&trial->lun, 0));

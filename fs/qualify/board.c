@@ -71,7 +71,12 @@ static uint32_t find_behind(struct trial *trial, uint32_t hosts, uint64_t step)
         if ((hosts >> rank & 1) == 0 || le64_get(host->seat.step) >= step)
             continue;
         behind |= 1u << rank;
-        if (host->is_gone || host->seat.has_left)
+        if (host->is_gone && !host->seat.has_left && trial->has_met)
+            trial_abort(trial,
+                        "the record of host %u on the LUN is gone: the other hosts have ended the "
+                        "test, another program has erased it, or the LUN has lost a write",
+                        rank + 1);
+        else if (host->is_gone || host->seat.has_left)
             trial_abort(trial, "host %u has left the test; its own output says why", rank + 1);
     }
     return behind;

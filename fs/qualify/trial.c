@@ -86,7 +86,7 @@ static int confirm_seat(struct trial *trial, struct seat_disk *block)
     if (result != 0 || le64_get(block->id) == le64_get(trial->seat.id))
         return result;
     trial_abort(trial, "this host's record on the LUN is gone: the other hosts have ended the "
-                       "test, or the LUN has lost a write");
+                       "test, another program has erased it, or the LUN has lost a write");
     return -ESTALE;
 }
 

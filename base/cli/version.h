@@ -2,4 +2,4 @@
 // The release that every program reports with --version.
 #pragma once
 
-#define LUNFS_VERSION "0.3.0"
+#define LUNFS_VERSION "0.4.0"

@@ -86,20 +86,28 @@ static void interpret(struct json_object *answer, struct mount_health *health)
     health->is_fully_responsive = health->state == MOUNT_RUNNING && all_respond;
 }
 
-void mount_health_read(const char *directory, struct mount_health *health)
+void mount_health_read_daemon(const uint8_t volume_id[16], struct mount_health *health)
 {
     char socket[RUN_PATH_BYTES];
     struct json_object *answer = NULL;
     TEXT(ignored, 1);
     *health = (struct mount_health){.state = MOUNT_JOINING};
-    if (!find_socket(directory, socket)) {
-        health->state = is_in_mount_table(directory) ? MOUNT_DEAD : MOUNT_ABSENT;
-        return;
-    }
+    run_path(volume_id, CONTROL_SOCKET_SUFFIX, socket);
     // Between two workers nothing listens.
     if (control_client_call(socket, "nodes", NULL, &answer, &ignored) == 0)
         interpret(answer, health);
     json_object_put(answer);
+}
+
+void mount_health_read(const char *directory, struct mount_health *health)
+{
+    uint8_t volume_id[16];
+    if (!run_lock_find(directory, volume_id)) {
+        *health = (struct mount_health){.state = is_in_mount_table(directory) ? MOUNT_DEAD
+                                                                              : MOUNT_ABSENT};
+        return;
+    }
+    mount_health_read_daemon(volume_id, health);
     if (health->state != MOUNT_JOINING && !is_in_mount_table(directory))
         *health = (struct mount_health){.state = MOUNT_JOINING};
     health->is_replaced = health->state == MOUNT_JOINING && is_replaced(directory);

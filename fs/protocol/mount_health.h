@@ -34,6 +34,8 @@ struct mount_health {
 
 // `directory` is a mount point as the kernel's table spells it. Needs root.
 void mount_health_read(const char *directory, struct mount_health *health);
+// The part of that which the volume's daemon knows. Whether it is still mounted is not checked.
+void mount_health_read_daemon(const uint8_t volume_id[16], struct mount_health *health);
 // Any other request to that mount's daemon: its result, which is the caller's, or NULL.
 struct json_object *mount_health_ask(const char *directory, const char *verb,
                                      struct json_object *arguments);

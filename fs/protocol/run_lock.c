@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/memory.h"
 #include "fs/protocol/fuse_mount.h"
 
 enum { POLL_MS = 20 };
@@ -97,14 +99,37 @@ static bool parse_lock_name(const char *name, uint8_t volume_id[16])
 }
 
 // Shared, or two callers would take each other for the daemon of a volume that was once there.
+bool run_lock_read(const uint8_t volume_id[16], struct run_lock_holder *holder)
+{
+    char path[RUN_PATH_BYTES];
+    run_path(volume_id, ".lock", path);
+    CLEANUP_CLOSE int descriptor = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
+    if (descriptor < 0 || flock(descriptor, LOCK_SH | LOCK_NB) == 0)
+        return false;
+    read_holder(descriptor, holder);
+    return true;
+}
+
 static bool is_held_for(const uint8_t volume_id[16], const char *directory)
 {
     struct run_lock_holder holder;
-    CLEANUP_CLOSE int descriptor = open_lock(volume_id);
-    if (descriptor < 0 || flock(descriptor, LOCK_SH | LOCK_NB) == 0)
-        return false;
-    read_holder(descriptor, &holder);
-    return strcmp(holder.directory, directory) == 0;
+    return run_lock_read(volume_id, &holder) && strcmp(holder.directory, directory) == 0;
+}
+
+size_t run_lock_list(uint8_t (**volume_ids)[16])
+{
+    struct run_lock_holder holder;
+    glob_t found = {.gl_pathc = 0};
+    size_t count = 0;
+    glob(RUN_DIRECTORY "/*.lock", 0, NULL, &found);
+    *volume_ids = memory_resize(NULL, found.gl_pathc + 1, sizeof(**volume_ids));
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        uint8_t *id = (*volume_ids)[count];
+        count += parse_lock_name(found.gl_pathv[i] + sizeof(RUN_DIRECTORY), id) &&
+                 run_lock_read(id, &holder);
+    }
+    globfree(&found);
+    return count;
 }
 
 bool run_lock_find(const char *directory, uint8_t volume_id[16])

@@ -28,5 +28,9 @@ int run_lock_take(const uint8_t volume_id[16], const char *directory, unsigned w
                   struct run_lock_holder *holder);
 // The volume whose lunfsd serves `directory`: false if none does.
 bool run_lock_find(const char *directory, uint8_t volume_id[16]);
+// Who has the lock: false if nobody does.
+bool run_lock_read(const uint8_t volume_id[16], struct run_lock_holder *holder);
+// The volumes whose lock is held, in order. Returns their number; the caller frees the list.
+size_t run_lock_list(uint8_t (**volume_ids)[16]);
 // Waits until nobody has the lock, at most `wait_ms`: 0 or -ETIMEDOUT.
 int run_lock_wait(const uint8_t volume_id[16], unsigned wait_ms);

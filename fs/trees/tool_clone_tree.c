@@ -103,7 +103,7 @@ static bool survey_entry(void *context, const struct tool_directory *parent, con
     struct survey *survey = context;
     const struct tool_clone *clone = survey->clone;
     TOOL_DIRECTORY(directory);
-    if (tool_clone_is_left_out(name)) {
+    if (!clone->is_verbatim && tool_clone_is_left_out(name)) {
         if (type != DT_DIR && !tool_clone_is_hidden_name(name, TOOL_CLONE_LOCK) &&
             strcmp(name, TOOL_CLONE_MEMBERS) != 0)
             tool_tree_warn(parent, name, "skipped, because its name is reserved");
@@ -118,7 +118,7 @@ static bool survey_entry(void *context, const struct tool_directory *parent, con
     if (parent->depth - clone->source->depth == TOOL_TREE_DEPTH_MAX)
         return tool_tree_refuse_depth(clone->why, parent, name);
     return tool_tree_enter(parent, name, &directory, clone->why) &&
-           tool_locks_share(survey->locks, &directory, clone->why) &&
+           (clone->is_verbatim || tool_locks_share(survey->locks, &directory, clone->why)) &&
            tool_tree_visit(&directory, survey_entry, survey, clone->why);
 }
 
@@ -358,12 +358,15 @@ static bool add_entry(void *context, const struct tool_directory *directory, con
 {
     const struct level *level = context;
     struct tool_clone_entry entry = {directory, name, .replaced = level->replaced};
-    if (tool_clone_is_left_out(name))
+    bool has_meanings = !level->clone->is_verbatim;
+    if (has_meanings && tool_clone_is_left_out(name))
         return true;
     if (type == DT_REG)
-        return (level->clone->only == NULL && tool_clone_is_of_storage_move(directory, name)) ||
+        return (has_meanings && level->clone->only == NULL &&
+                tool_clone_is_of_storage_move(directory, name)) ||
                add_file(level, &entry);
-    if (type == DT_LNK && !level->clone->keeps_links && annex_is_link(directory->fd, name))
+    if (type == DT_LNK && has_meanings && !level->clone->keeps_links &&
+        annex_is_link(directory->fd, name))
         return add_annexed(level, &entry);
     return type == DT_DIR ? add_directory(level, &entry) : add_special(level, &entry);
 }

@@ -49,6 +49,7 @@ struct tool_clone {
     size_t extra_count;
     bool has_only_extras;
     bool keeps_links; // into a snapshot's annex; otherwise those files are copied
+    bool is_verbatim; // a tenant's tree: no name or link has a meaning, and no lock is taken
 };
 
 // The lock of the source itself is the caller's to take.

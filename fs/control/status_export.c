@@ -256,8 +256,13 @@ int status_export_list(struct exports *exports, struct json_object *arguments,
                        struct json_object *result, const char **why)
 {
     struct json_object *rows = json_add_array(result, "exports");
-    (void)arguments, (void)why;
-    exports_visit(exports, add_row, rows);
+    const char *link = json_text(arguments, "only_link");
+    if (*link == '\0') {
+        exports_visit(exports, add_row, rows);
+    } else if (exports_visit_link(exports, link, add_row, rows) != 0) {
+        *why = "the export is being created or removed";
+        return -EALREADY;
+    }
     rows = json_object_new_array();
     exports_visit_unrestored(exports, add_unrestored, rows);
     json_object_object_add(result, "unrestored", rows);

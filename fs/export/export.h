@@ -226,6 +226,10 @@ int exports_tune(struct exports *exports, uint64_t inode, const char *socket,
 bool exports_may_write(const struct exports *exports);
 void exports_visit(const struct exports *exports,
                    void (*visit)(void *context, const struct export_status *status), void *context);
+// Only the block export with this link. -EALREADY while it is being made or removed.
+int exports_visit_link(const struct exports *exports, const char *link,
+                       void (*visit)(void *context, const struct export_status *status),
+                       void *context);
 // Each export of an earlier worker that is not served again. `is_lost`: and never will be.
 void exports_visit_unrestored(const struct exports *exports,
                               void (*visit)(void *context, const struct export_options *options,

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // What exports tell about themselves: their state, their counters, and their waiting requests.
+#include <errno.h>
+#include <string.h>
+
 #include "fs/export/export_private.h"
 
 #include "fs/export/export_block.h"
@@ -62,6 +65,23 @@ void exports_visit(const struct exports *exports,
         export_get_status(export, &status);
         visit(context, &status);
     }
+}
+
+int exports_visit_link(const struct exports *exports, const char *link,
+                       void (*visit)(void *context, const struct export_status *status),
+                       void *context)
+{
+    const struct export *export;
+    struct export_status status;
+    LIST_FOREACH (export, &exports->all, link) {
+        if (strcmp(export->options.block, link) != 0)
+            continue;
+        if (!export_has_server(export) || export->is_ending)
+            return -EALREADY;
+        export_get_status(export, &status);
+        visit(context, &status);
+    }
+    return 0;
 }
 
 void exports_visit_unrestored(const struct exports *exports,

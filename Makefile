@@ -59,7 +59,7 @@ TEST_PROGRAMS :=
                     mkfs/module.mk fsck/module.mk hypervisor/module.mk tests/module.mk \
                     tests/*/module.mk)
 include hypervisor/web/console/console.mk packaging/install.mk packaging/release.mk
-include packaging/ansible.mk
+include packaging/ansible.mk fs/csi/csi.mk
 
 # cmocka programs, run by the part `unit` of the checks.
 TEST_PROGRAMS += $(UNIT_TESTS)
@@ -68,7 +68,9 @@ objects = $(patsubst %.c,$(BUILD)/%.o,$(1))
 
 mains     := $(foreach program,$(PROGRAMS),$($(program)_SOURCES))
 library    = $(BUILD)/lib/$(subst /,-,$(1)).a
-libraries  = $(foreach layer,$(filter $(1) $(addsuffix /%,$(1)),$(LAYERS)),$(call library,$(layer)))
+# Only a program that names fs/csi gets it, so that the others build without gRPC.
+layers_of  = $(filter-out $(if $(filter fs/csi,$(1)),,fs/csi%),$(filter $(1) $(addsuffix /%,$(1)),$(LAYERS)))
+libraries  = $(foreach layer,$(call layers_of,$(1)),$(call library,$(layer)))
 
 # The folder is a prerequisite so that a file that was removed leaves the library.
 define library_rule

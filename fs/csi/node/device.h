@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+// The block export of a claim's disk on this host. Whether this host may have the disk is the
+// daemon's decision, and is never forced.
+#pragma once
+
+#include <sys/types.h>
+
+#include "fs/csi/store/claim.h"
+
+#define CSI_RUN_DIRECTORY "/run/lunfs-csi"
+
+struct csi_device {
+    bool exists;
+    bool is_lost;        // it is not served, and never will be again
+    const char *problem; // NULL: it serves its requests
+    uint64_t inode, size_bytes;
+    const char *path; // in /dev; NULL unless it is served
+    dev_t number;
+};
+
+// Whether a call may have exported it since this host has booted. Needs no daemon.
+bool csi_device_may_exist(const struct csi_claim *claim);
+// Asks the daemon, without touching the volume or the disk.
+bool csi_device_find(const struct csi_claim *claim, struct csi_device *device, struct text *why);
+// The same, but it must be served.
+bool csi_device_require(const struct csi_claim *claim, struct csi_device *device, struct text *why);
+
+// The claim is open for these two.
+bool csi_device_attach(const struct csi_claim *claim, struct csi_device *device, struct text *why);
+// To the size of the record. `mount` is where its file system is mounted, if it has one.
+bool csi_device_grow(const struct csi_claim *claim, const struct csi_device *device,
+                     const char *mount, struct text *why);
+// Fails with FAILED_PRECONDITION while the device is open or mounted.
+bool csi_device_detach(struct csi_claim *claim, struct text *why);
+
+// Writes back the page cache of the device at `path`, and drops it. kubelet holds the device open
+// with a loop device, so no pod's close does that.
+bool csi_device_clear_cache(const char *path, struct text *why);

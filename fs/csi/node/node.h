@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+// The node service. Staging exports a claim's disk and mounts its file system; publishing binds
+// that, the device or the claim's directory to a pod's path.
+#pragma once
+
+#include "fs/csi/rpc/call.h"
+
+bool csi_node_stage(const struct csi_call *call);
+bool csi_node_unstage(const struct csi_call *call);
+bool csi_node_publish(const struct csi_call *call);
+bool csi_node_unpublish(const struct csi_call *call);
+bool csi_node_grow(const struct csi_call *call);
+bool csi_node_stats(const struct csi_call *call);

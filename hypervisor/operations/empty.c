@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/annex/annex.h"
+#include "fs/protocol/csi_folder.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/plan/child.h"
 #include "hypervisor/operations/jobs.h"
@@ -166,7 +167,7 @@ static bool move_plans(struct emptying *emptying, struct text *why)
     return true;
 }
 
-// Hidden entries of the top folder are the volume's own.
+// Hidden entries of the top folder are the volume's own, except the claims of Kubernetes.
 static void list_others(struct emptying *emptying)
 {
     char top[PATH_MAX];
@@ -184,7 +185,8 @@ static void list_others(struct emptying *emptying)
         if (entry->fts_info == FTS_D &&
             (is_own || is_snapshots || access(description.bytes, F_OK) == 0))
             fts_set(tree, entry, FTS_SKIP);
-        if (is_snapshots || (entry->fts_info != FTS_D && !is_own))
+        if (is_snapshots || (is_own && strcmp(entry->fts_name, CSI_FOLDER) == 0) ||
+            (entry->fts_info != FTS_D && !is_own))
             paths_add(&emptying->others, entry->fts_path);
     }
     if (tree != NULL)

@@ -6,6 +6,7 @@
 #   install-dkms       the source of the kernel module, for DKMS
 #   install-libvirt    the libvirt hook
 #   install-proxmox    the Proxmox VE storage plugin
+#   install-csi        the driver for Kubernetes, with its manifests
 #
 # Each has an uninstall target, which needs the same variables. See docs/admin/install.md.
 
@@ -39,11 +40,11 @@ install_variables := DESTDIR PREFIX SBINDIR MANDIR DOCDIR UNITDIR GENERATORDIR U
     OCFDIR FENCEDIR BASH_COMPLETION_DIR ZSH_COMPLETION_DIR LIBVIRT_HOOKDIR PROXMOX_PLUGINDIR DKMS_SOURCEDIR \
     INSTALL BUILD EMULATOR VERSION
 install_files      = $(foreach name,$(install_variables),$(name)='$($(name))') packaging/install-files
-install_parts     := lunfs lunvm web dkms libvirt proxmox
+install_parts     := lunfs lunvm web dkms libvirt proxmox csi
 default_parts     := lunfs $(patsubst lunvm-%,%,$(filter lunvm lunvm-web,$(PROGRAMS)))
 
 .PHONY: install uninstall $(foreach part,$(install_parts),install-$(part) uninstall-$(part))
-install install-lunfs install-lunvm install-web: all
+install install-lunfs install-lunvm install-web install-csi: all
 install-web: console
 # A console that was built earlier must not be installed out of date.
 install: $(if $(wildcard $(BUILD)/console),console)

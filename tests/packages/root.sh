@@ -9,7 +9,7 @@
 . "$REPOSITORY/tests/lib/systemd.sh"
 
 ROOT=$RUN_DIR/root-$$ # a part runs several scripts in one container
-PACKAGES="lunfs lunvm lunvm-web lunfs-libvirt lunfs-proxmox"
+PACKAGES="lunfs lunvm lunvm-web lunfs-libvirt lunfs-proxmox lunfs-csi"
 APT="apt-get -q -y --no-install-recommends"
 INSTALL="$APT install /debs/*.deb"
 

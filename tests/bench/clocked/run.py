@@ -117,7 +117,7 @@ def sample(table: Table, store: Store, jobs: list[Job]) -> list[float]:
     return rates
 
 
-def prepare_host() -> None:
+def prepare_host(*more: str) -> None:
     """The clock races while the host waits for a file from outside. A file that is touched moves into its memory."""
     os.environ["DM_DISABLE_UDEV"] = "1"
     tree = os.environ["MODULE_TREE"]
@@ -125,7 +125,7 @@ def prepare_host() -> None:
     run("modprobe", "--dirname", tree, "null_blk", "nr_devices=0")
     run("insmod", f"{tree}/../direct/lunfs_direct.ko")
     run("mount", "-t", "configfs", "none", "/sys/kernel/config")
-    programs = [shutil.which(name) for name in ("fio", "qemu-img", "lunfs", "lunfsd", "dmsetup", "truncate")]
+    programs = [shutil.which(name) for name in ("fio", "qemu-img", "lunfs", "lunfsd", "dmsetup", "truncate", *more)]
     run("touch", *programs, *set(re.findall(r"/[^ :\n]+", run("ldd", *programs))))
 
 

@@ -97,8 +97,8 @@ class Direct(Store):
     path = "/run/exported"
     volume = pathlib.Path("/run/volume")
 
-    def __init__(self, array: Array) -> None:
-        lun = array.new_lun("volume", 128 + 3 * DISK_MIB)
+    def __init__(self, array: Array, disk_count: int = 3) -> None:
+        lun = array.new_lun("volume", 128 + disk_count * DISK_MIB)
         self.volume.mkdir()
         run("mkfs.lunfs", "-q", "--slots", 2, lun)
         run("mount.lunfs", lun, self.volume, "-o", "local,lease-unsafe,log=/run/log")

@@ -15,21 +15,33 @@
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/control_protocol.h"
 #include "fs/protocol/supervisor_link.h"
+#include "fs/tool/top/file_names.h"
 
-enum { SILENCE_MS = 3000, RESTORE_ASKS = 300000 / CONTROL_PATIENCE_MS };
+enum { SILENCE_MS = 3000, SEARCH_MS = 10000, RESTORE_ASKS = 300000 / CONTROL_PATIENCE_MS };
+
+// Only its path tells a job's lock, whose loss is harmless, from a guest's disk.
+static void report_files(const struct tool_target *target, struct json_object *rows)
+{
+    struct file_names names = {0};
+    file_names_search(&names, target->name, rows, SEARCH_MS);
+    for (size_t i = 0; i < json_length(rows); i++) {
+        struct json_object *row = json_at(rows, i);
+        const char *path = file_names_get(&names, json_number(row, "inode"));
+        tool_fail(0, "%s: an open descriptor of inode %llu %s", path != NULL ? path : target->name,
+                  json_number(row, "inode"),
+                  json_flag(row, "lost") ? "returns EIO from now on (see LUNFS-1430 in the log)"
+                                         : "waits until a reader has released its lock");
+    }
+    file_names_deinit(&names);
+}
 
 // With --force the administrator has accepted that descriptors are lost.
 static bool check_files(const struct tool_target *target, bool is_forced)
 {
     struct json_object *info = tool_target_ask(target, "info", NULL);
     unsigned count = json_count(info, "unrestored_files");
-    for (unsigned i = 0; i < count; i++) {
-        struct json_object *row = json_element(info, "unrestored_files", i);
-        tool_fail(0, "%s: an open descriptor of inode %llu %s", target->name,
-                  json_number(row, "inode"),
-                  json_flag(row, "lost") ? "returns EIO from now on (see LUNFS-1430 in the log)"
-                                         : "waits until a reader has released its lock");
-    }
+    if (count > 0)
+        report_files(target, json_object_object_get(info, "unrestored_files"));
     bool is_good = info != NULL && (count == 0 || is_forced);
     json_object_put(info);
     return is_good;

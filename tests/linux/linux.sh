@@ -9,6 +9,7 @@
 #   $LINUX/linux.raw                  the same system as a disk for a BIOS, on which /root is kept
 #
 # With LINUX_JOB=ledger, linux_create makes a ledger guest (tests/ha/guest/writer.h), whose serial port has no login.
+# It runs the guest agent only with LINUX_JOB="ledger agent=yes".
 . "$REPOSITORY/tests/linux/hide-kvm.sh"
 . "$REPOSITORY/tests/linux/quick-boot.sh"
 

@@ -13,12 +13,18 @@ INSTALLED=/run/installed # each node has its own /run
 # shellcheck disable=SC2034 # for the tests
 ROM=$TESTS/ledger.rom VMS=$MOUNT/vms
 
+# file_replace FILE DIRECTORY: by a rename, as dpkg does, because the program may be started at any time.
+file_replace() {
+    cp "$1" "$2/.new"
+    mv "$2/.new" "$2/${1##*/}"
+}
+
 # programs_copy old|new DIRECTORY
 programs_copy() {
     local program
     mkdir -p "$2"
     for program in ${RELEASE_PROGRAMS[$RELEASE]}; do # the mock's lunvm is listed after the real one
-        cp --remove-destination "${BUILDS[$1]}/$program" "$2/"
+        file_replace "${BUILDS[$1]}/$program" "$2"
     done
 }
 

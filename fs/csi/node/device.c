@@ -117,6 +117,19 @@ static struct json_object *describe_export(const struct csi_claim *claim, uint64
     return export;
 }
 
+static const char *find_other_owner(const struct csi_volume *volume, uint64_t inode,
+                                    struct text *why)
+{
+    uint64_t id = json_number(csi_volume_ask_of(volume, "stat", inode, why), "disk_of_node");
+    struct json_object *nodes = id != 0 ? csi_volume_ask(volume, "nodes", NULL, why) : NULL;
+    for (unsigned i = 0; i < json_count(nodes, "nodes"); i++) {
+        struct json_object *node = json_element(nodes, "nodes", i);
+        if (json_number(node, "node_id") == id)
+            return json_flag(node, "self") ? NULL : json_text(node, "name");
+    }
+    return id != 0 ? csi_text("with the node ID %llu", (unsigned long long)id) : NULL;
+}
+
 static bool start_export(const struct csi_claim *claim, struct text *why)
 {
     uint64_t inode;
@@ -128,9 +141,16 @@ static bool start_export(const struct csi_claim *claim, struct text *why)
         return false;
     if (mknod(mark_of(claim), S_IFREG | 0600, 0) != 0 && errno != EEXIST)
         return csi_fail_errno(why, "cannot create %s", mark_of(claim));
-    return csi_volume_ask(claim->volume, "export-block", describe_export(claim, inode), &cause) !=
-               NULL ||
-           csi_fail(why, errno == EBUSY ? GRPC_STATUS_FAILED_PRECONDITION : cause.code,
+    if (csi_volume_ask(claim->volume, "export-block", describe_export(claim, inode), &cause) !=
+        NULL)
+        return true;
+    bool is_busy = errno == EBUSY;
+    const char *owner = is_busy ? find_other_owner(claim->volume, inode, &cause) : NULL;
+    if (owner != NULL) // the daemon would advise --force
+        return csi_fail(why, GRPC_STATUS_FAILED_PRECONDITION,
+                        "%s is owned by the host %s until that releases it or is fenced",
+                        claim->path, owner);
+    return csi_fail(why, is_busy ? GRPC_STATUS_FAILED_PRECONDITION : cause.code,
                     "cannot attach %s: %s", claim->path, cause.bytes);
 }
 

@@ -35,12 +35,13 @@ static bool clone_disk(const struct csi_claim *claim, const struct csi_claim *so
 }
 
 // The file reads as zeroes, so nothing needs to be initialized. Small file systems get the block
-// size of large ones, because they may grow.
+// size of large ones, because they may grow. Unless ext4's bitmaps are packed, their scattered
+// writes allocate 1 MiB for each 2 GiB.
 static bool format(const struct csi_claim *claim, struct text *why)
 {
-    const char *const *ext4 =
-        CHILD_ARGUMENTS("mkfs.ext4", "-q", "-F", "-b", "4096", "-m", "0", "-E",
-                        "discard,lazy_itable_init=1,lazy_journal_init=1", CSI_DISK);
+    const char *const *ext4 = CHILD_ARGUMENTS(
+        "mkfs.ext4", "-q", "-F", "-b", "4096", "-m", "0", "-E",
+        "discard,lazy_itable_init=1,lazy_journal_init=1,packed_meta_blocks=1", CSI_DISK);
     const char *const *xfs = CHILD_ARGUMENTS("mkfs.xfs", "-q", "-s", "size=4096", CSI_DISK);
     if (fchdir(claim->directory) != 0)
         return csi_fail_errno(why, "cannot enter %s", claim->path);

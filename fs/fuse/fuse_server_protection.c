@@ -12,6 +12,7 @@
 
 #include "fs/format/format.h"
 #include "fs/fuse/fuse_caller.h"
+#include "fs/protocol/csi_folder.h"
 #include "fs/protocol/peek_request.h"
 #include "fs/volume/volume.h"
 
@@ -76,6 +77,22 @@ static unsigned fields_to_set(const struct fuse_request *request, const struct a
     return fields;
 }
 
+static bool is_project_of_claim(struct volume *volume, uint32_t project)
+{
+    return project >= CSI_PROJECT_FIRST && project - CSI_PROJECT_FIRST < CSI_PROJECT_COUNT &&
+           operation_lookup_type(volume, volume->geometry.root_inode, CSI_FOLDER) != -ENOENT;
+}
+
+// Linux lets a file's owner choose its project, so a pod could leave its quota, or use another's.
+static bool changes_claim(const struct fuse_request *request, const struct attributes *now,
+                          unsigned fields)
+{
+    struct volume *volume = request->server->volume;
+    return (fields & (SET_PROJECT | SET_PROJECT_DOWN)) != 0 &&
+           (is_project_of_claim(volume, now->project) ||
+            is_project_of_claim(volume, request->in.protect.project));
+}
+
 // Old kernels hand the ioctl on unseen.
 static bool may_set(const struct fuse_request *request, const struct attributes *now,
                     unsigned fields)
@@ -83,6 +100,8 @@ static bool may_set(const struct fuse_request *request, const struct attributes 
     pid_t thread = fuse_req_ctx(request->fuse)->pid;
     uid_t uid = request->who.uid;
     if (uid != now->stat.st_uid && !fuse_caller_is_capable(thread, uid, CAP_FOWNER))
+        return false;
+    if (changes_claim(request, now, fields) && !fuse_caller_is_capable(thread, uid, CAP_SYS_ADMIN))
         return false;
     return (fields & SET_PROTECTION) == 0 ||
            fuse_caller_is_capable(thread, uid, CAP_LINUX_IMMUTABLE);

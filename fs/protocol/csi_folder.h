@@ -4,3 +4,6 @@
 #pragma once
 
 #define CSI_FOLDER ".lunfs-csi"
+
+// The projects of its directory claims. Administrators choose small numbers.
+enum { CSI_PROJECT_FIRST = 1 << 30, CSI_PROJECT_COUNT = 1 << 30 };

@@ -9,10 +9,9 @@
 
 #include "base/cleanup.h"
 #include "base/host/child.h"
+#include "fs/protocol/csi_folder.h"
 #include "fs/trees/tool_clone_tree.h"
 
-// Administrators choose small numbers.
-enum { PROJECT_FIRST = 1 << 30, PROJECT_COUNT = 1 << 30 };
 // An inode takes a block, which no limit on space counts.
 enum { INODE_BYTES = 4096 };
 
@@ -141,7 +140,7 @@ static bool choose_project(struct csi_claim *claim, struct text *why)
 {
     for (int64_t candidate = csi_lock_byte(claim->path);; candidate++) {
         struct json_object *row;
-        uint32_t project = PROJECT_FIRST + (uint32_t)(candidate % PROJECT_COUNT);
+        uint32_t project = CSI_PROJECT_FIRST + (uint32_t)(candidate % CSI_PROJECT_COUNT);
         if (!csi_volume_lock(claim->volume, csi_text("project %u", project), F_WRLCK, why) ||
             (row = csi_volume_ask(claim->volume, "quota-show", name_project(project), why)) == NULL)
             return false;

@@ -18,8 +18,14 @@
 #include "fs/protocol/annex/annex.h"
 #include "fs/protocol/clone_request.h"
 #include "fs/protocol/copying/file_copy.h"
+#include "fs/protocol/csi_folder.h"
 #include "fs/trees/tool_attributes.h"
+#include "fs/trees/tool_path.h"
 #include "vhd/host/name.h"
+
+// Beside a verbatim clone while it is filled: a link to the copy of each file that has several
+// names, under its source's inode number. The group keeps the sources open, so none is reused.
+#define LINKS ".links"
 
 // --- names and checks ----------------------------------------------------------------------------
 
@@ -40,7 +46,7 @@ bool tool_clone_is_hidden_name(const char *name, const char *suffix)
 bool tool_clone_is_left_out(const char *name)
 {
     return strcmp(name, TOOL_SNAPSHOTS) == 0 || strcmp(name, TOOL_CLONE_MEMBERS) == 0 ||
-           tool_clone_is_hidden_name(name, TOOL_CLONE_PARTIAL) ||
+           strcmp(name, CSI_FOLDER) == 0 || tool_clone_is_hidden_name(name, TOOL_CLONE_PARTIAL) ||
            tool_clone_is_hidden_name(name, TOOL_CLONE_LOCK);
 }
 
@@ -107,6 +113,8 @@ static bool survey_entry(void *context, const struct tool_directory *parent, con
         if (type != DT_DIR && !tool_clone_is_hidden_name(name, TOOL_CLONE_LOCK) &&
             strcmp(name, TOOL_CLONE_MEMBERS) != 0)
             tool_tree_warn(parent, name, "skipped, because its name is reserved");
+        else if (strcmp(name, CSI_FOLDER) == 0)
+            tool_tree_warn(parent, name, "skipped, because it holds the claims of Kubernetes");
         return true;
     }
     if (type == DT_REG && ++survey->file_count > LUNFS_CLONE_FILES_MAX)

@@ -95,6 +95,15 @@ const char *tool_clone_error_text(void)
     }
 }
 
+// Forgets a failure with this errno in a tenant's tree, which nobody can keep still.
+static bool excuse(const struct tool_clone *clone, int error)
+{
+    if (!clone->is_verbatim || errno != error)
+        return false;
+    text_init(clone->why, clone->why->bytes, clone->why->capacity);
+    return true;
+}
+
 // --- survey --------------------------------------------------------------------------------------
 
 struct survey {
@@ -125,9 +134,10 @@ static bool survey_entry(void *context, const struct tool_directory *parent, con
         return true;
     if (parent->depth - clone->source->depth == TOOL_TREE_DEPTH_MAX)
         return tool_tree_refuse_depth(clone->why, parent, name);
-    return tool_tree_enter(parent, name, &directory, clone->why) &&
-           (clone->is_verbatim || tool_locks_share(survey->locks, &directory, clone->why)) &&
-           tool_tree_visit(&directory, survey_entry, survey, clone->why);
+    return (tool_tree_enter(parent, name, &directory, clone->why) &&
+            (clone->is_verbatim || tool_locks_share(survey->locks, &directory, clone->why)) &&
+            tool_tree_visit(&directory, survey_entry, survey, clone->why)) ||
+           excuse(clone, ENOENT) || excuse(clone, ESTALE);
 }
 
 bool tool_clone_survey(const struct tool_clone *clone, struct tool_locks *locks)
@@ -196,7 +206,7 @@ struct group {
 struct level {
     struct tool_clone *clone;
     struct group *group;
-    const struct tool_directory *to, *replaced;
+    const struct tool_directory *to, *replaced, *staged;
 };
 
 static bool fail(const struct level *level, const struct tool_clone_entry *entry, const char *what)
@@ -247,12 +257,8 @@ static bool join_group(const struct level *level, const struct tool_clone_entry 
                                 : tool_clone_error_text());
 }
 
-static bool add_open_file(const struct level *level, struct tool_clone_entry *entry, int from)
+static bool add_clone(const struct level *level, struct tool_clone_entry *entry, int from)
 {
-    if (from < 0)
-        errno = -from;
-    if (from < 0 || fstat(from, &entry->status) != 0)
-        return fail_unless_gone(level, entry);
     CLEANUP_CLOSE int to =
         openat(level->to->fd, entry->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (to < 0)
@@ -262,9 +268,46 @@ static bool add_open_file(const struct level *level, struct tool_clone_entry *en
     return join_group(level, entry) && finish(level, entry);
 }
 
+// As separate files, the names would each count against the tenant's quota.
+static bool add_linked(const struct level *level, struct tool_clone_entry *entry, int from)
+{
+    int beside = level->staged->parent->fd;
+    TEXT(path, 32);
+    text_add(&path, LINKS "/%llu", (unsigned long long)entry->status.st_ino);
+    if (linkat(beside, path.bytes, level->to->fd, entry->name, 0) == 0)
+        return true;
+    if (errno != ENOENT || (mkdirat(beside, LINKS, 0700) != 0 && errno != EEXIST))
+        return fail(level, entry, "cannot link its clone");
+    return add_clone(level, entry, from) &&
+           (linkat(level->to->fd, entry->name, beside, path.bytes, 0) == 0 ||
+            fail(level, entry, "cannot link its clone"));
+}
+
+static bool add_open_file(const struct level *level, struct tool_clone_entry *entry, int from)
+{
+    if (from < 0)
+        errno = -from;
+    if (from < 0 || fstat(from, &entry->status) != 0)
+        return fail_unless_gone(level, entry);
+    return level->clone->is_verbatim && entry->status.st_nlink > 1 ? add_linked(level, entry, from)
+                                                                   : add_clone(level, entry, from);
+}
+
+// All users of a tenant's tree are that tenant, so one may have a link to another's file.
+static int open_foreign_link(struct tool_clone_entry *entry)
+{
+    CLEANUP_CLOSE int found = tool_tree_peek(entry->directory->fd, entry->name, &entry->status);
+    if (found < 0 || !S_ISREG(entry->status.st_mode))
+        return found < 0 ? -errno : -ENXIO;
+    int file = open(tool_path_of_fd(found).bytes, O_RDONLY | O_CLOEXEC);
+    return file >= 0 ? file : -errno;
+}
+
 static bool add_file(const struct level *level, struct tool_clone_entry *entry)
 {
     CLEANUP_CLOSE int from = path_beneath_open(entry->directory->fd, entry->name, O_RDONLY, 0);
+    if (from == -EMLINK && level->clone->is_verbatim)
+        from = open_foreign_link(entry);
     return add_open_file(level, entry, from);
 }
 
@@ -345,8 +388,9 @@ static bool add_directory(const struct level *level, struct tool_clone_entry *en
     TOOL_DIRECTORY(to);
     TOOL_DIRECTORY(replaced);
     bool replaces = level->replaced != NULL && is_directory(level->replaced, entry->name);
-    if (!tool_tree_enter(entry->directory, entry->name, &from, why) ||
-        (replaces && !tool_tree_enter(level->replaced, entry->name, &replaced, why)))
+    if (!tool_tree_enter(entry->directory, entry->name, &from, why))
+        return excuse(level->clone, ENOENT);
+    if (replaces && !tool_tree_enter(level->replaced, entry->name, &replaced, why))
         return false;
     if (mkdirat(level->to->fd, entry->name, 0700) != 0)
         return fail(level, entry, "cannot create its copy");
@@ -361,10 +405,9 @@ static bool add_directory(const struct level *level, struct tool_clone_entry *en
     return finish(level, entry);
 }
 
-static bool add_entry(void *context, const struct tool_directory *directory, const char *name,
-                      unsigned char type)
+static bool try_entry(const struct level *level, const struct tool_directory *directory,
+                      const char *name, unsigned char type)
 {
-    const struct level *level = context;
     struct tool_clone_entry entry = {directory, name, .replaced = level->replaced};
     bool has_meanings = !level->clone->is_verbatim;
     if (has_meanings && tool_clone_is_left_out(name))
@@ -379,6 +422,21 @@ static bool add_entry(void *context, const struct tool_directory *directory, con
     return type == DT_DIR ? add_directory(level, &entry) : add_special(level, &entry);
 }
 
+// An entry is stale if it was removed while it was copied. The next try finds it gone or replaced.
+static bool add_entry(void *context, const struct tool_directory *directory, const char *name,
+                      unsigned char type)
+{
+    enum { TRIES_MAX = 3 };
+    const struct level *level = context;
+    for (unsigned tries = 1; !try_entry(level, directory, name, type); tries++) {
+        if (tries == TRIES_MAX || !excuse(level->clone, ESTALE))
+            return false;
+        if (path_beneath_remove_tree(level->to->fd, name, NULL) != 0)
+            return tool_tree_fail(level->clone->why, level->to, name, "cannot remove it");
+    }
+    return true;
+}
+
 static bool add_only(struct level *level)
 {
     const struct tool_clone *clone = level->clone;
@@ -391,7 +449,7 @@ static bool add_only(struct level *level)
 bool tool_clone_fill(struct tool_clone *clone, const struct tool_directory *staged)
 {
     struct group group = {-1, -1, 0};
-    struct level top = {clone, &group, staged, clone->replaced};
+    struct level top = {clone, &group, staged, clone->replaced, staged};
     bool is_good =
         adopt_project(&top) &&
         (clone->has_only_extras ||
@@ -405,6 +463,9 @@ bool tool_clone_fill(struct tool_clone *clone, const struct tool_directory *stag
         ioctl(group.first_to, LUNFS_IOC_CLONE_GROUP, &group.token) != 0)
         is_good = tool_tree_refuse(clone->why, clone->source, clone->only, "cannot clone it: %s",
                                    tool_clone_error_text());
+    if (is_good && clone->is_verbatim &&
+        path_beneath_remove_tree(staged->parent->fd, LINKS, NULL) != 0)
+        is_good = tool_tree_fail(clone->why, staged->parent, LINKS, "cannot remove it");
     cleanup_close_descriptor(&group.first_from);
     cleanup_close_descriptor(&group.first_to);
     return is_good;

@@ -49,7 +49,9 @@ struct tool_clone {
     size_t extra_count;
     bool has_only_extras;
     bool keeps_links; // into a snapshot's annex; otherwise those files are copied
-    bool is_verbatim; // a tenant's tree: no name or link has a meaning, and no lock is taken
+    // A tenant's tree: no name or link has a meaning, and no lock is taken. Hard links are kept, by
+    // means of a folder beside the staging directory, whose parent must be the caller's alone.
+    bool is_verbatim;
 };
 
 // The lock of the source itself is the caller's to take.

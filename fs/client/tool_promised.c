@@ -12,6 +12,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/control/status_volume.h"
+#include "fs/protocol/csi_folder.h"
 #include "vhd/host/file_posix.h"
 
 struct promised {
@@ -53,6 +54,14 @@ static bool is_vm_directory(const FTSENT *directory)
     return strstr(path.bytes, "/.snapshots/") == NULL && lstat(path.bytes, &found) == 0;
 }
 
+// CSI_FOLDER/claims/KEY/data. A pod chooses the number, depth and sizes of its files, but they
+// cannot take more than its quota.
+static bool is_of_pod(const FTSENT *directory)
+{
+    return directory->fts_level == 4 &&
+           strcmp(directory->fts_parent->fts_parent->fts_parent->fts_name, CSI_FOLDER) == 0;
+}
+
 int tool_promised_add(struct json_object *result, const char *directory)
 {
     char *const roots[] = {(char *)directory, NULL};
@@ -62,7 +71,9 @@ int tool_promised_add(struct json_object *result, const char *directory)
     if (walk == NULL)
         return -errno;
     while ((errno = 0, entry = fts_read(walk)) != NULL) {
-        if (entry->fts_info == FTS_D)
+        if (entry->fts_info == FTS_D && is_of_pod(entry))
+            fts_set(walk, entry, FTS_SKIP);
+        else if (entry->fts_info == FTS_D)
             entry->fts_number = is_vm_directory(entry);
         if (entry->fts_info == FTS_F)
             add(&promised, entry);

@@ -10,6 +10,7 @@
 #include "base/host/path_beneath.h"
 #include "base/host/paths.h"
 #include "base/text.h"
+#include "fs/protocol/csi_folder.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/catalog/vm_id.h"
@@ -94,6 +95,8 @@ static bool check_text(struct request *request, const char *path)
         return request_refuse(request, 403, "%s is not on a lunfs volume", path);
     if (has_part(path + strlen(volume), PLACES_PRIVATE))
         return request_refuse(request, 403, "%s is reserved for lunvm", path);
+    if (has_part(path + strlen(volume), CSI_FOLDER))
+        return request_refuse(request, 403, "%s is reserved for Kubernetes", path);
     return is_usable(volume, &why) || request_refuse_why(request, 503, &why);
 }
 

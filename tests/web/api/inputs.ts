@@ -58,6 +58,7 @@ async function testPaths(admin: Client): Promise<void> {
             [`${mount}/../outside`, 400, /absolute path without/],
             ["../outside", 400, /absolute path without/],
             [`${mount}/.lunvm`, 403, /reserved/],
+            [`${mount}/.lunfs-csi/claims`, 403, /reserved for Kubernetes/],
         ];
         for (const [folder, status, cause] of cases)
             await Promise.all(requestsFor(folder).map((request) => admin.refuses(status, cause, ...request)));

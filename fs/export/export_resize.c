@@ -38,11 +38,13 @@ static int resize_block(struct exports *exports, uint64_t inode)
 }
 
 // A block export is in standby until its VM first writes to that disk. If another node owns the
-// disk, setting the size fails.
-static int check_file_grows(struct exports *exports, uint64_t inode, uint64_t size_bytes)
+// disk, setting the size fails, but the export can adopt a size that the owner has set.
+static int check_file_grows(struct exports *exports, uint64_t inode, uint64_t size_bytes,
+                            bool *has_size)
 {
     struct attributes found;
     int result = operation_get_attributes(exports->volume, inode, &found);
+    *has_size = result == 0 && (uint64_t)found.stat.st_size == size_bytes;
     return result == 0 && (uint64_t)found.stat.st_size > size_bytes ? -EINVAL : result;
 }
 
@@ -60,15 +62,16 @@ int exports_resize(struct exports *exports, uint64_t inode, uint64_t size_bytes)
     struct virtio_block_disk *disk = &export->served.disk.block;
     if (size_bytes < disk->size_bytes)
         return -EINVAL;
-    bool is_block = export_is_block(&export->options);
+    bool is_block = export_is_block(&export->options), has_size = false;
     int result = is_block ? export_block_check_size(export, size_bytes) : 0;
     if (result == 0 && is_standby)
-        result = check_file_grows(exports, inode, size_bytes);
+        result = check_file_grows(exports, inode, size_bytes, &has_size);
     if (result != 0 || exports_find_served(exports, inode) != export)
         return result != 0 ? result : -ENOENT;
-    result = export_is_device(&export->options)
-                 ? export_device_grow(export->served.device, size_bytes)
-                 : operation_set_attributes(exports->volume, inode, &wanted, SET_SIZE, &out);
+    if (export_is_device(&export->options))
+        result = export_device_grow(export->served.device, size_bytes);
+    else if (!has_size)
+        result = operation_set_attributes(exports->volume, inode, &wanted, SET_SIZE, &out);
     if (result != 0 || exports_find_served(exports, inode) != export) // deleted while we waited
         return result;
     if (!export_is_device(&export->options))

@@ -74,7 +74,7 @@ lun_path_set() {
 }
 
 lunfs_umount() {
-    node_exec "$1" umount "$MOUNT"
+    node_exec "$1" sh -c 'umount "$1" || { ps -e -o pid,ppid,stat,wchan,args >&2 && false; }' sh "$MOUNT"
     wait_until 20 "lunfsd of $1 to end" lunfs_is_gone "$1"
 }
 

@@ -194,6 +194,8 @@ show_graphs() {
         | {key: .[$at] | tostring, value: $all | del(.problems) | map_values(arrays[$at])}] | select(length > 0) | from_entries'
 }
 has_samples() { on n1 sh -c 'ls /run/lunvm-monitor/samples' | matches '^[0-9]'; }
+# In 0.3.0, the commands of an alert round outlive the monitor, and keep the volume busy.
+has_commands() { on n1 pgrep -x 'lunfs|lunvm|lunvm-monitor'; }
 # A sample is taken every 20 s, and stored at the first after its VM has stopped.
 write_graphs() {
     lunvm create graphed --firmware "$ROM" --memory 64M --disk 1M
@@ -203,4 +205,5 @@ write_graphs() {
     lunvm stop graphed --force
     wait_until 120 "the samples to be stored" not has_samples
     on n1 pkill -x lunvm-monitor
+    wait_until 120 "the monitor's commands to end" not has_commands
 }

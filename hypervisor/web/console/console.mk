@@ -30,7 +30,8 @@ $(api_types): docs/reference/openapi.json $(node_stamp)
 	@$(node_root)/node_modules/.bin/openapi-typescript $< --root-types --root-types-no-schema-prefix \
 	    --empty-objects-unknown --output $@ > /dev/null
 
+# With build/ in PATH, GNU make 4.3 takes the directory build/node for the program, and env does not.
 $(BUILD)/console/index.html: $(api_types) $(addprefix $(console_source)/,bundle.mjs tsconfig.json) \
                              $(shell find $(console_source)/src)
 	@echo "  BUNDLE  $(@D)"
-	@node $(console_source)/bundle.mjs $(node_root) $(@D)
+	@env node $(console_source)/bundle.mjs $(node_root) $(@D)

@@ -14,7 +14,8 @@
 . "$REPOSITORY/tests/lib/systemd.sh"
 . "$REPOSITORY/tests/kubernetes/control-plane.sh"
 
-KUBE_WAIT_SECONDS=${KUBE_WAIT_SECONDS:-180}
+# kubelet retries a mount after up to two minutes.
+KUBE_WAIT_SECONDS=${KUBE_WAIT_SECONDS:-300}
 
 _kube_read_tunables() {
     local path
@@ -62,7 +63,10 @@ kube_wait() { kubectl wait --timeout "${KUBE_WAIT_SECONDS}s" "$@"; }
 
 kube_native_node_start() {
     local cgroup
-    node_start "$1"
+    node_boot "$1"
+    rm -f "$RUN_DIR/$1/log/corosync"
+    corosync_start "$1"
+    wait_until "$KUBE_WAIT_SECONDS" "$1 to be quorate" grep -q "is within the primary component" "$RUN_DIR/$1/log/corosync"
     lunfs_mount "$1"
     cgroup=$(mktemp -d "$(_cgroup_root)/lunfs-kubelet.XXXXXX")
     echo "$cgroup" >> "$RUN_DIR/cgroups"
@@ -101,6 +105,7 @@ kube_start() {
 kube_stop() {
     local node
     for node in ${CLUSTER_NODES[main]}; do
+        node_is_up "$node" || continue
         kube_node_exec "$node" umount "$MOUNT"
         wait_until "$KUBE_WAIT_SECONDS" "lunfsd of $node to end" not kube_node_exec "$node" pgrep -r S,R,D ^lunfsd
     done

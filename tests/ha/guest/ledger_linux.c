@@ -9,7 +9,9 @@
 
 #include "tests/ha/guest/writer.h"
 
-enum { PAUSE_MS = 500 };
+#ifndef PAUSE_MS
+#define PAUSE_MS 500
+#endif
 
 static int disk;
 

@@ -35,6 +35,8 @@ bool csi_controller_validate(const struct csi_call *call)
 }
 
 // The scheduler goes by the maximum, and a thin claim may be larger than the free space.
+// After an error it would report a lack of space, so a wrong class passes, and CreateVolume tells
+// the user the cause.
 bool csi_controller_capacity(const struct csi_call *call)
 {
     const CapacityRequest *request = call->request;
@@ -43,8 +45,10 @@ bool csi_controller_capacity(const struct csi_call *call)
     struct csi_volume volume;
     uint64_t bytes = 0;
     if (!csi_wish_read_class(request->parameters, request->n_parameters, &class, call->why) ||
-        !csi_volume_choose(&volume, class.volume, call->why))
-        return false;
+        !csi_volume_choose(&volume, class.volume, call->why)) {
+        capacity->maximum_volume_size = csi_number(CSI_BYTES_MAX);
+        return true;
+    }
     if ((request->accessible_topology == NULL ||
          csi_volume_is_in(&volume, request->accessible_topology)) &&
         (!csi_volume_open(&volume, call->why) ||

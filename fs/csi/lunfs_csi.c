@@ -26,14 +26,15 @@ static const char *value_or(const struct cli_call *call, const char *name, const
     return cli_has(call, name) ? cli_value(call, name) : fallback;
 }
 
-// Returns an exit code. `registration` may be NULL.
-static int start(const struct cli_call *call, struct csi_driver *driver, const char *registration)
+// Fills in all of `driver` but its registration, and returns an exit code. `second` may be NULL.
+static int start(const struct cli_call *call, struct csi_driver *driver, const char *second)
 {
     const char *namespace = cli_value(call, "mount-namespace");
-    const char *const sockets[] = {value_or(call, "socket", SOCKET), registration, NULL};
+    const char *const sockets[] = {value_or(call, "socket", SOCKET), second, NULL};
     const size_t length_max = sizeof(((struct sockaddr_un *)NULL)->sun_path) - 1;
     TEXT(why, 512);
-    *driver = (struct csi_driver){csi_methods, -1, value_or(call, "name", ""), sockets[0]};
+    *driver = (struct csi_driver){csi_methods, -1, value_or(call, "name", ""), sockets[0],
+                                  driver->registration};
     for (const char *const *path = sockets; *path != NULL; path++) {
         if (**path != '/' || strlen(*path) > length_max)
             return cli_refuse(call, "'%s' is no absolute path of up to %zu bytes", *path,
@@ -85,7 +86,7 @@ static int run_node(const struct cli_call *call)
 {
     const char *registration = value_or(call, "registration", REGISTRATION);
     const char *slash = strrchr(registration, '/');
-    struct csi_driver driver;
+    struct csi_driver driver = {.registration = registration};
     struct paths labels = {.count = 0};
     if (*value_or(call, "name", "") == '\0')
         return cli_refuse(call, "missing option --name");
@@ -95,7 +96,7 @@ static int run_node(const struct cli_call *call)
         csi_text("%.*s/.%s", (int)(slash - registration), registration, slash + 1);
     int exit_code = start(call, &driver, hidden);
     for (; exit_code == EXIT_SUCCESS; sleep(LOOK_S)) {
-        if (has_new_label(&driver, &labels) &&
+        if ((has_new_label(&driver, &labels) || access(registration, F_OK) != 0) &&
             ((unlink(registration) != 0 && errno != ENOENT) || link(hidden, registration) != 0)) {
             csi_log("cannot create %s: %s", registration, strerror(errno));
             _exit(EXIT_FAILURE);
@@ -121,7 +122,7 @@ static int run_controller(const struct cli_call *call)
     const struct value_rule rule = {
         .name = "--patience", .example = "60s", .min = 2000ULL * LOOK_S, .max = 3600000};
     uint64_t patience_ms = PATIENCE_MS;
-    struct csi_driver driver;
+    struct csi_driver driver = {.registration = NULL};
     TEXT(why, VALUE_WHY_BYTES);
     if (cli_has(call, "patience") &&
         !value_parse_duration(cli_value(call, "patience"), &rule, &patience_ms, &why))

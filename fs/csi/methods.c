@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/csi/methods.h"
 
+#include <errno.h>
+#include <unistd.h>
+
 #include "base/cli/version.h"
 #include "base/memory.h"
 #include "fs/csi/controller.h"
@@ -18,15 +21,19 @@ static bool register_driver(const struct csi_call *call)
     return true;
 }
 
-// kubelet tries again by itself.
+// kubelet tries again only with a new socket, which run_node makes. It refuses, for example, while
+// the API server is away, or after a boot with other volumes than before.
 static bool hear_verdict(const struct csi_call *call)
 {
     const Verdict *verdict = call->request;
-    if (verdict->plugin_registered)
+    const char *socket = call->driver->registration;
+    if (verdict->plugin_registered) {
         csi_log("registered with kubelet");
-    else
-        csi_log("kubelet has refused the driver: %s", verdict->error);
-    return true;
+        return true;
+    }
+    csi_log("kubelet has refused the driver, which will try again: %s", verdict->error);
+    return socket == NULL || unlink(socket) == 0 || errno == ENOENT ||
+           csi_fail_errno(call->why, "cannot remove %s", socket);
 }
 
 static bool identify(const struct csi_call *call)

@@ -9,6 +9,7 @@ from google.protobuf import descriptor_pb2, message_factory
 _DESCRIPTORS = pathlib.Path(os.environ.get("BUILD", "build"), "generated/fs/csi/rpc/messages.descriptors")
 _MESSAGES = message_factory.GetMessages(descriptor_pb2.FileDescriptorSet.FromString(_DESCRIPTORS.read_bytes()).file)
 _METHODS = {
+    "NotifyRegistrationStatus": ("Registration", "Verdict", "Nothing"),
     "GetPluginInfo": ("Identity", "Nothing", "Identity"),
     "Probe": ("Identity", "Nothing", "Readiness"),
     "CreateVolume": ("Controller", "CreateRequest", "VolumeEntry"),
@@ -68,7 +69,8 @@ class Client:
 
     def call(self, method, **members):
         service, request, reply = _METHODS[method]
-        send = self._channel.unary_unary(f"/csi.v1.{service}/{method}")
+        package = "pluginregistration" if service == "Registration" else "csi.v1"
+        send = self._channel.unary_unary(f"/{package}.{service}/{method}")
         try:
             answer = send(_MESSAGES[request](**_encoded(members)).SerializeToString(), timeout=300, wait_for_ready=True)
         except grpc.RpcError as error:

@@ -20,6 +20,7 @@ struct csi_driver {
     const struct csi_method *methods; // up to one without a name
     int mount_namespace;              // -1: our own
     const char *node_name, *socket;
+    const char *registration; // where kubelet finds it; NULL for a controller
 };
 
 struct csi_call {

@@ -81,12 +81,17 @@ bool csi_node_stage(const struct csi_call *call)
 }
 
 // Another namespace may have a private copy of the mount, which ends only with its mount point.
+// That is replaced in one step: kubelet does not unstage a block claim whose path is missing.
 static bool unmount_everywhere(const char *path, struct text *why)
 {
     struct stat status;
-    return csi_mounts_remove(path, why) &&
-           (stat(path, &status) != 0 || rmdir(path) != 0 || mkdir(path, status.st_mode) == 0 ||
-            csi_fail_errno(why, "cannot create %s", path));
+    const char *fresh = csi_text("%s~", path);
+    if (!csi_mounts_remove(path, why))
+        return false;
+    if (stat(path, &status) == 0 && (mkdir(fresh, status.st_mode) == 0 || errno == EEXIST) &&
+        rename(fresh, path) != 0)
+        rmdir(fresh);
+    return true;
 }
 
 bool csi_node_unstage(const struct csi_call *call)

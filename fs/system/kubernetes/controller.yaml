@@ -36,6 +36,7 @@ spec:
             - --leader-election
             - --timeout=2m
             - --worker-threads=16
+            - --immediate-topology=false # it would demand the volumes of a random node
             - --enable-capacity
             - --capacity-ownerref-level=2
           env:

@@ -4,6 +4,8 @@ kind: Deployment
 metadata: {name: lunfs-csi-controller, namespace: lunfs-csi}
 spec:
   replicas: 2
+  strategy:
+    rollingUpdate: {maxSurge: 0, maxUnavailable: 2} # there may be no other host for a new pod
   selector:
     matchLabels: {app: lunfs-csi-controller}
   template:
@@ -12,12 +14,13 @@ spec:
     spec:
       nodeSelector: {csi.lunfs/member: "true"}
       tolerations: [{key: node-role.kubernetes.io/control-plane, effect: NoSchedule}]
-      topologySpreadConstraints:
-        - topologyKey: kubernetes.io/hostname
-          maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {app: lunfs-csi-controller}
+      # The sidecars hold their leases under the host's name, so two on one host would both lead.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app: lunfs-csi-controller}
       priorityClassName: system-cluster-critical
       serviceAccountName: lunfs-csi-controller
       hostPID: true

@@ -74,7 +74,7 @@ bool csi_node_stage(const struct csi_call *call)
     // A clone may be larger than its source. That must not keep a pod from its data.
     if (*claim.record.source != '\0' || device.size_bytes < claim.record.size_bytes) {
         if (!csi_device_grow(&claim, &device, path, &cause))
-            csi_log("%s keeps its former size for now: %s", claim.path, cause.bytes);
+            csi_log("%s keeps its former size: %s", claim.path, cause.bytes);
     }
     csi_log("staged %s as %s", claim.path, device.path);
     return true;

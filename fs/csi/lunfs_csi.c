@@ -129,13 +129,14 @@ static int run_controller(const struct cli_call *call)
         return cli_refuse(call, "%s", why.bytes);
     (void)signal(SIGALRM, give_up);
     int exit_code = start(call, &driver, NULL);
-    for (; exit_code == EXIT_SUCCESS; sleep(LOOK_S)) {
+    if (exit_code != EXIT_SUCCESS)
+        return exit_code;
+    for (;; sleep(LOOK_S)) {
         Readiness *readiness = ask_self(&driver, CSI_PROBE, &readiness__descriptor);
         if (readiness != NULL && readiness->ready->value != 0)
             alarm((unsigned)(patience_ms / 1000));
         readiness__free_unpacked(readiness, NULL);
     }
-    return exit_code;
 }
 
 // --- the command line ----------------------------------------------------------------------------

@@ -126,6 +126,7 @@ static bool survey_entry(void *context, const struct tool_directory *parent, con
             tool_tree_warn(parent, name, "skipped, because it holds the claims of Kubernetes");
         return true;
     }
+    errno = E2BIG; // of both limits
     if (type == DT_REG && ++survey->file_count > LUNFS_CLONE_FILES_MAX)
         return tool_tree_refuse(clone->why, clone->source, NULL,
                                 "a clone or snapshot can hold at most %d files",

@@ -5,12 +5,15 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
 #include "fs/csi/node/device.h"
 #include "fs/csi/node/mounts.h"
 #include "fs/csi/store/wish.h"
+
+#define DAEMON_VERSION_MIN "0.4.0"
 
 // Orders the calls of this host, also those of two drivers during an upgrade, without the volume.
 static bool begin(struct csi_claim *claim, const char *id, struct text *why)
@@ -24,12 +27,25 @@ static bool begin(struct csi_claim *claim, const char *id, struct text *why)
                       : csi_fail_errno(why, "cannot open " CSI_RUN_DIRECTORY "/locks");
 }
 
+// An older one lets two pods of this host write to one disk, and a pod leave its quota. It still
+// runs after an upgrade of its package.
+static bool check_daemon(const struct csi_volume *volume, struct text *why)
+{
+    struct json_object *info = csi_volume_ask(volume, "info", NULL, why);
+    const char *version = json_text(info, "version");
+    return info != NULL && (strverscmp(version, DAEMON_VERSION_MIN) >= 0 ||
+                            csi_fail(why, GRPC_STATUS_FAILED_PRECONDITION,
+                                     "this host runs lunfsd %s, and claims need " DAEMON_VERSION_MIN
+                                     ": upgrade it, and run `lunfs restart %s`",
+                                     version, volume->mount));
+}
+
 // The shared lock keeps a deletion away.
 static bool begin_use(struct csi_claim *claim, const char *id, Capability *capability,
                       struct text *why)
 {
     return csi_wish_check_complete(&capability, 1, why) && begin(claim, id, why) &&
-           csi_claim_open(claim, F_RDLCK, why) &&
+           csi_claim_open(claim, F_RDLCK, why) && check_daemon(claim->volume, why) &&
            csi_wish_check_kind(claim->record.kind, capability, GRPC_STATUS_FAILED_PRECONDITION,
                                why);
 }
@@ -71,10 +87,14 @@ bool csi_node_stage(const struct csi_call *call)
         !csi_mounts_stage(device.path, claim.record.kind, request->volume_capability->mount, path,
                           call->why))
         return undo_stage(&claim, call->why);
-    // A clone may be larger than its source. That must not keep a pod from its data.
-    if (*claim.record.source != '\0' || device.size_bytes < claim.record.size_bytes) {
-        if (!csi_device_grow(&claim, &device, path, &cause))
-            csi_log("%s keeps its former size: %s", claim.path, cause.bytes);
+    // A clone's file system has the size of its source, and kubelet does not know that. Other
+    // growth may have to wait for the disk's owner, and NodeExpandVolume reports its result.
+    if (*claim.record.source != '\0' && csi_kind_is_formatted(claim.record.kind)) {
+        if (!csi_device_grow(&claim, &device, path, call->why))
+            return false;
+    } else if (device.size_bytes < claim.record.size_bytes &&
+               !csi_device_grow(&claim, &device, path, &cause)) {
+        csi_log("%s has not grown yet: %s", claim.path, cause.bytes);
     }
     csi_log("staged %s as %s", claim.path, device.path);
     return true;

@@ -177,7 +177,11 @@ static bool make_directory(struct csi_claim *claim, const struct csi_claim *sour
     if ((has_quota && ioctl(data.fd, FS_IOC_FSSETXATTR, &project) != 0) ||
         fchmod(data.fd, 0755) != 0)
         return csi_fail_errno(why, "cannot set up the directory of %s", claim->path);
-    return source == NULL || clone_files(&data, source, why) || csi_fail_as(why, errno);
+    if (source == NULL || clone_files(&data, source, why))
+        return true;
+    return errno == E2BIG
+               ? csi_fail(why, GRPC_STATUS_INVALID_ARGUMENT, "; copy it in a pod instead")
+               : csi_fail_as(why, errno);
 }
 
 // The limit follows the record, which tells a clean-up to remove it, and the clone, whose source

@@ -151,7 +151,10 @@ static void log_obstacle(const struct export *export, int error, uint32_t holder
 {
     struct log *log = export->exports->volume->log;
     const char *socket = export_name(&export->options), *file = export->options.file;
-    if (error == -EBUSY)
+    // A block device waits a moment in many migrations, and its wait ends in ESTALE at the latest.
+    if (error == -EBUSY && export->block != NULL)
+        log_notice(log, "export %s: waiting for node %u to hand over %s", socket, holder, file);
+    else if (error == -EBUSY)
         log_error(log, 0,
                   "export %s: the VM waits for %s, which a VM on node %u owns: stop one of the two "
                   "VMs; if the other one no longer exists, run `lunfs export delete` for the file "

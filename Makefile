@@ -33,7 +33,9 @@ WARNINGS := -Wall -Wextra $(WERROR) -Wshadow -Wstrict-prototypes -Wmissing-proto
 WARNINGS += $(if $(findstring clang,$(CC)),-Wno-gnu-variable-sized-type-not-at-end)
 OPTIMISE ?= $(if $(SAN),-O1,-O2) -g
 CFLAGS   += -std=gnu11 $(OPTIMISE) $(WARNINGS) -fno-strict-aliasing -fno-common -D_GNU_SOURCE \
-            -D_FILE_OFFSET_BITS=64 -DFUSE_USE_VERSION=314 -I. -MMD -MP -ffunction-sections -fdata-sections
+            -D_FILE_OFFSET_BITS=64 -DFUSE_USE_VERSION=314 -I. -ffunction-sections -fdata-sections
+# A dependency file must also apply when BUILD is spelled differently, as by the tests.
+CFLAGS   += -MMD -MP -MT '$$(BUILD)$(patsubst $(abspath $(BUILD))%,%,$(abspath $@))'
 CFLAGS   += -isystem /usr/include/libxml2
 LDFLAGS  += -pthread -Wl,--gc-sections,--as-needed
 # A program depends only on those that it calls.

@@ -66,8 +66,13 @@ static void record_protected(struct cib *cib, const struct facts *facts, const s
         start_checks_pass(vm, START_OWN_FORECAST, &why);
     *cib = protection.cib;
     set_objection(cib, facts, resource, &why);
-    bool is_forgotten = cib_get(resource, CIB_META, RESOURCE_OFF) != NULL &&
-                        record.end == RUN_OPEN && time(NULL) - record.since_s >= ADOPT_S;
+    bool is_marked = cib_get(resource, CIB_META, RESOURCE_OFF) != NULL;
+    // A start has the lock before it records its run. If this host fails in between, only the mark
+    // tells the next host that the recorded stop is older than the request.
+    if (is_marked && record.end == RUN_STOPPED)
+        return;
+    bool is_forgotten =
+        is_marked && record.end == RUN_OPEN && time(NULL) - record.since_s >= ADOPT_S;
     if (is_forgotten || (!resources_is_stopped(cib, resource) &&
                          !is_monitored_elsewhere(cib, resource, facts->host)))
         resources_set_running(cib, resource, facts->host);

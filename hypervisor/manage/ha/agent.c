@@ -19,6 +19,7 @@
 #include "hypervisor/manage/ha/watcher.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/host/local_vms.h"
+#include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/events/vm_event.h"
 #include "hypervisor/vm/metrics/host_counters.h"
 
@@ -85,6 +86,9 @@ static bool boot(const struct agent *agent, const struct sighting *seen, struct 
     TEXT(first, AGENT_WHY_BYTES);
     if (agent_start_here(agent, seen->is_saved, end, &first))
         return true;
+    // No search for its ID finds a VM that has moved to the other site.
+    if (code_set_has(&end->codes, CODE_NO_VM) && !vm_name_check_no_replica(agent->directory, why))
+        return false;
     if (agent_eject_lost_cds(agent)) {
         text_init(&first, first_bytes, sizeof(first_bytes));
         if (agent_start_here(agent, seen->is_saved, end, &first))

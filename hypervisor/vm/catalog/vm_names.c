@@ -83,7 +83,7 @@ static bool is_replica(const char *directory)
     return is_found;
 }
 
-static bool check_no_replica(const char *directory, struct text *why)
+bool vm_name_check_no_replica(const char *directory, struct text *why)
 {
     if (!is_replica(directory))
         return true;
@@ -269,14 +269,14 @@ static bool resolve(const char *name, const char *near, bool creates, char direc
     text_init(&out, directory, PATH_MAX);
     if (is_path(name)) {
         text_add(&out, "%s", name);
-        return check_no_replica(name, why) &&
+        return vm_name_check_no_replica(name, why) &&
                (near == NULL || !creates || make_usual_folder(name, why));
     }
     bool is_sure = find_volumes(&volumes, why) && find_in_usual_places(&volumes, name, &found, why);
     for (size_t i = 0; i < volumes.count * FOLDERS && is_sure && found.count == 0; i++) {
         TEXT(path, 2 * PATH_MAX);
         text_add(&path, "%s%s/%s", volumes.each[i / FOLDERS], folders[i % FOLDERS], name);
-        is_sure = check_no_replica(path.bytes, why);
+        is_sure = vm_name_check_no_replica(path.bytes, why);
     }
     if (!is_sure)
         return false;

@@ -30,3 +30,6 @@ bool vm_names_find_anywhere(const struct paths *volumes, const char *name, struc
                             struct text *why);
 // The replicas of VMs at another site in `folder`, or in vms/ and at the top of all volumes.
 void vm_names_list_replicas(const char *folder, struct paths *replicas);
+
+// False with a sentence in `why` if the directory is the replica of a VM at another site.
+bool vm_name_check_no_replica(const char *directory, struct text *why);

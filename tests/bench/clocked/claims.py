@@ -20,6 +20,11 @@ KINDS = {"Block": {"block": {}, "access_mode": {"mode": "MULTI_NODE_MULTI_WRITER
 OWNED = {"block": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
 
 
+def target_of(claim):
+    """fio splits a path at each colon."""
+    return f"/run/pods/{claim.replace(':', '-')}"
+
+
 class Driver(client.Client):
     def create(self, name, kind, source=None):
         more = {"volume_content_source": {"volume": {"volume_id": source}}} if source else {}
@@ -30,11 +35,11 @@ class Driver(client.Client):
         common = {"volume_id": claim, "staging_target_path": f"/run/pods/{claim}.staged", "volume_capability": kind}
         os.makedirs(common["staging_target_path"], exist_ok=True)
         self.call("NodeStageVolume", **common)
-        self.call("NodePublishVolume", target_path=f"/run/pods/{claim}", **common)
-        return f"/run/pods/{claim}"
+        self.call("NodePublishVolume", target_path=target_of(claim), **common)
+        return target_of(claim)
 
     def unpublish(self, claim):
-        self.call("NodeUnpublishVolume", volume_id=claim, target_path=f"/run/pods/{claim}")
+        self.call("NodeUnpublishVolume", volume_id=claim, target_path=target_of(claim))
         self.call("NodeUnstageVolume", volume_id=claim, staging_target_path=f"/run/pods/{claim}.staged")
 
     def delete(self, claim):
@@ -42,7 +47,7 @@ class Driver(client.Client):
 
 
 class Claim(Store):
-    """It is held open, as by kubelet's loop device."""
+    """A process that has written holds it open, as a VM does. Without one, a migratable disk is in standby."""
 
     def __init__(self, driver, title, kind):
         self.driver, self.title, self.kind, self.claim, self.holder = driver, title, kind, None, None
@@ -54,7 +59,9 @@ class Claim(Store):
             self.driver.delete(self.claim)
         self.claim = self.driver.create(self.title, self.kind)
         self.path = self.driver.publish(self.claim, self.kind)
-        self.holder = open(self.path, "rb")
+        self.holder = open(self.path, "r+b", buffering=0)
+        self.holder.write(bytes(4096))
+        os.fsync(self.holder.fileno())
 
 
 def measure_calls(driver, samples):

@@ -63,6 +63,7 @@ await browserCase("a folder's operator uses every page that they have, and none 
     await user.click("Start");
     await expectVm("shop", { status: "running" });
     await user.click("Migrate");
+    await user.dialog.getByLabel("Host").waitFor();
     await user.submit("Migrate");
     for (const tab of await user.page.getByRole("navigation", { name: "Sections" }).getByRole("link").all()) {
         await tab.click();

@@ -87,6 +87,7 @@ export class Store {
         try {
             const session = await request<Session>("GET", "/session", { signal: AbortSignal.timeout(PROBE_MS) });
             if (this.session === before) this.begin(session);
+            else await this.resume(); // either reply may be the older one
         } catch (error) {
             const hasEnded = error instanceof ApiError && error.status === 401;
             if (this.session !== before) return;

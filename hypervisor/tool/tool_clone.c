@@ -19,6 +19,7 @@
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_firmware.h"
+#include "hypervisor/vm/catalog/clone_snapshot.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/files/label_options.h"
@@ -182,25 +183,24 @@ static bool fill(void *context, const char *partial, struct text *why)
 // A snapshot has all that the VM owns, as of one moment, and nothing else.
 static int make(struct wish *wish, const char *target)
 {
-    char random[PERSISTENT_ID_BYTES];
+    struct clone_snapshot snapshot;
     SNAPSHOT_ORDER(order);
-    TEXT(name, 32);
     TEXT(why, 2 * PATH_MAX);
-    persistent_id_make(random);
-    text_add(&name, "clone-%.8s", random);
-    if (!snapshot_order_make(&order, wish->vm, name.bytes, &why))
+    clone_snapshot_sweep(wish->vm);
+    clone_snapshot_choose_name(&snapshot);
+    if (!snapshot_order_make(&order, wish->vm, snapshot.name, &why))
         return tool_fail_why(CODE_STORAGE, &why);
     if (order.is_plain || vm_disks_find_foreign(wish->vm) != NULL)
         return tool_make_machine(target, fill, wish);
-    if (!snapshot_prepare(wish->vm, name.bytes, &why))
+    if (!snapshot_prepare(wish->vm, snapshot.name, &why) ||
+        !clone_snapshot_begin(&snapshot, wish->vm, &why))
         return tool_fail_why(CODE_STORAGE, &why);
     snapshot_prepare_maps(wish->vm);
-    if (!hold_run_snapshot(wish->vm, &order, &why))
-        return tool_fail_why(CODE_STORAGE, &why);
-    wish->snapshot = name.bytes;
-    int status = tool_make_machine(target, fill, wish);
+    wish->snapshot = snapshot.name;
+    int status = hold_run_snapshot(wish->vm, &order, &why) ? tool_make_machine(target, fill, wish)
+                                                           : tool_fail_why(CODE_STORAGE, &why);
     wish->snapshot = NULL;
-    snapshot_discard(wish->vm, name.bytes);
+    clone_snapshot_end(&snapshot, wish->vm);
     return status;
 }
 

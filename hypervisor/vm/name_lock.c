@@ -37,14 +37,14 @@ static int open_locked(const struct name_lock *lock)
     return result;
 }
 
-bool name_lock_acquire(struct name_lock *lock, const char *directory, struct text *why)
+static bool acquire(struct name_lock *lock, const char *directory, int tries, struct text *why)
 {
     char name[NAME_MAX + 1] = "";
     lock->parent = path_named_parent(directory, name);
     snprintf(lock->name, sizeof(lock->name), ".%.240s.lock", name);
     lock->file = lock->parent >= 0 ? open_locked(lock) : lock->parent;
     // The child of a killed command (signal_cleanup.h) holds the lock a moment longer.
-    for (int i = 1; i < TRIES && lock->file == -EAGAIN; i++) {
+    for (int i = 1; i < tries && lock->file == -EAGAIN; i++) {
         usleep(REST_US);
         lock->file = open_locked(lock);
     }
@@ -59,9 +59,24 @@ bool name_lock_acquire(struct name_lock *lock, const char *directory, struct tex
     return false;
 }
 
+bool name_lock_acquire(struct name_lock *lock, const char *directory, struct text *why)
+{
+    return acquire(lock, directory, TRIES, why);
+}
+
+bool name_lock_try(struct name_lock *lock, const char *directory, struct text *why)
+{
+    return acquire(lock, directory, 1, why);
+}
+
 void name_lock_release(struct name_lock *lock)
 {
     unlinkat(lock->parent, lock->name, 0);
+    name_lock_abandon(lock);
+}
+
+void name_lock_abandon(struct name_lock *lock)
+{
     close(lock->file);
     close(lock->parent);
 }

@@ -60,7 +60,8 @@ struct repository {
     struct json_object *written; // the manifest of the bands that were written last
     char volume_uuid[PERSISTENT_ID_BYTES]; // of the catalogs
     bool has_read_index;                   // from the repository, not from the cache
-    int lock;                              // shared; exclusive during a sweep
+    bool checks_old_data; // this run has read a backup whole, in its turn or after damage
+    int lock;             // shared; exclusive during a sweep
 };
 
 void repository_close(struct repository *repository);

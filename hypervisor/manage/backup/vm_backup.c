@@ -141,11 +141,13 @@ static bool read_back(const struct vm_backup *backup, struct series *series, str
 {
     const struct job_settings *settings = &backup->job->settings;
     bool is_doubted = !has_chains(series) && json_flag(series->catalog, "doubted");
-    bool is_whole = is_doubted ||
-                    (json_number(series_newest(series), "number") - 1) % settings->full_every == 0;
+    uint64_t earlier_count = json_number(series_newest(series), "number") - 1;
+    bool is_whole = is_doubted || earlier_count % settings->full_every == 0;
     if ((settings->verify || is_doubted) &&
         !series_verify(series, series_count(series) - 1, !is_whole, why))
         return false;
+    series->repository->checks_old_data |=
+        is_doubted || (settings->verify && is_whole && earlier_count > 0);
     json_object_object_del(series->catalog, "doubted");
     return true;
 }

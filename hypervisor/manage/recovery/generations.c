@@ -62,21 +62,21 @@ static struct json_object *load_file(const struct json_folder *folder, const cha
     return NULL;
 }
 
-static struct json_object *load_snapshot(const struct restic *restic, const char *id,
+static struct json_object *load_snapshot(struct restic_reader *reader, const char *id,
                                          struct text *why)
 {
-    CLEANUP_READER struct restic_reader reader = {.restic = restic};
-    if (!restic_reader_open(&reader, id, true, why))
+    if (!restic_reader_open(reader, id, true, why))
         return NULL;
-    uint64_t size = json_number(json_element(reader.manifest, "files", 0), "size");
+    uint64_t size = json_number(json_element(reader->manifest, "files", 0), "size");
     const struct backup_file file = {MEMBER, MIN(size, MANIFEST_BYTES_MAX)};
     CLEANUP_FREE char *bytes = memory_new(file.size + 1);
     size_t count = 0;
     for (size_t offset = 0; offset < file.size; offset += BAND_BYTES)
-        count += restic_reader_read(&reader, &file, offset, bytes + offset,
+        count += restic_reader_read(reader, &file, offset, bytes + offset,
                                     MIN(BAND_BYTES, file.size - offset));
     struct json_object *manifest =
         count == size ? json_parse(bytes, count, DEPTH_MAX, 0).value : NULL;
+    reader->has_missed |= count < file.size;
     if (manifest == NULL)
         text_fail(why, CODE_FILE, "restic cannot read its snapshot %.8s", id);
     return manifest;
@@ -86,8 +86,9 @@ struct json_object *generation_read(const struct repository *repository,
                                     const struct generation *generation, struct text *why)
 {
     JSON_FOLDER(folder);
+    CLEANUP_READER struct restic_reader reader = {.restic = &repository->restic};
     if (repository->type == &restic_repository)
-        return load_snapshot(&repository->restic, generation->file, why);
+        return load_snapshot(&reader, generation->file, why);
     CLEANUP_JSON struct json_object *file = open_folder(repository, false, &folder, why)
                                                 ? load_file(&folder, generation->file, why)
                                                 : NULL;
@@ -192,6 +193,26 @@ static bool add_file(const struct repository *repository, struct json_object *ab
     return stored != NULL;
 }
 
+static bool is_damaged(const struct repository *repository, const char *id)
+{
+    CLEANUP_READER struct restic_reader reader = {.restic = &repository->restic};
+    TEXT(ignored, 1);
+    CLEANUP_JSON struct json_object *manifest = load_snapshot(&reader, id, &ignored);
+    return manifest == NULL && restic_reader_has_found_damage(&reader);
+}
+
+// restic's pruning moves them into the packs of backups, and frees nothing while one is incomplete.
+static void find_damaged(const struct repository *repository, const struct generations *own,
+                         struct paths *ids)
+{
+    if (repository->type != &restic_repository || !repository->checks_old_data)
+        return;
+    for (size_t i = 0; i < own->count; i++) {
+        if (is_damaged(repository, own->each[i].file))
+            paths_add(ids, own->each[i].file);
+    }
+}
+
 static bool add_snapshot(struct repository *repository, struct json_object *about,
                          struct json_object *manifest, const struct paths *expired,
                          struct text *why)
@@ -209,6 +230,11 @@ static bool add_snapshot(struct repository *repository, struct json_object *abou
     if (!bands_plan(&bands, &contents, NULL, why) ||
         !restic_snapshots_add(&repository->restic, &bands, NULL, about, why))
         return false;
+    // It can share its data with a damaged one.
+    if (expired->count > 0 && is_damaged(repository, json_text(about, "restic_id"))) {
+        text_fail(why, CODE_FILE, "their copy cannot be read; repair the repository with restic");
+        return false;
+    }
     restic_repository_forget(repository, expired, &ignored);
     return true;
 }
@@ -223,7 +249,8 @@ bool generations_add(struct repository *repository, const struct generation *nex
     TEXT(name, NAME_MAX);
     if (!generations_list(repository, next->cluster, &own, why))
         return false;
-    if (own.count > 0 && strcmp(own.each[0].digest, next->digest) == 0)
+    find_damaged(repository, &own, &expired);
+    if (own.count > 0 && expired.count == 0 && strcmp(own.each[0].digest, next->digest) == 0)
         return true;
     text_add(&name, "%s.%" PRIu64 ".json", next->cluster, own.count > 0 ? own.each->number + 1 : 1);
     node_name_own(node);
@@ -232,8 +259,10 @@ bool generations_add(struct repository *repository, const struct generation *nex
     json_add_text(about, "node", node);
     json_add_text(about, "digest", next->digest);
     json_add_text(about, "predecessors", next->predecessors);
-    for (size_t i = KEPT_MIN - 1; own.count >= KEPT_MAX && i < own.count; i++)
-        paths_add(&expired, own.each[i].file);
+    for (size_t i = KEPT_MIN - 1; own.count >= KEPT_MAX && i < own.count; i++) {
+        if (!paths_have(&expired, own.each[i].file))
+            paths_add(&expired, own.each[i].file);
+    }
     return repository->type == &restic_repository
                ? add_snapshot(repository, about, manifest, &expired, why)
                : add_file(repository, about, manifest, &expired, why);

@@ -40,6 +40,7 @@ bool generations_list(const struct repository *repository, const char *cluster,
 struct json_object *generation_read(const struct repository *repository,
                                     const struct generation *generation, struct text *why);
 // Unless the newest one has that digest. The caller sets `cluster`, `digest` and `predecessors`.
-// Deletes the cluster's oldest ones.
+// Deletes the cluster's oldest ones. A run that checks restic's old data also replaces damaged
+// ones.
 bool generations_add(struct repository *repository, const struct generation *next,
                      struct json_object *manifest, struct text *why);

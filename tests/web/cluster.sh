@@ -69,6 +69,7 @@ _web_private_files() {
     _web_overlay /etc
     _web_overlay /var/lib
     echo "$hosts" > /etc/hosts
+    . "$REPOSITORY/tests/lib/hide-libvirt.sh"
     mkdir -p /var/lib/lunvm-web
     install -m 644 "$REPOSITORY/hypervisor/system/lunvm-web.pam" /etc/pam.d/lunvm-web
 }

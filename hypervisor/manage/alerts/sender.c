@@ -258,6 +258,15 @@ static bool is_for_stored_round(struct json_object *condition)
            !condition_is(condition, KIND_VOLUME_UNAVAILABLE);
 }
 
+static bool have_destinations_changed(struct json_object *settings)
+{
+    TEXT(ignored, 1); // each round reports that at its start
+    CLEANUP_JSON struct json_object *now =
+        settings_renew_copy(&ignored) ? settings_read_copy() : NULL;
+    return now != NULL && !json_object_equal(json_object_object_get(now, "destinations"),
+                                             json_object_object_get(settings, "destinations"));
+}
+
 // Two hosts may both take themselves for the first, as when one's listener is slow.
 static void run_as_sender(struct json_object *settings, struct text *why)
 {
@@ -279,9 +288,11 @@ static void run_as_sender(struct json_object *settings, struct text *why)
     round.folder = folder;
     if (json_number(round.saved, "serial") > json_number(stored, "serial"))
         record_write_spared(folder, STORED_LEDGER, round.saved); // an earlier round could not
-    // Before the checks, which take seconds: a destination that is added meanwhile would miss
-    // events.
     take_events(&round.ledger);
+    if (have_destinations_changed(settings)) {
+        round_deinit(&round); // unsaved, so the next round gives these events to a new one too
+        return;
+    }
     const struct health_wish wish = make_wish();
     CLEANUP_JSON struct json_object *report = health_gather(&wish);
     report_filter(report, is_for_stored_round);

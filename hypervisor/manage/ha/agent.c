@@ -25,9 +25,10 @@
 
 enum {
     RETRY_US = 200000,
-    JOIN_MS = 10000,    // a rejoin after the death of the daemon's worker takes less
-    REFUSED_MS = 5000,  // a migration may be refused while another one ends
-    ADMITTED_MS = 3000, // a start that has waited for longer asks Pacemaker again
+    MIGRATE_AGAIN_MS = 60000, // each refusal is an event
+    JOIN_MS = 10000,          // a rejoin after the death of the daemon's worker takes less
+    REFUSED_MS = 5000,        // a migration may be refused while another one ends
+    ADMITTED_MS = 3000,       // a start that has waited for longer asks Pacemaker again
     // Beyond the time that the volumes' settings allow for a fence:
     TAKE_OVER_SPARE_MS = 30000, // for the recovery, and for a standby to get the disks
     VOLUME_SPARE_MS = 240000,   // for the volume to answer
@@ -194,10 +195,32 @@ static void submit_to_stop(struct agent *agent)
                  "may keep running although it was stopped during its start: %s", why.bytes);
 }
 
+// After an aborted transition, Pacemaker can replace the second half of a migration with a start,
+// while the source's worker still migrates the VM. Also true if the start has been called off.
+static bool migrate_here(struct agent *agent, struct command_end *end, struct text *why)
+{
+    static struct nodes nodes;
+    struct sighting seen;
+    if (!nodes_read(&nodes, why))
+        return false;
+    while (!agent_migrate(agent, nodes.each[nodes.own].name, end, why)) {
+        uint64_t again_ms = clock_now_ms(CLOCK_MONOTONIC) + MIGRATE_AGAIN_MS;
+        if (!code_set_has(&end->codes, CODE_MOVE_IN_PROGRESS) || !agent_find_instance(agent))
+            return false;
+        for (; agent_find_instance(agent) && clock_now_ms(CLOCK_MONOTONIC) < again_ms;
+             usleep(LOOK_EVERY_MS * US_PER_MS)) {
+            look_patiently(agent, &seen);
+            if (seen.is_here || is_told_to_stop(agent))
+                return true;
+        }
+        text_init(why, why->bytes, why->capacity);
+    }
+    return true;
+}
+
 // A VM that still runs elsewhere is never stopped there. It comes by live migration, or not at all.
 static bool bring_here(struct agent *agent, bool was_running, struct text *why)
 {
-    static struct nodes nodes;
     struct sighting seen;
     struct command_end end = {.has_run = false};
     uint64_t limit_ms = mount_health_outlast_fence(TAKE_OVER_SPARE_MS);
@@ -231,8 +254,7 @@ static bool bring_here(struct agent *agent, bool was_running, struct text *why)
             submit_to_stop(agent);
             return true;
         }
-        if (!has_booted && nodes_read(&nodes, why) &&
-            agent_migrate(agent, nodes.each[nodes.own].name, &end, why))
+        if (!has_booted && migrate_here(agent, &end, why))
             return true;
         // That host is up and has refused. Pacemaker recovers nothing else meanwhile.
         if (!has_booted && is_healthy_elsewhere(agent))

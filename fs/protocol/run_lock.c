@@ -4,7 +4,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -116,19 +115,26 @@ static bool is_held_for(const uint8_t volume_id[16], const char *directory)
     return run_lock_read(volume_id, &holder) && strcmp(holder.directory, directory) == 0;
 }
 
+static int is_lock(const struct dirent *entry)
+{
+    uint8_t volume_id[16];
+    return parse_lock_name(entry->d_name, volume_id);
+}
+
+// The directory also has a file for each block device, and glob() is slow to pass over those.
 size_t run_lock_list(uint8_t (**volume_ids)[16])
 {
     struct run_lock_holder holder;
-    glob_t found = {.gl_pathc = 0};
+    CLEANUP_FREE struct dirent **found = NULL;
+    int found_count = scandir(RUN_DIRECTORY, &found, is_lock, alphasort);
     size_t count = 0;
-    glob(RUN_DIRECTORY "/*.lock", 0, NULL, &found);
-    *volume_ids = memory_resize(NULL, found.gl_pathc + 1, sizeof(**volume_ids));
-    for (size_t i = 0; i < found.gl_pathc; i++) {
+    *volume_ids =
+        memory_resize(NULL, found_count > 0 ? (size_t)found_count : 1, sizeof(**volume_ids));
+    for (int i = 0; i < found_count; i++) {
         uint8_t *id = (*volume_ids)[count];
-        count += parse_lock_name(found.gl_pathv[i] + sizeof(RUN_DIRECTORY), id) &&
-                 run_lock_read(id, &holder);
+        count += parse_lock_name(found[i]->d_name, id) && run_lock_read(id, &holder);
+        free(found[i]);
     }
-    globfree(&found);
     return count;
 }
 

@@ -39,11 +39,13 @@ await browserCase("a balancing proposal is shown and applied", async (user) => {
     await user.expectDisabled(user.button("Apply"), "No migration is proposed");
     await user.page.getByLabel("Include VMs that started").check();
     await user.click("Propose migrations");
-    await user.see(/big\d/, user.page.getByRole("table", { name: "Proposed migrations" }));
+    const table = user.page.getByRole("table", { name: "Proposed migrations" });
+    await user.see(/big\d/, table);
+    const proposal = await table.innerText();
     assert.deepEqual(await hostsOfBig(), ["n2", "n2"]);
     await user.click("Apply");
     await user.submit("Apply");
-    assert.equal(new Set(await hostsOfBig()).size, 2);
+    assert.deepEqual((await hostsOfBig()).map((host) => ["n1", "n3"].includes(host)), names.map((name) => proposal.includes(name)));
     for (const name of names) await lunvm("stop", name, "--force");
     await script("rm /run/lunvm/pool");
     for (const node of ["n1", "n2", "n3"]) await shell("on", node, "umount", "--lazy", "/proc/stat");

@@ -98,6 +98,7 @@ static const struct condition LOCAL_FAMILY = {.test_count = 1, .tests = {{0, WHO
 static const struct condition LIMITS_READ = {.test_count = 1, .tests = {{2, UINT64_MAX, 0}}};
 static const struct condition ENABLING_ALONE = {
     .test_count = 1, .tests = {{1, WHOLE, IORING_REGISTER_ENABLE_RINGS}}};
+static const struct condition TERMINAL_READ = {.test_count = 1, .tests = {{1, WHOLE, TCGETS}}};
 static const struct condition NO_SIGNAL = {.test_count = 1, .tests = {{1, WHOLE, 0}}};
 static const struct condition OWN_THREADS = {
     .of_this_process = true,

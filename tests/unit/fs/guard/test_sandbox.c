@@ -337,6 +337,19 @@ static void test_abort_aborts(void **state)
     assert_int_equal(WTERMSIG(status), SIGABRT);
 }
 
+static void logs_to_a_device(void)
+{
+    EXPECT(dprintf(open("/dev/null", O_WRONLY | O_CLOEXEC), "%d\n", 1) == 2);
+}
+
+static void the_log_may_be_a_console(void **state)
+{
+    (void)state;
+    in_child(SANDBOX_GUARD, 0, logs_to_a_device);
+    in_child(SANDBOX_WORKER, 0, logs_to_a_device);
+    assert_false(was_told("ioctl"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -349,6 +362,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_what_a_worker_needs, setup, teardown),
         cmocka_unit_test_setup_teardown(test_guard_kills, setup, teardown),
         cmocka_unit_test_setup_teardown(test_abort_aborts, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_log_may_be_a_console, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

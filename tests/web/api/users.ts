@@ -2,7 +2,7 @@
 // Stored users, their passwords, and second factors.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { testCase } from "../lib/tap.ts";
+import { testCase, waitFor } from "../lib/tap.ts";
 import { codeOf, presentStep } from "../lib/totp.ts";
 import { Client, password, withPath } from "./lib/client.ts";
 import { mount, on, runDir, shell } from "./lib/cluster.ts";
@@ -145,7 +145,8 @@ export async function testUsers(admin: Client): Promise<void> {
         const script = `mkdir "$0"; truncate -s 256M "$0.lun"; mkfs.lunfs -q "$0.lun"; mount.lunfs "$0.lun" "$0" -o local,log="$0.log"
             mkdir -p "$0/.lunvm/people"; echo '{"version": 1, "id": "0", "revision": 1, "users": {}}' > "$0/.lunvm/people/people.json"`;
         await on("n2", "sh", "-ec", script, second);
-        await assert.rejects(on("n2", "lunvm-web", "user", "list"), /each have users of their own/).finally(() => on("n2", "umount", second));
+        const unmount = () => waitFor("the volume to be unmounted", () => on("n2", "umount", second).then(() => true));
+        await assert.rejects(on("n2", "lunvm-web", "user", "list"), /each have users of their own/).finally(unmount);
     });
 
     await testCase("a node that has seen the users does not take a missing or damaged file for none", async () => {

@@ -83,6 +83,18 @@ int run_lock_take(const uint8_t volume_id[16], const char *directory, unsigned w
     return -EBUSY;
 }
 
+int run_lock_add_to_index(const uint8_t volume_id[16])
+{
+    char path[RUN_PATH_BYTES];
+    run_path(volume_id, ".lock", path);
+    if (mkdir(RUN_INDEX_DIRECTORY, 0700) != 0 && errno != EEXIST)
+        return -errno;
+    CLEANUP_CLOSE int folder = open(RUN_INDEX_DIRECTORY, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (folder < 0 || (symlinkat(path, folder, strrchr(path, '/') + 1) != 0 && errno != EEXIST))
+        return -errno;
+    return 0;
+}
+
 // "<32 hex digits>.lock"
 static bool parse_lock_name(const char *name, uint8_t volume_id[16])
 {
@@ -121,12 +133,11 @@ static int is_lock(const struct dirent *entry)
     return parse_lock_name(entry->d_name, volume_id);
 }
 
-// The directory also has a file for each block device, and glob() is slow to pass over those.
-size_t run_lock_list(uint8_t (**volume_ids)[16])
+static size_t list_in(const char *path, uint8_t (**volume_ids)[16])
 {
     struct run_lock_holder holder;
     CLEANUP_FREE struct dirent **found = NULL;
-    int found_count = scandir(RUN_DIRECTORY, &found, is_lock, alphasort);
+    int found_count = scandir(path, &found, is_lock, alphasort);
     size_t count = 0;
     *volume_ids =
         memory_resize(NULL, found_count > 0 ? (size_t)found_count : 1, sizeof(**volume_ids));
@@ -138,17 +149,32 @@ size_t run_lock_list(uint8_t (**volume_ids)[16])
     return count;
 }
 
-bool run_lock_find(const char *directory, uint8_t volume_id[16])
+size_t run_lock_list(uint8_t (**volume_ids)[16])
+{
+    size_t count = list_in(RUN_INDEX_DIRECTORY, volume_ids);
+    if (count > 0)
+        return count;
+    free(*volume_ids);
+    return list_in(RUN_DIRECTORY, volume_ids);
+}
+
+static bool find_in(const char *path, const char *directory, uint8_t volume_id[16])
 {
     bool found = false;
     struct dirent *entry;
-    DIR *folder = opendir(RUN_DIRECTORY);
+    DIR *folder = opendir(path);
     if (folder == NULL)
         return false;
     while (!found && (entry = readdir(folder)) != NULL)
         found = parse_lock_name(entry->d_name, volume_id) && is_held_for(volume_id, directory);
     closedir(folder);
     return found;
+}
+
+bool run_lock_find(const char *directory, uint8_t volume_id[16])
+{
+    return find_in(RUN_INDEX_DIRECTORY, directory, volume_id) ||
+           find_in(RUN_DIRECTORY, directory, volume_id);
 }
 
 int run_lock_wait(const uint8_t volume_id[16], unsigned wait_ms)

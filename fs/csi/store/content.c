@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fs.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 
@@ -33,17 +34,27 @@ static bool clone_disk(const struct csi_claim *claim, const struct csi_claim *so
            csi_fail_as(why, errno);
 }
 
+// mke2fs would examine every mount of the host, to learn that a new file is not among them. With
+// both variables it takes the file for an unmounted root, and asks no further. The second -F keeps
+// it working if a later version takes that for mounted.
+static void skip_mount_table(void)
+{
+    setenv("EXT2FS_PRETEND_RO_MOUNT", "1", 1);
+    setenv("EXT2FS_PRETEND_ROOTFS", "1", 1);
+}
+
 // The file reads as zeroes, so nothing needs to be initialized. Small file systems get the block
 // size of large ones, because they may grow. Unless ext4's bitmaps are packed, their scattered
 // writes allocate 1 MiB for each 2 GiB.
 static bool format(const struct csi_claim *claim, struct text *why)
 {
     const char *const *ext4 = CHILD_ARGUMENTS(
-        "mkfs.ext4", "-q", "-F", "-b", "4096", "-m", "0", "-E",
+        "mkfs.ext4", "-q", "-F", "-F", "-b", "4096", "-m", "0", "-E",
         "discard,lazy_itable_init=1,lazy_journal_init=1,packed_meta_blocks=1", CSI_DISK);
     const char *const *xfs = CHILD_ARGUMENTS("mkfs.xfs", "-q", "-s", "size=4096", CSI_DISK);
     if (fchdir(claim->directory) != 0)
         return csi_fail_errno(why, "cannot enter %s", claim->path);
+    skip_mount_table();
     if (csi_run(claim->record.kind == CSI_XFS ? xfs : ext4, 0, why))
         return true;
     TEXT(full, 256);

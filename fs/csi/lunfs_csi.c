@@ -68,17 +68,22 @@ static void *ask_self(const struct csi_driver *driver, const char *method,
 
 // --- on a node -----------------------------------------------------------------------------------
 
+// A label that returns is new too: kubelet may have started while its volume was not mounted.
 static bool has_new_label(const struct csi_driver *driver, struct paths *known)
 {
     NodeInfo *node = ask_self(driver, CSI_NODE_INFO, &node_info__descriptor);
-    size_t count_before = known->count;
-    for (size_t i = 0; node != NULL && i < node->accessible_topology->n_segments; i++) {
+    if (node == NULL)
+        return false;
+    CLEANUP_PATHS struct paths before = *known;
+    bool has_new = false;
+    *known = (struct paths){.count = 0};
+    for (size_t i = 0; i < node->accessible_topology->n_segments; i++) {
         const char *key = node->accessible_topology->segments[i]->key;
-        if (!paths_have(known, key))
-            paths_add(known, key);
+        has_new = has_new || !paths_have(&before, key);
+        paths_add(known, key);
     }
     node_info__free_unpacked(node, NULL);
-    return known->count > count_before;
+    return has_new;
 }
 
 // kubelet reads a node's labels only when the socket appears, and ignores hidden names.

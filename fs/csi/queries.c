@@ -131,8 +131,7 @@ static bool list_all(struct listing *listing)
         if (!list_volume(listing, &volumes[i]))
             return false;
     }
-    return count > 0 || csi_fail(listing->why, GRPC_STATUS_UNAVAILABLE,
-                                 "no lunfs volume is mounted on this host");
+    return count > 0 || csi_fail(listing->why, GRPC_STATUS_UNAVAILABLE, CSI_NO_VOLUME);
 }
 
 static bool list_one(struct listing *listing, const char *id)

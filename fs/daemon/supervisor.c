@@ -629,8 +629,8 @@ static int prepare(struct supervisor *supervisor, const char *socket_path)
                     strerror(-supervisor->listener));
     int result = run_lock_add_to_index(inherited->volume_id);
     if (result != 0)
-        log_warning(supervisor->log, "lunfs-csi may not find this volume: %s: %s",
-                    RUN_INDEX_DIRECTORY, strerror(-result));
+        log_warning(supervisor->log, "cannot add the volume to %s: %s", RUN_INDEX_DIRECTORY,
+                    strerror(-result));
     mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT); // the guard reports a failure
     if (!supervisor->config->options->debug)          // the state holds users' data
         prctl(PR_SET_DUMPABLE, 0);

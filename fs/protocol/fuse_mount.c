@@ -72,7 +72,7 @@ int fuse_mount_abort(uint32_t connection, const char *directory)
     return -errno;
 }
 
-bool fuse_mount_is_lunfs(const char *directory, char *source, size_t source_bytes)
+static bool look_up(const char *directory, char *source, size_t source_bytes, bool *is_read_only)
 {
     bool is_lunfs = false;
     char line[8192];
@@ -85,9 +85,22 @@ bool fuse_mount_is_lunfs(const char *directory, char *source, size_t source_byte
         if (strcmp(entry.mnt_dir, directory) != 0)
             continue;
         is_lunfs = strcmp(entry.mnt_type, FUSE_MOUNT_TYPE) == 0;
+        *is_read_only = hasmntopt(&entry, MNTOPT_RO) != NULL;
         if (source != NULL)
             snprintf(source, source_bytes, "%s", entry.mnt_fsname);
     }
     endmntent(mounts);
     return is_lunfs;
+}
+
+bool fuse_mount_is_lunfs(const char *directory, char *source, size_t source_bytes)
+{
+    bool is_read_only;
+    return look_up(directory, source, source_bytes, &is_read_only);
+}
+
+bool fuse_mount_is_read_only(const char *directory)
+{
+    bool is_read_only = false;
+    return look_up(directory, NULL, 0, &is_read_only) && is_read_only;
 }

@@ -27,3 +27,5 @@ int fuse_mount_abort(uint32_t connection, const char *directory);
 
 // Whether `directory` is the root of a lunfs mount; `source` (if not NULL) gets its device.
 bool fuse_mount_is_lunfs(const char *directory, char *source, size_t source_bytes);
+// Whether it is that of a read-only one. Like the function above, this asks no daemon.
+bool fuse_mount_is_read_only(const char *directory);

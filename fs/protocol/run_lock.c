@@ -151,11 +151,15 @@ static size_t list_in(const char *path, uint8_t (**volume_ids)[16])
 
 size_t run_lock_list(uint8_t (**volume_ids)[16])
 {
-    size_t count = list_in(RUN_INDEX_DIRECTORY, volume_ids);
-    if (count > 0)
-        return count;
-    free(*volume_ids);
-    return list_in(RUN_DIRECTORY, volume_ids);
+    size_t count = list_in(RUN_DIRECTORY, volume_ids);
+    for (size_t i = 0; i < count; i++)
+        run_lock_add_to_index((*volume_ids)[i]);
+    return count;
+}
+
+size_t run_lock_list_indexed(uint8_t (**volume_ids)[16])
+{
+    return list_in(RUN_INDEX_DIRECTORY, volume_ids);
 }
 
 static bool find_in(const char *path, const char *directory, uint8_t volume_id[16])

@@ -28,15 +28,17 @@ struct run_lock_holder {
 // `directory`: it is leaving the cluster.
 int run_lock_take(const uint8_t volume_id[16], const char *directory, unsigned wait_ms,
                   struct run_lock_holder *holder);
-// Lets the two searches below find the volume in a time that does not depend on the number of
-// exports. A lunfsd before 0.4.0 does not call this. 0 or -errno.
+// A volume in the index is found in a time that does not depend on the number of exports. A lunfsd
+// before 0.4.0 does not add its own. 0 or -errno.
 int run_lock_add_to_index(const uint8_t volume_id[16]);
 // The volume whose lunfsd serves `directory`: false if none does.
 bool run_lock_find(const char *directory, uint8_t volume_id[16]);
 // Who has the lock: false if nobody does.
 bool run_lock_read(const uint8_t volume_id[16], struct run_lock_holder *holder);
 // The volumes whose lock is held, in order. Returns their number; the caller frees the list.
-// Those that are not in the index are listed only if no other is held.
+// It adds them to the index.
 size_t run_lock_list(uint8_t (**volume_ids)[16]);
+// The same, of the index alone.
+size_t run_lock_list_indexed(uint8_t (**volume_ids)[16]);
 // Waits until nobody has the lock, at most `wait_ms`: 0 or -ETIMEDOUT.
 int run_lock_wait(const uint8_t volume_id[16], unsigned wait_ms);

@@ -15,6 +15,7 @@
 #include "fs/protocol/control_client.h"
 #include "fs/protocol/control_protocol.h"
 #include "fs/protocol/csi_folder.h"
+#include "fs/protocol/fuse_mount.h"
 #include "fs/protocol/mount_health.h"
 #include "fs/protocol/persistent_id.h"
 
@@ -39,19 +40,29 @@ bool csi_volume_name(struct csi_volume *volume, const char *text)
 size_t csi_volume_list(struct csi_volume **volumes)
 {
     uint8_t(*uuids)[16];
-    size_t count = run_lock_list(&uuids);
-    *volumes = memory_resize(NULL, count + 1, sizeof(**volumes));
-    for (size_t i = 0; i < count; i++)
-        init(*volumes + i, uuids[i]);
+    size_t held_count = run_lock_list(&uuids), count = 0;
+    *volumes = memory_resize(NULL, held_count + 1, sizeof(**volumes));
+    for (size_t i = 0; i < held_count; i++) {
+        struct run_lock_holder holder;
+        if (run_lock_read(uuids[i], &holder) && !fuse_mount_is_read_only(holder.directory))
+            init(*volumes + count++, uuids[i]);
+    }
     return count;
 }
 
+// The full list takes longer with each published claim. The driver makes it every few seconds, so
+// the index also has the volumes of older daemons.
 static bool choose_only(struct csi_volume *volume, struct text *why)
 {
+    uint8_t(*uuids)[16];
+    if (run_lock_list_indexed(&uuids) == 1) {
+        init(volume, uuids[0]);
+        return true;
+    }
     struct csi_volume *volumes;
     size_t count = csi_volume_list(&volumes);
     if (count == 0)
-        return csi_fail(why, GRPC_STATUS_UNAVAILABLE, "no lunfs volume is mounted on this host");
+        return csi_fail(why, GRPC_STATUS_UNAVAILABLE, CSI_NO_VOLUME);
     *volume = volumes[0];
     return count == 1 ||
            csi_fail(
@@ -196,6 +207,9 @@ bool csi_volume_free_bytes(const struct csi_volume *volume, uint64_t *bytes, str
     *bytes = space.f_bavail * space.f_frsize;
     if (*bytes < FREE_BYTES_MIN)
         *bytes = 0;
+    if (is_read && (space.f_flag & ST_RDONLY) != 0)
+        return csi_fail(why, GRPC_STATUS_UNAVAILABLE,
+                        "the lunfs volume %s is mounted read-only on this host", volume->mount);
     return is_read || csi_fail_errno(why, "cannot read the free space of %s", volume->mount);
 }
 

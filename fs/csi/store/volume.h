@@ -9,6 +9,8 @@
 #include "fs/csi/rpc/call.h"
 #include "fs/protocol/run_lock.h"
 
+#define CSI_NO_VOLUME "no lunfs volume is mounted for writing on this host"
+
 enum { CSI_UUID_LENGTH = 36 };
 
 struct csi_volume {
@@ -23,7 +25,8 @@ struct csi_volume {
 
 // `text` begins with a UUID. False, without a sentence, if it does not.
 bool csi_volume_name(struct csi_volume *volume, const char *text);
-// Those that have a daemon on this host, ordered by their UUIDs. Returns their number.
+// Those that have a daemon on this host, ordered by their UUIDs. Returns their number. A read-only
+// mount, such as that of an array's copy, can serve no claim and is left out.
 size_t csi_volume_list(struct csi_volume **volumes);
 // By a mount point or a UUID; with NULL the host's only volume.
 bool csi_volume_choose(struct csi_volume *volume, const char *wish, struct text *why);
@@ -43,7 +46,7 @@ struct json_object *csi_volume_ask(const struct csi_volume *volume, const char *
                                    struct json_object *arguments, struct text *why);
 struct json_object *csi_volume_ask_of(const struct csi_volume *volume, const char *verb,
                                       uint64_t inode, struct text *why);
-// Of an open volume.
+// Of an open volume. Fails if it is read-only.
 bool csi_volume_free_bytes(const struct csi_volume *volume, uint64_t *bytes, struct text *why);
 // Fails with RESOURCE_EXHAUSTED if it has too little for a new claim.
 bool csi_volume_check_space(const struct csi_volume *volume, struct text *why);

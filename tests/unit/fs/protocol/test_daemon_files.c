@@ -185,10 +185,10 @@ static void test_run_lock(void **state)
     close(lock);
 }
 
-static void expect_only_listed(const uint8_t id[16])
+static void expect_only_indexed(const uint8_t id[16])
 {
     uint8_t(*listed)[16];
-    assert_int_equal(run_lock_list(&listed), 1);
+    assert_int_equal(run_lock_list_indexed(&listed), 1);
     assert_memory_equal(listed[0], id, 16);
     free(listed);
 }
@@ -200,29 +200,24 @@ static void test_run_lock_index(void **state)
     struct run_lock_holder holder;
     (void)state;
     int older_lock = run_lock_take(older, "/older", 0, &holder);
-    expect_only_listed(older);
-
     int newer_lock = run_lock_take(newer, "/newer", 0, &holder);
     assert_int_equal(run_lock_add_to_index(newer), 0);
     assert_int_equal(run_lock_add_to_index(newer), 0); // after `lunfs restart`
-    expect_only_listed(newer);
+    expect_only_indexed(newer);
     assert_true(run_lock_find("/newer", found));
     assert_memory_equal(found, newer, 16);
     assert_true(run_lock_find("/older", found));
     assert_memory_equal(found, older, 16);
 
-    close(newer_lock); // its link stays
-    expect_only_listed(older);
-    assert_false(run_lock_find("/newer", found));
-
-    newer_lock = run_lock_take(newer, "/newer", 0, &holder);
-    assert_int_equal(run_lock_add_to_index(older), 0);
     assert_int_equal(run_lock_list(&listed), 2);
     assert_memory_equal(listed[0], older, 16);
     assert_memory_equal(listed[1], newer, 16);
     free(listed);
+
+    close(newer_lock); // its link stays
+    expect_only_indexed(older);
+    assert_false(run_lock_find("/newer", found));
     close(older_lock);
-    close(newer_lock);
 }
 
 static void test_slot_lock(void **state)

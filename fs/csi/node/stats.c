@@ -11,6 +11,7 @@
 #include "fs/csi/node/device.h"
 #include "fs/csi/node/mounts.h"
 #include "fs/csi/node/node.h"
+#include "fs/csi/store/content.h"
 
 enum { UNIT_BYTES = 1, UNIT_INODES = 2 };
 
@@ -34,6 +35,13 @@ static bool add_file_system(Stats *stats, const char *path, struct text *problem
               (space.f_blocks - space.f_bfree) * space.f_frsize, space.f_bavail * space.f_frsize);
     add_usage(stats, UNIT_INODES, space.f_files, space.f_files - space.f_ffree, space.f_favail);
     return true;
+}
+
+static bool add_directory(Stats *stats, const struct csi_claim *claim,
+                          const struct csi_place *place, struct text *problem)
+{
+    return add_file_system(stats, place->path, problem) &&
+           csi_content_check_quotas(claim->volume, problem);
 }
 
 static bool has_ext4_errors(const struct csi_device *device)
@@ -72,7 +80,7 @@ static void examine(Stats *stats, struct csi_claim *claim, const struct csi_plac
     if (csi_mounts_is_dead(place))
         text_add(problem, "the pod has lost its claim, because this host was fenced or its daemon "
                           "has died; delete the pod");
-    else if (claim->record.kind == CSI_DIRECTORY ? add_file_system(stats, place->path, problem)
+    else if (claim->record.kind == CSI_DIRECTORY ? add_directory(stats, claim, place, problem)
                                                  : add_disk(stats, claim, place, problem))
         csi_volume_find_problem(claim->volume, problem);
 }

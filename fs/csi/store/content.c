@@ -136,7 +136,7 @@ bool csi_content_limit(const struct csi_volume *volume, uint32_t project, uint64
 }
 
 // Turning them on stops all writers for a while, which is the administrator's decision.
-static bool check_quotas(const struct csi_volume *volume, struct text *why)
+bool csi_content_check_quotas(const struct csi_volume *volume, struct text *why)
 {
     struct json_object *state = csi_volume_ask(volume, "quota-state", NULL, why);
     return state != NULL &&
@@ -179,7 +179,7 @@ static bool make_directory(struct csi_claim *claim, const struct csi_claim *sour
 {
     struct tool_directory top, data;
     bool has_quota = strcmp(claim->folder, CSI_CLAIMS) == 0;
-    if (has_quota && (!check_quotas(claim->volume, why) || !choose_project(claim, why)))
+    if (has_quota && (!csi_content_check_quotas(claim->volume, why) || !choose_project(claim, why)))
         return false;
     if (!as_tree(claim, &top, why) || !tool_clone_stage(&top, CSI_DATA, &data, why))
         return csi_fail_as(why, errno);

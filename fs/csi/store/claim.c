@@ -137,9 +137,9 @@ bool csi_claim_read(struct csi_claim *claim, short lock, struct text *why)
         return errno == ENOENT || csi_fail_errno(why, "cannot open %s", claim->path);
     if (csi_record_read(claim->directory, &claim->record))
         return true;
-    return errno == EBADMSG
+    return errno == EBADMSG || errno == ENOENT
                ? csi_fail(why, GRPC_STATUS_FAILED_PRECONDITION,
-                          "%s/" RECORD " is damaged, or of a later release", claim->path)
+                          "%s/" RECORD " is missing, damaged, or of a later release", claim->path)
                : csi_fail_errno(why, "cannot read %s/" RECORD, claim->path);
 }
 

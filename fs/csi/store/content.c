@@ -97,7 +97,9 @@ bool csi_content_check_unused(const struct csi_claim *claim, struct text *why)
 {
     struct json_object *question = json_object_new_object(), *answer;
     uint64_t inode;
-    if (claim->record.kind == CSI_DIRECTORY)
+    // An administrator may have removed the disk, for its space.
+    if (claim->record.kind == CSI_DIRECTORY ||
+        (faccessat(claim->directory, CSI_DISK, F_OK, 0) != 0 && errno == ENOENT))
         return true;
     json_add_text(question, "question", "exported");
     if (!csi_claim_find_disk(claim, &inode, why) ||

@@ -19,6 +19,7 @@
 #include "fs/client/tool.h"
 #include "fs/control/status_volume.h"
 #include "fs/protocol/control_client.h"
+#include "fs/protocol/csi_folder.h"
 #include "fs/tool/tool_quota_request.h"
 
 enum { PATIENCE_S = 60, POLL_MS = 50 };
@@ -180,6 +181,18 @@ static void add_row(struct cli_table *table, struct json_object *object)
 
 // --- report and show -----------------------------------------------------------------------------
 
+// Each deleted claim of Kubernetes leaves an empty record, and a volume sees thousands of them.
+static bool is_of_deleted_claim(struct json_object *row, enum quota_kind kind)
+{
+    static const char *const figures[] = {"bytes",  "bytes_soft",  "bytes_hard",
+                                          "inodes", "inodes_soft", "inodes_hard"};
+    bool is_empty =
+        kind == QUOTA_PROJECT && json_number(row, "id") - CSI_PROJECT_FIRST < CSI_PROJECT_COUNT;
+    for (size_t i = 0; is_empty && i < sizeof(figures) / sizeof(*figures); i++)
+        is_empty = json_number(row, figures[i]) == 0;
+    return is_empty;
+}
+
 // Adds a page of rows; the first number of the next one in `first`.
 static int add_page(const struct asking *asking, enum quota_kind kind, uint64_t *first,
                     struct json_object *rows, bool *has_more)
@@ -192,9 +205,11 @@ static int add_page(const struct asking *asking, enum quota_kind kind, uint64_t 
     unsigned count = json_count(answer, "rows");
     for (unsigned i = 0; i < count; i++) {
         struct json_object *row = json_element(answer, "rows", i);
+        *first = json_number(row, "id") + 1;
+        if (is_of_deleted_claim(row, kind))
+            continue;
         add_name(row, kind);
         json_object_array_add(rows, json_object_get(row));
-        *first = json_number(row, "id") + 1;
     }
     *has_more = count > 0 && json_flag(answer, "more");
     json_object_put(answer);

@@ -15,7 +15,7 @@ class Retained(list):
 
 def listed(disks, *members):
     def row(disk):
-        return [bool(disk.volume) if member == "outside" else getattr(disk, member) for member in members]
+        return [getattr(disk, member) for member in members]
     return {"attached": [row(disk) for disk in disks if disk.attached],
             "unused": Unordered(row(disk) for disk in disks if not disk.attached)}
 
@@ -28,7 +28,7 @@ def facts_of(world):
         facts[place] = [vm.id, "running" if vm.host else "stopped", vm.host, vm.folder, sorted(vm.tags)]
         facts[f"disks of {place}"] = listed(vm.disks, "id", "volume", "file", "size", "content")
         for name, disks in vm.snapshots.items():
-            facts[f"snapshot {name} of {place}"] = listed(disks, "file", "outside", "size", "content")
+            facts[f"snapshot {name} of {place}"] = listed(disks, "file", "volume", "size", "content")
         if vm.schedule:
             facts[f"schedule of {vm.id}"] = [place, vm.schedule]
         if vm.is_replicated:

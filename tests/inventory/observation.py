@@ -50,9 +50,12 @@ def disks_of_vm(node, directory, rows):
 
 
 def disks_of_snapshot(node, folder):
+    """Only the volume of a disk from outside tells whether the snapshot came before or after a move of that disk."""
     def row(name):
         path = f"{folder}/{name}"
-        return [name, name in outside, *read_disk(seen_by(node, os.readlink(path)) if os.path.islink(path) else path)]
+        path = seen_by(node, os.readlink(path)) if os.path.islink(path) else path
+        volume = os.path.relpath(path, seen_by(node, "")).split("/")[0]
+        return [name, volume if name in outside else None, *read_disk(path)]
     entries = load(f"{folder}/disks.json")["disks"] if os.path.exists(f"{folder}/disks.json") else []
     outside = [entry["file"] for entry in entries if entry.get("outside")]
     attached = load(f"{folder}/vm.json")["disks"]

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// In a guest: looks at its clock a thousand times a second. At SIGTERM it prints the longest time
-// between two looks, in microseconds; or "backwards", as soon as the clock has gone so.
+// In a guest: `ticker [MS]` looks at its clock every MS milliseconds (1). At SIGTERM it prints the
+// longest time between two looks, in microseconds; or "backwards", as soon as the clock has gone
+// so.
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -14,8 +16,9 @@ static void end(int number)
     is_over = number;
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+    useconds_t rest_us = 1000 * (argc > 1 ? (useconds_t)strtoul(argv[1], NULL, 10) : 1);
     int64_t before_us = 0, longest_us = 0;
     signal(SIGTERM, end);
     for (int looks_left = 2; looks_left > 0; looks_left -= is_over != 0) {
@@ -29,7 +32,7 @@ int main(void)
         if (before_us != 0 && now_us - before_us > longest_us)
             longest_us = now_us - before_us;
         before_us = now_us;
-        usleep(1000);
+        usleep(rest_us);
     }
     printf("%" PRId64 "\n", longest_us);
     return 0;

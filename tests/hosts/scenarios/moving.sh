@@ -12,7 +12,8 @@ boots() {
 # Its promises come over the same connection all the time.
 hops() {
     local host=n1
-    in_guest 1 'ticker > /ticks 2>&1 &'
+    # A thousand timer interrupts a second take nearly all the time of a nested guest on a busy test host.
+    in_guest 1 'ticker 20 > /ticks 2>&1 &'
     guest_proves 1
     for _ in $(seq "${HOPS:-1}"); do
         favour_mover "$host"

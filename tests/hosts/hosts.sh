@@ -163,10 +163,16 @@ disk_has_its_records() {
 _promised() { grep -c ' promised$' "$RUN_DIR/promises$1" || true; }
 _has_promised() { [ "$(_promised "$1")" -ge "$2" ]; }
 
+# Tells a slow guest from one that hangs, and a lost request to a disk from a lost timer.
+_describe_stall() {
+    echo "it said last, $(($(date +%s) - $(stat -c %Y "$RUN_DIR/promises$1"))) s ago: $(tail -n 1 "$RUN_DIR/promises$1")"
+    _call "10.77.1.$((100 + ${1%-raw}))" 'cat /proc/loadavg /sys/block/vd?/inflight /proc/interrupts; ps | tail' \
+        _switch_exec main timeout 60 || echo "it does not answer"
+}
+
 guest_goes_on() {
     touch "$RUN_DIR/promises$1"
-    wait_until 120 "guest $1 to write on" _has_promised "$1" $(($(_promised "$1") + 5)) ||
-        fail "it said last: $(tail -n 1 "$RUN_DIR/promises$1")"
+    wait_until 120 "guest $1 to write on" _has_promised "$1" $(($(_promised "$1") + 5)) || fail "$(_describe_stall "$1")"
 }
 
 # While all hosts are up.

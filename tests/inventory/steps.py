@@ -146,6 +146,9 @@ class Run:
         for (outer, outers), (inner, inners) in itertools.permutations(zip([first, second], effects)):
             if outer.rest and outers == [outer.effect] and inner.verb in commands.COPYING:
                 orders += [(outer.halfway, effect, outer.rest) for effect in inners]
+        # `lunvm delete` also removes what another has left so far, since that one may have been killed.
+        if first.verb == "delete" and first.line == second.line and effects == [[first.effect], [second.effect]]:
+            orders.append((first.effect,))
         self.expect(self.outcomes(*orders))
 
     def killed(self, command):

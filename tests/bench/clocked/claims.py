@@ -4,6 +4,8 @@ import collections
 import functools
 import os
 import pathlib
+import re
+import shutil
 import statistics
 import subprocess
 import time
@@ -96,8 +98,17 @@ def print_calls(calls):
         print(f"| {name} | {' | '.join(' / '.join(f'{each[name, step]:.1f}' for each in calls) for step in steps)} |")
 
 
+def keep_inside(*names):
+    """These start within a timed call. The host would read each symbolic link on their way from outside, every time."""
+    os.environ["PATH"] = f"{os.environ['BUILD']}:/usr/sbin:/usr/bin"
+    programs = [shutil.which(name) for name in names]
+    run("touch", "--no-dereference", "--no-create", "/lib", "/lib64", "/etc/ld.so.cache", "/etc/mke2fs.conf", *programs,
+        *set(re.findall(r"/[^ :\n]+", run("ldd", *programs))))
+
+
 def main():
     prepare_host("lunfs-csi", "mkfs.ext4", "e2fsck")
+    keep_inside("mkfs.ext4", "e2fsck")
     run("modprobe", "--dirname", os.environ["MODULE_TREE"], "ext4")
     run("fio", "--version")
     subprocess.Popen(["lunfs-csi", "controller", "--socket=/run/csi", "--patience=1h"], stderr=subprocess.DEVNULL)

@@ -5,7 +5,7 @@
 # HOST_MODULES: further modules for that host's kernel.
 ENGINE=$1 WANTED=${*:2}
 if [[ -z ${IS_EMULATED_HOST:-} && ($ENGINE == compact || -n ${NEEDS_KVM:-}) ]]; then
-    MACHINE_MIB=2560 exec "$REPOSITORY/tests/vm/in-machine" "$BUILD/machine" "$REPOSITORY/tests/lib/contain" options "$0" "$@"
+    MACHINE_MIB=2560 MACHINE_NESTS=1 exec "$REPOSITORY/tests/vm/in-machine" "$BUILD/machine" "$REPOSITORY/tests/lib/contain" options "$0" "$@"
 fi
 # shellcheck disable=SC2086 # a list
 [ -z "${IS_EMULATED_HOST:-}" ] || modprobe --dirname "$MODULE_TREE" -a kvm_amd fuse veth bridge loop ${HOST_MODULES:-}

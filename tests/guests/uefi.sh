@@ -17,7 +17,7 @@ uefi_in_machine() {
     errors=$(mktemp -p "${RUN_DIR:-$BUILD}")
     for try in 1 2 3; do
         status=0
-        MACHINE_OPTIONS="-icount shift=0,sleep=off ${MACHINE_OPTIONS:-}" \
+        MACHINE_NESTS=1 MACHINE_OPTIONS="-icount shift=0,sleep=off ${MACHINE_OPTIONS:-}" \
             "$REPOSITORY/tests/vm/in-machine" "$BUILD/machine" "$@" 2> "$errors" || status=$?
         grep -q "tcg_handle_interrupt: assertion failed" "$errors" || break
         echo "# try $try: QEMU has aborted at a write to CR8"

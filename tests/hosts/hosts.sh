@@ -42,7 +42,7 @@ address add 10.78.0.1/24 dev commands
 link set commands up
 END
     [ ! -e "$RUN_DIR/$1/log/console" ] || mv --backup=numbered "$RUN_DIR/$1/log/console"{,.before}
-    MACHINE_MIB=${HOST_MIB:-1280} MACHINE_OPTIONS="
+    MACHINE_NESTS=1 MACHINE_MIB=${HOST_MIB:-1280} MACHINE_OPTIONS="
         -netdev tap,id=commands,ifname=commands,script=no,downscript=no -device virtio-net-pci,netdev=commands,romfile=
         -netdev tap,id=cluster,ifname=cluster,script=no,downscript=no -device virtio-net-pci,netdev=cluster,romfile=,mac=02:00:00:00:01:0$number
         -drive if=none,id=lun,format=raw,file.locking=off,file=$(lun_path "$1") -device virtio-scsi-pci -device scsi-hd,drive=lun" \

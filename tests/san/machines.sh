@@ -200,10 +200,12 @@ _vm_boot() {
         options+=(-netdev "tap,id=$tap,ifname=$tap,script=no,downscript=no"
             -device "virtio-net-pci,netdev=$tap,romfile=,mac=$(printf '02:00:00:00:%02x:%02x' $((index += 1)) "$(_number "$vm")")")
     done < <(_interfaces "$vm")
+    local nests=
+    [[ ! ${GUESTS-lunvm} =~ qemu|lunvm ]] || nests=1
     echo "==== power on" >> "$LOGS/$vm.console"
     (
         cd "$folder" || exit # the path of a socket must be short
-        while echo; do sleep 0.5; done | _net qemu-system-x86_64 -accel tcg -machine q35 -cpu max,+svm,+npt,-la57,-erms -smp 1 -m "$2" \
+        while echo; do sleep 0.5; done | _net env "MACHINE_NESTS=$nests" "$REPOSITORY/tests/vm/emulator" -m "$2" \
             -display none -nodefaults -no-reboot -pidfile "$folder/qemu.pid" -monitor "unix:monitor,server=on,wait=off" \
             -chardev "file,id=console,path=$LOGS/$vm.console,append=on,logfile=$logs.console,logappend=on" -serial chardev:console -serial stdio \
             -kernel "$folder/vmlinux" -initrd "$folder/initramfs" \

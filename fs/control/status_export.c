@@ -159,7 +159,10 @@ int status_export_delete(struct exports *exports, struct json_object *arguments,
     if (!status_export_take_inode(arguments, &inode, why))
         return -EINVAL;
     const char *socket = json_text_or(arguments, "socket", NULL);
-    int error = exports_delete(exports, inode, socket != NULL && *socket != '\0' ? socket : NULL);
+    const char *link = json_text(arguments, "only_link");
+    int error = *link != '\0' ? exports_delete_at_link(exports, inode, link)
+                              : exports_delete(exports, inode,
+                                               socket != NULL && *socket != '\0' ? socket : NULL);
     if (error == -ENOENT)
         *why = "the file is not exported by this node";
     else if (error == -ENOTUNIQ)

@@ -658,13 +658,20 @@ static int delete_unrestored(struct exports *exports, struct export_unrestored *
     return result == -ENOENT ? 0 : result;
 }
 
-int exports_delete(struct exports *exports, uint64_t inode, const char *socket)
+static struct export_unrestored *await_unrestored(struct exports *exports, uint64_t inode,
+                                                  const char *socket)
 {
-    struct export *export = NULL;
     struct export_unrestored *unrestored;
     while ((unrestored = export_retries_find(&exports->retries, inode, socket)) != NULL &&
            unrestored->is_being_tried)
         wait_queue_wait(exports->volume->scheduler, &exports->ended);
+    return unrestored;
+}
+
+int exports_delete(struct exports *exports, uint64_t inode, const char *socket)
+{
+    struct export *export = NULL;
+    struct export_unrestored *unrestored = await_unrestored(exports, inode, socket);
     if (unrestored != NULL)
         return delete_unrestored(exports, unrestored);
     if (find_at(exports, inode, socket, &export) > 1)
@@ -679,6 +686,17 @@ int exports_delete(struct exports *exports, uint64_t inode, const char *socket)
         return -EALREADY;
     end(export);
     return 0;
+}
+
+int exports_delete_at_link(struct exports *exports, uint64_t inode, const char *link)
+{
+    struct export_unrestored *unrestored = await_unrestored(exports, inode, NULL);
+    if (unrestored != NULL && strcmp(unrestored->options.block, link) == 0)
+        return delete_unrestored(exports, unrestored);
+    const struct export *export = find(exports, inode);
+    return unrestored == NULL && export != NULL && strcmp(export->options.block, link) == 0
+               ? exports_delete(exports, inode, NULL)
+               : -ENOENT;
 }
 
 void exports_fail(struct exports *exports)

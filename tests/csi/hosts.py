@@ -102,7 +102,7 @@ class Driver(client.Client):
 
         wait_until("strace to attach", lambda: tracers() == {tracer})
         try:
-            yield lambda: f"{call}(" in trace.read_text()
+            yield lambda times=1: trace.read_text().count(f"{call}(") >= times
         finally:
             self.sh(f"kill -KILL {tracer}")
             wait_until("strace to end", lambda: tracer not in tracers())

@@ -90,12 +90,19 @@ bool csi_device_require(const struct csi_claim *claim, struct csi_device *device
 
 // --- attaching -----------------------------------------------------------------------------------
 
-// ENOENT also means that the daemon has gone, so the list has the last word.
-static bool end_export(const struct csi_claim *claim, uint64_t inode, struct text *why)
+// The inode of a lost export may be another claim's by now, so the request also names the link.
+// Without one it ends an ownership. ENOENT also means that the daemon has gone, so the list has the
+// last word.
+static bool end_export(const struct csi_claim *claim, uint64_t inode, const char *link,
+                       struct text *why)
 {
     struct csi_device device;
     TEXT(cause, 512);
-    if (csi_volume_ask_of(claim->volume, "export-delete", inode, &cause) == NULL && errno != ENOENT)
+    struct json_object *arguments = json_object_new_object();
+    json_add_number(arguments, "inode", inode);
+    json_add_text(arguments, "only_link", link);
+    if (csi_volume_ask(claim->volume, "export-delete", arguments, &cause) == NULL &&
+        errno != ENOENT)
         return csi_fail(why, cause.code, "%s", cause.bytes);
     return csi_device_find(claim, &device, why) &&
            (!device.exists ||
@@ -157,7 +164,7 @@ static bool start_export(const struct csi_claim *claim, struct text *why)
 bool csi_device_attach(const struct csi_claim *claim, struct csi_device *device, struct text *why)
 {
     if (!csi_device_find(claim, device, why) ||
-        (device->is_lost && !end_export(claim, device->inode, why)))
+        (device->is_lost && !end_export(claim, device->inode, link_of(claim), why)))
         return false;
     return ((device->exists && !device->is_lost) || start_export(claim, why)) &&
            csi_device_require(claim, device, why);
@@ -218,7 +225,7 @@ static bool end_ownership(struct csi_claim *claim, struct text *why)
         if (json_number(json_element(list, "exports", i), "inode") == inode)
             return true; // an administrator's
     }
-    return end_export(claim, inode, why);
+    return end_export(claim, inode, "", why);
 }
 
 bool csi_device_detach(struct csi_claim *claim, struct text *why)
@@ -228,7 +235,8 @@ bool csi_device_detach(struct csi_claim *claim, struct text *why)
         (device.exists && !device.is_lost && !csi_device_require(claim, &device, why)) ||
         (device.path != NULL && !check_idle(claim, device.path, why)))
         return false;
-    return (device.exists ? end_export(claim, device.inode, why) : end_ownership(claim, why)) &&
+    return (device.exists ? end_export(claim, device.inode, link_of(claim), why)
+                          : end_ownership(claim, why)) &&
            (unlink(mark_of(claim)) == 0 || errno == ENOENT ||
             csi_fail_errno(why, "cannot remove %s", mark_of(claim)));
 }

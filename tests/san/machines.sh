@@ -205,7 +205,7 @@ _vm_boot() {
     echo "==== power on" >> "$LOGS/$vm.console"
     (
         cd "$folder" || exit # the path of a socket must be short
-        while echo; do sleep 0.5; done | _net env "MACHINE_NESTS=$nests" "$REPOSITORY/tests/vm/emulator" -m "$2" \
+        while echo; do sleep 0.5; done | _net env "MACHINE_NESTS=$nests" "$REPOSITORY/tests/vm/emulator/run" -m "$2" \
             -display none -nodefaults -no-reboot -pidfile "$folder/qemu.pid" -monitor "unix:monitor,server=on,wait=off" \
             -chardev "file,id=console,path=$LOGS/$vm.console,append=on,logfile=$logs.console,logappend=on" -serial chardev:console -serial stdio \
             -kernel "$folder/vmlinux" -initrd "$folder/initramfs" \

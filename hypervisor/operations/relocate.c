@@ -358,6 +358,17 @@ static bool take(struct moving *moving)
                               : vm_take_even_template(moving->vm, moving->why);
 }
 
+// A killed command may have left some, and the new directory does not record where they are. After
+// the commit they look like those of its new snapshots. The health check reports what stays.
+static void remove_orphaned_annexes(const struct vm *vm, int lock)
+{
+    struct stat status;
+    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
+    // Without a lock file, snapshot_lock has locked nothing.
+    if (folder >= 0 && fstat(lock, &status) == 0 && S_ISREG(status.st_mode))
+        annex_remove(folder, ANNEX_ORPHANED);
+}
+
 // No snapshot is taken or deleted, and no label changes, between the last look and the commit.
 static bool commit(struct moving *moving)
 {
@@ -365,8 +376,10 @@ static bool commit(struct moving *moving)
         return false;
     CLEANUP_CLOSE int labels = vm_labels_lock(moving->vm, moving->why);
     CLEANUP_CLOSE int snapshots = labels >= 0 ? snapshot_lock(moving->vm, moving->why) : -1;
-    return snapshots >= 0 && survey(moving) &&
-           (moving->is_running ? commit_running(moving) : commit_stopped(moving));
+    if (snapshots < 0)
+        return false;
+    remove_orphaned_annexes(moving->vm, snapshots);
+    return survey(moving) && (moving->is_running ? commit_running(moving) : commit_stopped(moving));
 }
 
 // --- all steps -----------------------------------------------------------------------------------

@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "fs/protocol/promises/abilities.h"
+#include "fs/protocol/promises/promise.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/host/systemd_scope.h"
@@ -135,6 +136,7 @@ void job_starter_run(void)
 {
     struct turn turns[KINDS];
     unsetenv(COMMAND_EVENT_NESTED_VARIABLE); // a job records its events as under its timer
+    setenv(PROMISE_NO_TIMER_VARIABLE, "1", 1);
     for (size_t i = 0; i < KINDS; i++)
         turns[i] = (struct turn){.kind = &kinds[i], .held = -1};
     for (;; sleep(1)) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/protocol/promises/promise.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -66,6 +67,7 @@ bool promise_run_due(const struct due_jobs *jobs, const char *ability, struct te
     bool is_done = due_jobs_run(jobs, why);
     if (held >= 0)
         close(held);
-    ability_promise(ability, TIMER_OVERDUE_S);
+    if (getenv(PROMISE_NO_TIMER_VARIABLE) == NULL)
+        ability_promise(ability, TIMER_OVERDUE_S);
     return is_done;
 }

@@ -12,6 +12,9 @@ struct text;
 // A host of release 0.3.0 does not tell. Otherwise `warning` gets a sentence with the remedy.
 bool promise_is_kept(const char *ability, const char *path, struct text *warning);
 
-// due_jobs_run for a subcommand run-due. This host has the ability meanwhile, and until its timer
-// is overdue.
+// Set for a run-due that is a child of lunvm's service, and so is no sign of a timer.
+#define PROMISE_NO_TIMER_VARIABLE "LUNFS_NO_TIMER"
+
+// due_jobs_run for a subcommand run-due. This host has the ability meanwhile and, without that
+// variable, until its timer is overdue.
 bool promise_run_due(const struct due_jobs *jobs, const char *ability, struct text *why);

@@ -183,8 +183,19 @@ bool csi_mounts_stage(const char *device, enum csi_kind kind, const Mounting *op
     return attach(mount, path, why);
 }
 
-static bool check_same(int mount, const struct csi_place *source, const struct csi_place *place,
-                       struct text *why)
+// The flags of statvfs that a request decides. The others come from the volume's mount, and may
+// have changed there since the first call.
+static unsigned long requested_flags(const struct mount_attr *asked)
+{
+    return ST_RDONLY | ((asked->attr_set & MOUNT_ATTR_NOSUID) != 0 ? ST_NOSUID : 0) |
+           ((asked->attr_set & MOUNT_ATTR_NODEV) != 0 ? ST_NODEV : 0) |
+           ((asked->attr_set & MOUNT_ATTR_NOEXEC) != 0 ? ST_NOEXEC : 0) |
+           ((asked->attr_set & MOUNT_ATTR_NODIRATIME) != 0 ? ST_NODIRATIME : 0) |
+           ((asked->attr_clr & MOUNT_ATTR__ATIME) != 0 ? ST_NOATIME | ST_RELATIME : 0);
+}
+
+static bool check_same(int mount, unsigned long flags, const struct csi_place *source,
+                       const struct csi_place *place, struct text *why)
 {
     struct statvfs wanted, found;
     if (place->device != source->device || place->inode != source->inode)
@@ -192,7 +203,7 @@ static bool check_same(int mount, const struct csi_place *source, const struct c
                         place->path);
     if (fstatvfs(mount, &wanted) != 0 || statvfs(place->path, &found) != 0)
         return csi_fail_errno(why, "cannot examine %s", place->path);
-    return wanted.f_flag == found.f_flag ||
+    return ((wanted.f_flag ^ found.f_flag) & flags) == 0 ||
            csi_fail(why, GRPC_STATUS_ALREADY_EXISTS, "the claim is mounted at %s with other flags",
                     place->path);
 }
@@ -217,7 +228,7 @@ bool csi_mounts_bind(int source, enum csi_kind kind, const Mounting *options, bo
     if (mount < 0 || mount_setattr(mount, "", AT_EMPTY_PATH, &wanted, sizeof(wanted)) != 0)
         return csi_fail_errno(why, "cannot make a bind mount for %s", path);
     if (place.state == CSI_PLACE_MOUNTED)
-        return check_same(mount, &from, &place, why);
+        return check_same(mount, requested_flags(&wanted), &from, &place, why);
     if (place.state == CSI_PLACE_MISSING &&
         (from.is_device ? mknod(path, S_IFREG, 0) : mkdir(path, 0)) != 0)
         return csi_fail_errno(why, "cannot create %s", path);

@@ -44,6 +44,8 @@ int program_run_for_status(const char *const *arguments, struct text *why)
         *end = ' ';
     bool is_slow = is_lunfs && child.status == DETAILED_STATUS_UNFINISHED;
     text_fail(why, is_slow ? CODE_DAEMON_SLOW : CODE_NONE, "%s", said);
+    if (length == 0 && child.signal != 0)
+        text_add(why, "%s has ended with signal %d", arguments[0], child.signal);
     return child.status;
 }
 

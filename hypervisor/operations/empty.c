@@ -62,12 +62,45 @@ bool empty_has_annex_on(const struct vm *vm, const char *mount)
     return *vm->id != '\0' && access(annexes.bytes, F_OK) == 0;
 }
 
-static bool has_disks_on(const struct vm *vm, const struct vm_disks *disks, const char *mount)
+static const char *find_disk_on(const struct vm_disks *disks, const char *mount)
 {
-    bool has = empty_has_annex_on(vm, mount);
-    for (size_t i = 0; i < disks->count; i++)
-        has |= is_on(disks->each[i].path, mount);
-    return has;
+    for (size_t i = 0; i < disks->count; i++) {
+        if (is_on(disks->each[i].path, mount))
+            return disks->each[i].path;
+    }
+    return NULL;
+}
+
+static bool check_nothing_left(const struct vm *vm, const char *mount, struct text *why)
+{
+    VM_DISKS(disks);
+    if (!vm_disks_read(vm, &disks, why))
+        return false;
+    const char *disk = find_disk_on(&disks, mount);
+    if (disk != NULL)
+        text_fail(why, CODE_DISK_OUTSIDE,
+                  "its disk %s is missing, or is not a regular file; remove it with `lunvm detach`",
+                  disk);
+    else if (empty_has_annex_on(vm, mount))
+        text_fail(why, CODE_STORAGE,
+                  "%s/" ANNEX_FOLDER "/%s is left from its snapshots; unless a copy of this VM "
+                  "uses it, remove it with `chattr -R -i` and `rm -r`",
+                  mount, vm->id);
+    else
+        return true;
+    return false;
+}
+
+// What a move to the VM's own place has left on the volume would stay in each further round.
+static bool check_gathered(const char *directory, const char *mount, struct text *why)
+{
+    static struct vm vm;
+    if (!vm_load(&vm, directory, why))
+        return false;
+    vm_id_note(&vm);
+    bool is_done = check_nothing_left(&vm, mount, why);
+    vm_unload(&vm);
+    return is_done;
 }
 
 // A VM that lives elsewhere moves to its own place, which brings its disks into its directory.
@@ -85,12 +118,15 @@ static bool move(const struct emptying *emptying, struct vm *vm, bool *has_moved
             ? !relocate_place_on(vm, emptying->successor, !emptying->is_dry_run, target, why)
             : !vm_disks_read(vm, &disks, why))
         return false;
-    if (!lives_there && !has_disks_on(vm, &disks, emptying->mount))
+    if (!lives_there && find_disk_on(&disks, emptying->mount) == NULL &&
+        !empty_has_annex_on(vm, emptying->mount))
         return vm_uses_list(vm, check_elsewhere, &(struct searching){emptying->mount, why});
     if ((!emptying->skips_ha && !jobs_check_protection(vm, target, why)) ||
         (!emptying->is_dry_run && !relocate_run(vm, &wish, &result, why)))
         return false;
     vm_unload(vm); // Pacemaker may start it now
+    if (!emptying->is_dry_run && !lives_there && !check_gathered(target, emptying->mount, why))
+        return false;
     if (!emptying->is_dry_run)
         jobs_follow(from, target, emptying->skips_ha, why);
     emptying->report(from, target, why->bytes);

@@ -282,14 +282,16 @@ static bool converge(struct moving *moving)
     return false;
 }
 
-// All but vm.json, which the holder of the VM's lock writes.
-static bool write_records(const struct moving *moving)
+// All but vm.json, which the holder of the VM's lock writes. `snapshots` is their lock.
+static bool write_records(const struct moving *moving, int snapshots)
 {
     CLEANUP_FREE struct vm *staged = memory_new(sizeof(*staged));
     struct vm_gathered gathered;
     CLEANUP_CLOSE int folder = vm_open(moving->vm, ".", O_RDONLY | O_DIRECTORY, 0);
     if (folder < 0 || (errno = -file_copy_attributes(folder, moving->snapshots.stage)) != 0)
         return fail(moving->transfer.stage, moving->why);
+    if ((errno = -annex_hand_over(folder, snapshots, moving->snapshots.stage)) != 0)
+        return fail(moving->vm->directory, moving->why);
     if (!vm_find(staged, moving->transfer.stage, moving->why))
         return false;
     staged->origin = moving->vm->origin;
@@ -320,11 +322,11 @@ static bool is_unchanged(const struct moving *moving)
     return is_same;
 }
 
-static bool commit_running(struct moving *moving)
+static bool commit_running(struct moving *moving, int snapshots)
 {
     TEXT(ignored, 1);
     uint64_t began_s = clock_now_s(CLOCK_MONOTONIC);
-    if (!copy_round(moving, false) || !write_records(moving))
+    if (!copy_round(moving, false) || !write_records(moving, snapshots))
         return false;
     struct hold hold = {.is_of_disks = true,
                         .more_s = 3 * (clock_now_s(CLOCK_MONOTONIC) - began_s)};
@@ -339,10 +341,10 @@ static bool commit_running(struct moving *moving)
     return is_ready && is_done;
 }
 
-static bool commit_stopped(struct moving *moving)
+static bool commit_stopped(struct moving *moving, int snapshots)
 {
     return disk_exports_prove_idle(moving->vm, moving->why) && copy_round(moving, true) &&
-           write_records(moving) &&
+           write_records(moving, snapshots) &&
            relocation_commit(moving->vm, &moving->transfer, NULL, moving->why);
 }
 
@@ -358,17 +360,6 @@ static bool take(struct moving *moving)
                               : vm_take_even_template(moving->vm, moving->why);
 }
 
-// A killed command may have left some, and the new directory does not record where they are. After
-// the commit they look like those of its new snapshots. The health check reports what stays.
-static void remove_orphaned_annexes(const struct vm *vm, int lock)
-{
-    struct stat status;
-    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
-    // Without a lock file, snapshot_lock has locked nothing.
-    if (folder >= 0 && fstat(lock, &status) == 0 && S_ISREG(status.st_mode))
-        annex_remove(folder, ANNEX_ORPHANED);
-}
-
 // No snapshot is taken or deleted, and no label changes, between the last look and the commit.
 static bool commit(struct moving *moving)
 {
@@ -376,10 +367,8 @@ static bool commit(struct moving *moving)
         return false;
     CLEANUP_CLOSE int labels = vm_labels_lock(moving->vm, moving->why);
     CLEANUP_CLOSE int snapshots = labels >= 0 ? snapshot_lock(moving->vm, moving->why) : -1;
-    if (snapshots < 0)
-        return false;
-    remove_orphaned_annexes(moving->vm, snapshots);
-    return survey(moving) && (moving->is_running ? commit_running(moving) : commit_stopped(moving));
+    return snapshots >= 0 && survey(moving) &&
+           (moving->is_running ? commit_running : commit_stopped)(moving, snapshots);
 }
 
 // --- all steps -----------------------------------------------------------------------------------

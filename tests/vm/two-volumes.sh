@@ -11,13 +11,18 @@ printf '#!/bin/sh\nexec lunfs replicate receive\n' > bin/ssh
 chmod +x bin/ssh
 
 mount_volume() { mount.lunfs "$1.lun" "$1" -o "local,log=$RUN_DIR/log"; }
+unmount_volume() {
+    umount "$1"
+    wait_until 30 "its daemon to end" not pgrep -f "lunfsd.* $1.lun"
+}
+make_volume() {
+    mkdir "$1"
+    truncate --size 512M "$1.lun"
+    mkfs.lunfs -q -N 2 -J 8M "$1.lun"
+    mount_volume "$1"
+}
 old=$RUN_DIR/old new=$RUN_DIR/new site=$RUN_DIR/site
-for volume in "$old" "$new" "$site"; do
-    mkdir "$volume"
-    truncate --size 512M "$volume.lun"
-    mkfs.lunfs -q -N 2 -J 8M "$volume.lun"
-    mount_volume "$volume"
-done
+for volume in "$old" "$new" "$site"; do make_volume "$volume"; done
 mkdir "$old/vms" "$old/images" "$new/images"
 
 create() { lunvm create "$old/vms/$1" --memory 64M --disk 8M "${@:2}" > /dev/null; }

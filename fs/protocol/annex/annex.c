@@ -158,7 +158,7 @@ static int list_snapshot_ids(int snapshots, const struct paths *names, struct pa
     return 0;
 }
 
-// -ENOTEMPTY: some stay.
+// -ENOTEMPTY: those stay that were not chosen.
 static int remove_on(const char *mount, const char *id, const struct paths *in_use, unsigned choice)
 {
     CLEANUP_PATHS struct paths annexes = {.count = 0};
@@ -167,7 +167,7 @@ static int remove_on(const char *mount, const char *id, const struct paths *in_u
         top >= 0 ? path_beneath_open(top, ANNEX_FOLDER, O_RDONLY | O_DIRECTORY, 0) : top;
     CLEANUP_CLOSE int own = all >= 0 ? path_beneath_open(all, id, O_RDONLY | O_DIRECTORY, 0) : all;
     if (own < 0)
-        return own == -ENOENT ? 0 : own == -ENODEV ? -ENOTEMPTY : own;
+        return own == -ENOENT ? 0 : own;
     int result = list(own, &annexes);
     for (size_t i = 0; i < annexes.count && result == 0; i++) {
         const char *name = annexes.each[i];
@@ -179,7 +179,8 @@ static int remove_on(const char *mount, const char *id, const struct paths *in_u
     return result;
 }
 
-int annex_remove(int directory, unsigned choice)
+// With a `heir`, that records each volume on which the removal has failed, or has not been tried.
+static int remove_chosen(int directory, unsigned choice, int heir)
 {
     CLEANUP_PATHS struct paths names = {.count = 0};
     CLEANUP_PATHS struct paths in_use = {.count = 0};
@@ -194,12 +195,31 @@ int annex_remove(int directory, unsigned choice)
             continue;
         if (*id.text == '\0' && (result = persistent_id_read(directory, &id)) == 0)
             result = list_snapshot_ids(snapshots, &names, &in_use);
-        if (result == 0)
-            result = remove_on(mount, id.text, &in_use, choice);
-        if (result == 0)
+        if (result != 0)
+            break;
+        int removal = choice != 0 ? remove_on(mount, id.text, &in_use, choice) : -ENOLCK;
+        if (removal == 0)
             unlinkat(snapshots, names.each[i], 0);
-        if (result == -ENOTEMPTY)
-            result = 0;
+        else if (removal != -ENOTEMPTY)
+            result = heir >= 0 ? note_volume(heir, mount) : removal == -ENODEV ? 0 : removal;
     }
     return result;
+}
+
+int annex_remove(int directory, unsigned choice)
+{
+    return remove_chosen(directory, choice, -1);
+}
+
+static bool is_lock_of(int directory, int lock)
+{
+    struct stat held, own;
+    CLEANUP_CLOSE int file = path_beneath_open(directory, SNAPSHOTS "/.lock", O_PATH, 0);
+    return file >= 0 && fstat(file, &own) == 0 && fstat(lock, &held) == 0 &&
+           own.st_dev == held.st_dev && own.st_ino == held.st_ino;
+}
+
+int annex_hand_over(int directory, int lock, int heir)
+{
+    return remove_chosen(directory, is_lock_of(directory, lock) ? ANNEX_ORPHANED : 0, heir);
 }

@@ -33,3 +33,7 @@ enum annex_choice {
 };
 // Removes annexes. Those on a volume that is not mounted stay for a later call. 0 or -errno.
 int annex_remove(int directory, unsigned choice);
+// Before the directory `heir` takes the place and the ID of `directory`: removes the orphaned
+// annexes, if `lock` is that of its snapshots. Where some may stay, the heir gets the link to the
+// volume, for a later annex_remove. 0 or -errno.
+int annex_hand_over(int directory, int lock, int heir);

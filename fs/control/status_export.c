@@ -160,9 +160,10 @@ int status_export_delete(struct exports *exports, struct json_object *arguments,
         return -EINVAL;
     const char *socket = json_text_or(arguments, "socket", NULL);
     const char *link = json_text(arguments, "only_link");
-    int error = *link != '\0' ? exports_delete_at_link(exports, inode, link)
-                              : exports_delete(exports, inode,
-                                               socket != NULL && *socket != '\0' ? socket : NULL);
+    int error = json_flag(arguments, "only_ownership") ? exports_end_idle_claim(exports, inode)
+                : *link != '\0' ? exports_delete_at_link(exports, inode, link)
+                                : exports_delete(exports, inode,
+                                                 socket != NULL && *socket != '\0' ? socket : NULL);
     if (error == -ENOENT)
         *why = "the file is not exported by this node";
     else if (error == -ENOTUNIQ)

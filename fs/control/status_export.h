@@ -8,7 +8,8 @@
 //                  "while_locked": "/run/a", "socket_owner": 107, "socket_group": 107,
 //                  "socket_mode": 432,
 //                  "no_space": "wait" or "fail"}                   all but the first may be missing
-//   export-delete {"inode": 8241}                             also "socket" or "only_link"
+//   export-delete {"inode": 8241}                             also "socket", "only_link" or
+//                                                             "only_ownership"
 //   export-resize {"inode": 8241, "size_bytes": 21474836480}  the file and the disk grow
 //   export-set    {"inode": 8241, "shares": 2000}             also "socket", to choose one export,
 //                                                             "requests_per_s" and "bytes_per_s"

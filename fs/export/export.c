@@ -658,28 +658,8 @@ static int delete_unrestored(struct exports *exports, struct export_unrestored *
     return result == -ENOENT ? 0 : result;
 }
 
-static struct export_unrestored *await_unrestored(struct exports *exports, uint64_t inode,
-                                                  const char *socket)
+static int delete_served(struct export *export)
 {
-    struct export_unrestored *unrestored;
-    while ((unrestored = export_retries_find(&exports->retries, inode, socket)) != NULL &&
-           unrestored->is_being_tried)
-        wait_queue_wait(exports->volume->scheduler, &exports->ended);
-    return unrestored;
-}
-
-int exports_delete(struct exports *exports, uint64_t inode, const char *socket)
-{
-    struct export *export = NULL;
-    struct export_unrestored *unrestored = await_unrestored(exports, inode, socket);
-    if (unrestored != NULL)
-        return delete_unrestored(exports, unrestored);
-    if (find_at(exports, inode, socket, &export) > 1)
-        return -ENOTUNIQ;
-    if (export == NULL && find(exports, inode) != NULL)
-        return -ENOENT;
-    if (export == NULL)
-        return (inode & EXPORT_DEVICE) != 0 ? -ENOENT : end_claim(exports, inode);
     if (!export_has_server(export))
         return -ENOENT;
     if (export->is_ending)
@@ -688,15 +668,46 @@ int exports_delete(struct exports *exports, uint64_t inode, const char *socket)
     return 0;
 }
 
+int exports_delete(struct exports *exports, uint64_t inode, const char *socket)
+{
+    struct export *export = NULL;
+    struct export_unrestored *unrestored;
+    while ((unrestored = export_retries_find(&exports->retries, inode, socket)) != NULL &&
+           unrestored->is_being_tried)
+        wait_queue_wait(exports->volume->scheduler, &exports->ended);
+    if (unrestored != NULL)
+        return delete_unrestored(exports, unrestored);
+    if (find_at(exports, inode, socket, &export) > 1)
+        return -ENOTUNIQ;
+    if (export == NULL && find(exports, inode) != NULL)
+        return -ENOENT;
+    if (export == NULL)
+        return (inode & EXPORT_DEVICE) != 0 ? -ENOENT : end_claim(exports, inode);
+    return delete_served(export);
+}
+
 int exports_delete_at_link(struct exports *exports, uint64_t inode, const char *link)
 {
-    struct export_unrestored *unrestored = await_unrestored(exports, inode, NULL);
-    if (unrestored != NULL && strcmp(unrestored->options.block, link) == 0)
+    struct export *export;
+    struct export_unrestored *unrestored;
+    while ((unrestored = export_retries_find_link(&exports->retries, inode, link)) != NULL &&
+           unrestored->is_being_tried)
+        wait_queue_wait(exports->volume->scheduler, &exports->ended);
+    if (unrestored != NULL)
         return delete_unrestored(exports, unrestored);
-    const struct export *export = find(exports, inode);
-    return unrestored == NULL && export != NULL && strcmp(export->options.block, link) == 0
-               ? exports_delete(exports, inode, NULL)
-               : -ENOENT;
+    LIST_FOREACH (export, &exports->all, link) {
+        if (export->options.inode == inode && strcmp(export->options.block, link) == 0)
+            return delete_served(export);
+    }
+    return -ENOENT;
+}
+
+int exports_end_idle_claim(struct exports *exports, uint64_t inode)
+{
+    return (inode & EXPORT_DEVICE) != 0 || find(exports, inode) != NULL ||
+                   export_retries_will_try(&exports->retries, inode)
+               ? -ENOENT
+               : end_claim(exports, inode);
 }
 
 void exports_fail(struct exports *exports)

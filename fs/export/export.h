@@ -179,6 +179,8 @@ int exports_delete(struct exports *exports, uint64_t inode, const char *socket);
 // The same, but only if it is the block export with this link: the inode of a lost export may
 // belong to another disk by now.
 int exports_delete_at_link(struct exports *exports, uint64_t inode, const char *link);
+// Ends only a claim of this node that no export has, or will have once it is restored. -ENOENT.
+int exports_end_idle_claim(struct exports *exports, uint64_t inode);
 // Ends the export, if it is of this generation, and offers its claim: nobody writes to the file
 // until it is exported again, here or elsewhere. All of it is durable then. -ENOENT; after other
 // errors it may be offered or not. Waits.

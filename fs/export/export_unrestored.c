@@ -72,6 +72,27 @@ struct export_unrestored *export_retries_find(const struct export_retries *retri
     return NULL;
 }
 
+struct export_unrestored *export_retries_find_link(const struct export_retries *retries,
+                                                   uint64_t inode, const char *link)
+{
+    struct export_unrestored *entry;
+    LIST_FOREACH (entry, &retries->all, link) {
+        if (entry->options.inode == inode && strcmp(entry->options.block, link) == 0)
+            return entry;
+    }
+    return NULL;
+}
+
+bool export_retries_will_try(const struct export_retries *retries, uint64_t inode)
+{
+    const struct export_unrestored *entry;
+    LIST_FOREACH (entry, &retries->all, link) {
+        if (entry->options.inode == inode && !entry->is_lost)
+            return true;
+    }
+    return false;
+}
+
 bool export_retries_note(struct export_retries *retries, const struct export_options *options,
                          const struct disk_claim *claim, bool is_lost, const char *why)
 {

@@ -39,5 +39,10 @@ bool export_retries_note(struct export_retries *retries, const struct export_opt
 // The entry for that disk, at `socket` unless that is NULL; or NULL.
 struct export_unrestored *export_retries_find(const struct export_retries *retries, uint64_t inode,
                                               const char *socket);
+// The entry for that disk's block export with this link, or NULL.
+struct export_unrestored *export_retries_find_link(const struct export_retries *retries,
+                                                   uint64_t inode, const char *link);
+// Whether the disk has an entry that is not lost.
+bool export_retries_will_try(const struct export_retries *retries, uint64_t inode);
 // Frees the entry, which may be NULL.
 void export_retries_forget(struct export_unrestored *entry);

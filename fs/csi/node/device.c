@@ -91,8 +91,8 @@ bool csi_device_require(const struct csi_claim *claim, struct csi_device *device
 // --- attaching -----------------------------------------------------------------------------------
 
 // The inode of a lost export may be another claim's by now, so the request also names the link.
-// Without one it ends an ownership. ENOENT also means that the daemon has gone, so the list has the
-// last word.
+// With NULL it ends only an ownership, and spares an administrator's export. ENOENT also means that
+// the daemon has gone, so the list has the last word.
 static bool end_export(const struct csi_claim *claim, uint64_t inode, const char *link,
                        struct text *why)
 {
@@ -100,7 +100,10 @@ static bool end_export(const struct csi_claim *claim, uint64_t inode, const char
     TEXT(cause, 512);
     struct json_object *arguments = json_object_new_object();
     json_add_number(arguments, "inode", inode);
-    json_add_text(arguments, "only_link", link);
+    if (link != NULL)
+        json_add_text(arguments, "only_link", link);
+    else
+        json_add_flag(arguments, "only_ownership", true);
     if (csi_volume_ask(claim->volume, "export-delete", arguments, &cause) == NULL &&
         errno != ENOENT)
         return csi_fail(why, cause.code, "%s", cause.bytes);
@@ -218,14 +221,7 @@ static bool end_ownership(struct csi_claim *claim, struct text *why)
     TEXT(cause, 512);
     if (!csi_claim_open(claim, F_RDLCK, &cause))
         return cause.code == GRPC_STATUS_NOT_FOUND || csi_fail(why, cause.code, "%s", cause.bytes);
-    struct json_object *list = csi_volume_ask(claim->volume, "export-list", NULL, why);
-    if (list == NULL || !csi_claim_find_disk(claim, &inode, why))
-        return false;
-    for (unsigned i = 0; i < json_count(list, "exports"); i++) {
-        if (json_number(json_element(list, "exports", i), "inode") == inode)
-            return true; // an administrator's
-    }
-    return end_export(claim, inode, "", why);
+    return csi_claim_find_disk(claim, &inode, why) && end_export(claim, inode, NULL, why);
 }
 
 bool csi_device_detach(struct csi_claim *claim, struct text *why)

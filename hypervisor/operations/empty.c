@@ -79,13 +79,16 @@ static bool check_nothing_left(const struct vm *vm, const char *mount, struct te
     const char *disk = find_disk_on(&disks, mount);
     if (disk != NULL)
         text_fail(why, CODE_DISK_OUTSIDE,
-                  "its disk %s is missing, or is not a regular file; remove it with `lunvm detach`",
+                  "its disk %s is missing, or is not a file of the volume; detach it, or use "
+                  "`lunvm move-storage`",
                   disk);
     else if (empty_has_annex_on(vm, mount))
-        text_fail(why, CODE_STORAGE,
-                  "%s/" ANNEX_FOLDER "/%s is left from its snapshots; unless a copy of this VM "
-                  "uses it, remove it with `chattr -R -i` and `rm -r`",
-                  mount, vm->id);
+        text_fail(
+            why, CODE_STORAGE,
+            "%s/" ANNEX_FOLDER
+            "/%s still has disks of snapshots that are not its own; delete those of its former "
+            "primary or of its original, and then the rest with `chattr -R -i` and `rm -r`",
+            mount, vm->id);
     else
         return true;
     return false;
@@ -107,7 +110,7 @@ static bool check_gathered(const char *directory, const char *mount, struct text
 static bool move(const struct emptying *emptying, struct vm *vm, bool *has_moved, struct text *why)
 {
     char from[PATH_MAX], target[PATH_MAX];
-    struct relocate_result result;
+    struct relocate_result result = {.has_stage = false};
     const struct relocate_wish wish = {target, emptying->is_forced, emptying->stop};
     VM_DISKS(disks);
     text_copy(from, sizeof(from), vm->directory);
@@ -125,11 +128,13 @@ static bool move(const struct emptying *emptying, struct vm *vm, bool *has_moved
         (!emptying->is_dry_run && !relocate_run(vm, &wish, &result, why)))
         return false;
     vm_unload(vm); // Pacemaker may start it now
-    if (!emptying->is_dry_run && !lives_there && !check_gathered(target, emptying->mount, why))
-        return false;
     if (!emptying->is_dry_run)
         jobs_follow(from, target, emptying->skips_ha, why);
-    emptying->report(from, target, why->bytes);
+    if (emptying->is_dry_run || lives_there || result.has_stage || why->length > 0)
+        emptying->report(from, target, why->bytes);
+    text_init(why, why->bytes, why->capacity);
+    if (!emptying->is_dry_run && !lives_there && !check_gathered(target, emptying->mount, why))
+        return false;
     *has_moved = true;
     return true;
 }
@@ -234,6 +239,11 @@ bool empty_run(struct emptying *emptying, struct text *why)
 {
     char home[PATH_MAX];
     bool has_moved;
+    if (path_is_below(emptying->successor, emptying->mount)) {
+        text_fail(why, CODE_SETTING, "%s is mounted inside %s; mount it elsewhere",
+                  emptying->successor, emptying->mount);
+        return false;
+    }
     do {
         has_moved = false;
         if (!move_all(emptying, &has_moved, why))

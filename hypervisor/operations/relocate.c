@@ -290,8 +290,8 @@ static bool write_records(const struct moving *moving, int snapshots)
     CLEANUP_CLOSE int folder = vm_open(moving->vm, ".", O_RDONLY | O_DIRECTORY, 0);
     if (folder < 0 || (errno = -file_copy_attributes(folder, moving->snapshots.stage)) != 0)
         return fail(moving->transfer.stage, moving->why);
-    if ((errno = -annex_hand_over(folder, snapshots, moving->snapshots.stage)) != 0)
-        return fail(moving->vm->directory, moving->why);
+    if ((errno = -annex_remove_orphans(folder, snapshots, moving->snapshots.stage)) != 0)
+        return fail(moving->transfer.stage, moving->why);
     if (!vm_find(staged, moving->transfer.stage, moving->why))
         return false;
     staged->origin = moving->vm->origin;
@@ -398,10 +398,20 @@ static bool is_in_place(struct moving *moving)
         !vm_disks_read(vm, &moving->disks, &ignored))
         return false;
     CLEANUP_CLOSE int folder = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
-    bool is_whole = !annex_is_used(folder);
+    bool is_whole = !annex_is_needed(folder);
     for (size_t i = 0; i < moving->disks.count; i++)
         is_whole &= moving->disks.each[i].place != VM_DISK_OUTSIDE;
     return is_whole;
+}
+
+// What stays has its record, and a later command removes it.
+static void tidy_in_place(const struct vm *vm)
+{
+    TEXT(ignored, 1);
+    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
+    CLEANUP_CLOSE int lock = annex_is_used(folder) ? snapshot_lock(vm, &ignored) : -1;
+    if (lock >= 0)
+        annex_remove_orphans(folder, lock, -1);
 }
 
 // Such a host would take the VM for deleted, and remove the base of its next backup.
@@ -422,8 +432,10 @@ static bool copy_and_commit(struct moving *moving)
 {
     struct vm *vm = moving->vm;
     TEXT(ignored, 1); // the stage gets them in any case
-    if (is_in_place(moving))
+    if (is_in_place(moving)) {
+        tidy_in_place(vm);
         return true;
+    }
     if (!standby_check_none(vm, "move it", moving->why) || !take(moving) || !check_hosts(moving) ||
         !jobs_check_folders(vm, moving->wish->target, moving->why) ||
         !vm_uses_check_unshared(vm, moving->why) || !vm_disks_return_all(vm, moving->why) ||

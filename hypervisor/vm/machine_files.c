@@ -93,7 +93,7 @@ static bool throw_away(const char *directory, struct text *why)
         parent >= 0 ? path_beneath_open(parent, name, O_PATH | O_DIRECTORY, 0) : -1;
     for (int tries = 1;; tries++, usleep(REST_US)) {
         if (folder >= 0 && (errno = -annex_remove(folder, ANNEX_ORPHANED | ANNEX_IN_USE)) != 0)
-            return fail(why, directory);
+            return fail(why, "the disks of its snapshots on another volume");
         if (parent >= 0 && path_beneath_remove_tree(parent, name, MACHINE_SNAPSHOTS) == 0)
             return true;
         if (errno != ENOTEMPTY || tries == TRIES)

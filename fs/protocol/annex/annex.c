@@ -17,8 +17,8 @@
 #include "base/text.h"
 #include "fs/protocol/persistent_id.h"
 
-#define SNAPSHOTS   ".snapshots"
-#define LINK_PREFIX ".annex-"
+#define SNAPSHOTS     ".snapshots"
+#define RECORD_PREFIX ".annex-"
 
 static bool read_link(int folder, const char *name, char target[PATH_MAX])
 {
@@ -81,16 +81,14 @@ static int enter_own(int parent, const char *name)
     return -(errno = EPERM);
 }
 
-static int note_volume(int directory, const char *mount)
+static int write_record(int directory, const char *name, const char *annex)
 {
-    TEXT(name, sizeof(LINK_PREFIX) + 8);
-    text_add(&name, LINK_PREFIX "%08x", crc32c(0, mount, strlen(mount)));
     CLEANUP_CLOSE int snapshots =
         path_beneath_open(directory, SNAPSHOTS, O_RDONLY | O_DIRECTORY, 0);
     if (snapshots < 0)
         return snapshots;
-    if (symlinkat(mount, snapshots, name.bytes) != 0)
-        return errno == EEXIST ? 0 : -errno;
+    if (symlinkat(annex, snapshots, name) != 0 && errno != EEXIST)
+        return -errno;
     return fsync(snapshots) == 0 ? 0 : -errno;
 }
 
@@ -98,24 +96,25 @@ int annex_create(int directory, int snapshot, const char *mount, char path[PATH_
 {
     struct persistent_id of_directory, of_snapshot;
     struct text text;
+    TEXT(name, NAME_MAX);
     int result = persistent_id_read(directory, &of_directory);
     if (result == 0)
         result = persistent_id_read(snapshot, &of_snapshot);
-    if (result == 0)
-        result = note_volume(directory, mount);
     if (result != 0)
         return result;
     text_init(&text, path, PATH_MAX);
     text_add(&text, "%s/" ANNEX_FOLDER "/%s/%s", mount, of_directory.text, of_snapshot.text);
-    if (text.truncated)
-        return -ENAMETOOLONG;
+    text_add(&name, RECORD_PREFIX "%s-%08x", of_snapshot.text, crc32c(0, path, text.length));
+    result = text.truncated ? -ENAMETOOLONG : write_record(directory, name.bytes, path);
+    if (result != 0)
+        return result;
     CLEANUP_CLOSE int top = open_volume(mount);
     CLEANUP_CLOSE int all = enter_own(top, ANNEX_FOLDER);
     CLEANUP_CLOSE int own = enter_own(all, of_directory.text);
     return enter_own(own, of_snapshot.text);
 }
 
-// --- removing ------------------------------------------------------------------------------------
+// --- the records ---------------------------------------------------------------------------------
 
 static int list(int folder, struct paths *names)
 {
@@ -130,6 +129,11 @@ static int list(int folder, struct paths *names)
     return count >= 0 ? 0 : -errno;
 }
 
+static bool is_record(const char *name)
+{
+    return strncmp(name, RECORD_PREFIX, strlen(RECORD_PREFIX)) == 0;
+}
+
 bool annex_is_used(int directory)
 {
     CLEANUP_PATHS struct paths names = {.count = 0};
@@ -137,7 +141,7 @@ bool annex_is_used(int directory)
         path_beneath_open(directory, SNAPSHOTS, O_RDONLY | O_DIRECTORY, 0);
     bool is_used = snapshots >= 0 && list(snapshots, &names) != 0;
     for (size_t i = 0; i < names.count; i++)
-        is_used |= strncmp(names.each[i], LINK_PREFIX, strlen(LINK_PREFIX)) == 0;
+        is_used |= is_record(names.each[i]);
     return is_used;
 }
 
@@ -158,57 +162,105 @@ static int list_snapshot_ids(int snapshots, const struct paths *names, struct pa
     return 0;
 }
 
-// -ENOTEMPTY: those stay that were not chosen.
-static int remove_on(const char *mount, const char *id, const struct paths *in_use, unsigned choice)
+struct record {
+    int snapshots; // the folder that has it
+    const char *name;
+    char annex[PATH_MAX], mount[PATH_MAX];
+    struct persistent_id of_directory;
+    const char *of_snapshot;
+};
+
+// False for one that has come with a copy, or that a user has pointed elsewhere.
+static bool read_own_record(struct record *record)
 {
-    CLEANUP_PATHS struct paths annexes = {.count = 0};
-    CLEANUP_CLOSE int top = open_volume(mount);
+    TEXT(middle, NAME_MAX);
+    text_add(&middle, "/" ANNEX_FOLDER "/%s/", record->of_directory.text);
+    const char *found = read_link(record->snapshots, record->name, record->annex)
+                            ? strstr(record->annex, middle.bytes)
+                            : NULL;
+    if (found == NULL)
+        return false;
+    text_copy(record->mount, (size_t)(found - record->annex) + 1, record->annex);
+    record->of_snapshot = found + middle.length;
+    return strlen(record->of_snapshot) == PERSISTENT_ID_BYTES - 1 &&
+           strchr(record->of_snapshot, '/') == NULL;
+}
+
+// Until `visit` returns other than 0.
+static int visit_records(int directory, unsigned choice,
+                         int (*visit)(const struct record *record, int heir), int heir)
+{
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    CLEANUP_PATHS struct paths in_use = {.count = 0};
+    CLEANUP_CLOSE int snapshots =
+        path_beneath_open(directory, SNAPSHOTS, O_RDONLY | O_DIRECTORY, 0);
+    struct record record = {.snapshots = snapshots};
+    int result = snapshots >= 0 ? list(snapshots, &names) : 0;
+    for (size_t i = 0; i < names.count && result == 0; i++) {
+        record.name = names.each[i];
+        if (!is_record(record.name))
+            continue;
+        if (*record.of_directory.text == '\0' &&
+            (result = persistent_id_read(directory, &record.of_directory)) == 0)
+            result = list_snapshot_ids(snapshots, &names, &in_use);
+        if (result == 0 && read_own_record(&record) &&
+            (choice & (paths_have(&in_use, record.of_snapshot) ? ANNEX_IN_USE : ANNEX_ORPHANED)) !=
+                0)
+            result = visit(&record, heir);
+    }
+    return result;
+}
+
+static int stop(const struct record *record, int heir)
+{
+    (void)record;
+    (void)heir;
+    return 1;
+}
+
+bool annex_is_needed(int directory)
+{
+    return visit_records(directory, ANNEX_IN_USE, stop, -1) != 0;
+}
+
+// --- removing ------------------------------------------------------------------------------------
+
+static int remove_annex(const struct record *record)
+{
+    const char *id = record->of_directory.text;
+    CLEANUP_CLOSE int top = open_volume(record->mount);
     CLEANUP_CLOSE int all =
         top >= 0 ? path_beneath_open(top, ANNEX_FOLDER, O_RDONLY | O_DIRECTORY, 0) : top;
     CLEANUP_CLOSE int own = all >= 0 ? path_beneath_open(all, id, O_RDONLY | O_DIRECTORY, 0) : all;
     if (own < 0)
         return own == -ENOENT ? 0 : own;
-    int result = list(own, &annexes);
-    for (size_t i = 0; i < annexes.count && result == 0; i++) {
-        const char *name = annexes.each[i];
-        if ((choice & (paths_have(in_use, name) ? ANNEX_IN_USE : ANNEX_ORPHANED)) != 0)
-            result = path_beneath_remove_tree(own, name, name);
-    }
-    if (result == 0 && (unlinkat(all, id, AT_REMOVEDIR) != 0 || fsync(all) != 0))
-        result = -errno;
-    return result;
+    int result = path_beneath_remove_tree(own, record->of_snapshot, record->of_snapshot);
+    if (result != 0)
+        return result;
+    bool was_last = unlinkat(all, id, AT_REMOVEDIR) == 0;
+    return (was_last || errno == ENOTEMPTY || errno == ENOENT) && fsync(was_last ? all : own) == 0
+               ? 0
+               : -errno;
 }
 
-// With a `heir`, that records each volume on which the removal has failed, or has not been tried.
-static int remove_chosen(int directory, unsigned choice, int heir)
+static int pass_on(const struct record *record, int heir)
 {
-    CLEANUP_PATHS struct paths names = {.count = 0};
-    CLEANUP_PATHS struct paths in_use = {.count = 0};
-    struct persistent_id id = {.text = ""};
-    CLEANUP_CLOSE int snapshots =
-        path_beneath_open(directory, SNAPSHOTS, O_RDONLY | O_DIRECTORY, 0);
-    int result = snapshots >= 0 ? list(snapshots, &names) : 0;
-    for (size_t i = 0; i < names.count && result == 0; i++) {
-        char mount[PATH_MAX];
-        if (strncmp(names.each[i], LINK_PREFIX, strlen(LINK_PREFIX)) != 0 ||
-            !read_link(snapshots, names.each[i], mount))
-            continue;
-        if (*id.text == '\0' && (result = persistent_id_read(directory, &id)) == 0)
-            result = list_snapshot_ids(snapshots, &names, &in_use);
-        if (result != 0)
-            break;
-        int removal = choice != 0 ? remove_on(mount, id.text, &in_use, choice) : -ENOLCK;
-        if (removal == 0)
-            unlinkat(snapshots, names.each[i], 0);
-        else if (removal != -ENOTEMPTY)
-            result = heir >= 0 ? note_volume(heir, mount) : removal == -ENODEV ? 0 : removal;
-    }
-    return result;
+    return write_record(heir, record->name, record->annex);
+}
+
+static int remove_recorded(const struct record *record, int heir)
+{
+    int result = remove_annex(record);
+    if (result == 0)
+        unlinkat(record->snapshots, record->name, 0);
+    else if (heir >= 0)
+        return pass_on(record, heir);
+    return result == -ENODEV ? 0 : result;
 }
 
 int annex_remove(int directory, unsigned choice)
 {
-    return remove_chosen(directory, choice, -1);
+    return visit_records(directory, choice, remove_recorded, -1);
 }
 
 static bool is_lock_of(int directory, int lock)
@@ -219,7 +271,9 @@ static bool is_lock_of(int directory, int lock)
            own.st_dev == held.st_dev && own.st_ino == held.st_ino;
 }
 
-int annex_hand_over(int directory, int lock, int heir)
+int annex_remove_orphans(int directory, int lock, int heir)
 {
-    return remove_chosen(directory, is_lock_of(directory, lock) ? ANNEX_ORPHANED : 0, heir);
+    if (is_lock_of(directory, lock))
+        return visit_records(directory, ANNEX_ORPHANED, remove_recorded, heir);
+    return heir >= 0 ? visit_records(directory, ANNEX_ORPHANED, pass_on, heir) : -ENOLCK;
 }

@@ -3,10 +3,11 @@
 //
 //   DIRECTORY/.snapshots/NAME/FILE     a symbolic link to
 //   OTHER/.lunfs-annex/DIRECTORY_ID/SNAPSHOT_ID/FILE
-//   DIRECTORY/.snapshots/.annex-SUM    a symbolic link to OTHER, made before any annex there
+//   DIRECTORY/.snapshots/.annex-*      its record: a symbolic link to the annex, made before it
 //
 // The IDs are persistent IDs, so a link that a user has made, or that has come with a copy, leads
-// to no annex of another snapshot (rule 100).
+// to no annex of another snapshot (rule 100). A directory removes only the annexes that it has
+// recorded: after a hand-over, another directory has the same ID.
 #pragma once
 
 #include <limits.h>
@@ -19,8 +20,10 @@
 int annex_open(int snapshot, const char *name, int flags);
 // Whether the entry looks like such a link, to whichever annex.
 bool annex_is_link(int snapshot, const char *name);
-// Whether a snapshot of the directory may have an annex.
+// Whether a snapshot of the directory may have an annex, or a link to one of another directory.
 bool annex_is_used(int directory);
+// Whether it has one of ANNEX_IN_USE, or cannot tell.
+bool annex_is_needed(int directory);
 
 // These need the lock of the snapshots. `directory` is the one that has them.
 
@@ -33,7 +36,7 @@ enum annex_choice {
 };
 // Removes annexes. Those on a volume that is not mounted stay for a later call. 0 or -errno.
 int annex_remove(int directory, unsigned choice);
-// Before the directory `heir` takes the place and the ID of `directory`: removes the orphaned
-// annexes, if `lock` is that of its snapshots. Where some may stay, the heir gets the link to the
-// volume, for a later annex_remove. 0 or -errno.
-int annex_hand_over(int directory, int lock, int heir);
+// The same for the orphaned ones, but only if `lock` is that of its snapshots; or -ENOLCK. `heir`
+// is -1, or the directory that is about to take its place and its ID. That gets the records of
+// those that stay, which is then no failure.
+int annex_remove_orphans(int directory, int lock, int heir);

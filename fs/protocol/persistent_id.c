@@ -189,6 +189,13 @@ static int read_native(int file, const uint8_t key[16], struct persistent_id *id
     return 0;
 }
 
+int persistent_id_read_native(int file, struct persistent_id *id)
+{
+    uint8_t key[16];
+    int result = find_key(file, key);
+    return result != 0 ? result : read_native(file, key, id);
+}
+
 int persistent_id_read_original(int file, const uint8_t uuid[16], struct persistent_id *id)
 {
     TEXT(name, sizeof(PERSISTENT_ID_PREFIX) + PERSISTENT_ID_BYTES);
@@ -237,13 +244,10 @@ int persistent_id_read_first(int file, struct file_identity *identity)
 
 int persistent_id_give(int file, const struct persistent_id *id)
 {
-    uint8_t key[16];
     struct persistent_id native;
     TEXT(name, sizeof(PERSISTENT_ID_PREFIX) + PERSISTENT_ID_BYTES);
     TEXT(value, PERSISTENT_ID_VALUE_BYTES);
-    int result = find_key(file, key);
-    if (result == 0)
-        result = read_native(file, key, &native);
+    int result = persistent_id_read_native(file, &native);
     if (result != 0)
         return result;
     text_add(&name, PERSISTENT_ID_PREFIX "%s", native.text);

@@ -41,6 +41,8 @@ int persistent_id_read(int file, struct persistent_id *id);
 int persistent_id_read_path(const char *path, struct persistent_id *id);
 // As file_identity_read, but of the file on its first volume.
 int persistent_id_read_first(int file, struct file_identity *identity);
+// The ID that it had before any was given to it. No other file has that one. Needs root.
+int persistent_id_read_native(int file, struct persistent_id *id);
 // The ID that the file has on the volume `uuid`, of which its volume is a copy. Needs root.
 int persistent_id_read_original(int file, const uint8_t uuid[16], struct persistent_id *id);
 // From now on it has this ID; durable with the file's next fsync. Needs root. 0 or -errno.

@@ -118,8 +118,16 @@ static bool clone_base(struct tree_receiver *receiver, const struct entry *entry
     int folder = receiver->has_origin ? receiver->base : base;
     const char *path = receiver->has_origin ? json_text(entry->fields, "origin") : entry->name;
     CLEANUP_CLOSE int old = folder >= 0 ? annex_open(folder, path, O_RDONLY) : -1;
-    if (old < 0)
-        return strcmp(from, "seed") == 0 || fail(receiver, entry, "cannot open its previous state");
+    if (old < 0 && strcmp(from, "seed") == 0)
+        return true;
+    if (old < 0) {
+        fail(receiver, entry, "cannot open its previous state");
+        if (folder >= 0 && annex_is_link(folder, path))
+            text_add(receiver->wire->why,
+                     "; mount the volume that had this disk or, if that is lost, delete the "
+                     "target's replica- snapshots");
+        return false;
+    }
     // This site was the source, and had the file on another volume.
     if (annex_is_link(folder, path))
         return copy_base(receiver, entry, old);

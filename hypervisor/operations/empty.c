@@ -1,15 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/operations/empty.h"
 
+#include <fcntl.h>
 #include <fts.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
+#include "base/host/mount_type.h"
 #include "base/host/stop_request.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/annex/annex.h"
+#include "fs/protocol/annex/annex_holders.h"
 #include "fs/protocol/csi_folder.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/plan/child.h"
@@ -57,9 +61,8 @@ static bool check_elsewhere(void *context, const struct vm_use *use)
 
 bool empty_has_annex_on(const struct vm *vm, const char *mount)
 {
-    TEXT(annexes, PATH_MAX);
-    text_add(&annexes, "%s/" ANNEX_FOLDER "/%s", mount, vm->id);
-    return *vm->id != '\0' && access(annexes.bytes, F_OK) == 0;
+    CLEANUP_CLOSE int folder = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
+    return folder >= 0 && annex_is_on(folder, mount);
 }
 
 static const char *find_disk_on(const struct vm_disks *disks, const char *mount)
@@ -83,12 +86,10 @@ static bool check_nothing_left(const struct vm *vm, const char *mount, struct te
                   "`lunvm move-storage`",
                   disk);
     else if (empty_has_annex_on(vm, mount))
-        text_fail(
-            why, CODE_STORAGE,
-            "%s/" ANNEX_FOLDER
-            "/%s still has disks of snapshots that are not its own; delete those of its former "
-            "primary or of its original, and then the rest with `chattr -R -i` and `rm -r`",
-            mount, vm->id);
+        text_fail(why, CODE_STORAGE,
+                  "the disks of its deleted snapshots cannot be removed from %s/" ANNEX_FOLDER
+                  "; is that volume read-only?",
+                  mount);
     else
         return true;
     return false;
@@ -100,7 +101,6 @@ static bool check_gathered(const char *directory, const char *mount, struct text
     static struct vm vm;
     if (!vm_load(&vm, directory, why))
         return false;
-    vm_id_note(&vm);
     bool is_done = check_nothing_left(&vm, mount, why);
     vm_unload(&vm);
     return is_done;
@@ -183,6 +183,33 @@ static bool move_all(struct emptying *emptying, bool *has_moved, struct text *wh
 
 // --- the rest ------------------------------------------------------------------------------------
 
+// Those of the VMs have left with them.
+static void check_annexes(struct emptying *emptying)
+{
+    CLEANUP_PATHS struct paths annexes = {.count = 0};
+    CLEANUP_JSON struct json_object *holders = json_object_new_object();
+    if (!emptying->is_dry_run && emptying->failures.count == 0)
+        annex_list_on(emptying->mount, &annexes);
+    if (annexes.count > 0)
+        annex_holders_note_all(holders);
+    for (size_t i = 0; i < annexes.count; i++) {
+        const char *holder = annex_holders_find(holders, annexes.each[i]);
+        TEXT(sentence, WHY_BYTES);
+        if (holder != NULL)
+            text_add(&sentence,
+                     "%s: its snapshots have disks on %s; fail back to it first, or delete them "
+                     "with `lunfs snapshot delete`",
+                     holder, emptying->mount);
+        else
+            text_add(&sentence,
+                     "%s has disks of no known snapshot; if every volume is mounted here, remove "
+                     "it with `chattr -R -i` and `rm -r`",
+                     annexes.each[i]);
+        if (!paths_have(&emptying->failures, sentence.bytes))
+            paths_add(&emptying->failures, sentence.bytes);
+    }
+}
+
 // Each is moved by the helper of `lunvm plan`, once no VM is left.
 static bool move_plans(struct emptying *emptying, struct text *why)
 {
@@ -234,16 +261,27 @@ static void list_others(struct emptying *emptying)
         fts_close(tree);
 }
 
+static bool check_no_volume_inside(const char *mount, struct text *why)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count; i++) {
+        if (path_is_below(volumes.each[i], mount)) {
+            text_fail(why, CODE_SETTING, "%s is mounted inside %s; mount it elsewhere",
+                      volumes.each[i], mount);
+            return false;
+        }
+    }
+    return true;
+}
+
 // A VM whose directory has a file of another VM can move once that one has.
 bool empty_run(struct emptying *emptying, struct text *why)
 {
     char home[PATH_MAX];
     bool has_moved;
-    if (path_is_below(emptying->successor, emptying->mount)) {
-        text_fail(why, CODE_SETTING, "%s is mounted inside %s; mount it elsewhere",
-                  emptying->successor, emptying->mount);
+    if (!check_no_volume_inside(emptying->mount, why))
         return false;
-    }
     do {
         has_moved = false;
         if (!move_all(emptying, &has_moved, why))
@@ -251,6 +289,7 @@ bool empty_run(struct emptying *emptying, struct text *why)
     } while (has_moved && !emptying->is_dry_run);
     if (!move_plans(emptying, why))
         return false;
+    check_annexes(emptying);
     list_others(emptying);
     return emptying->is_dry_run || emptying->failures.count > 0 ||
            store_leave(emptying->mount, emptying->successor, home, why);

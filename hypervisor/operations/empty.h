@@ -19,12 +19,12 @@ struct emptying {
     struct stop_request *stop;
     // For each VM and plan, when it has moved or would. `warning` may be empty.
     void (*report)(const char *from, const char *to, const char *warning);
-    struct paths failures; // a sentence for each VM or plan that stays
+    struct paths failures; // a sentence for each VM, plan or annex that stays
     struct paths others;   // files and replicas there that belong to no VM; at most a hundred
 };
 
 // False with one sentence in `why` if it could not look at all VMs, or move the settings.
 bool empty_run(struct emptying *emptying, struct text *why);
 void empty_deinit(struct emptying *emptying);
-// Whether a snapshot of the VM has a disk on that other volume. vm->id has been read.
+// Whether a snapshot of the VM has a disk on that other volume.
 bool empty_has_annex_on(const struct vm *vm, const char *mount);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -19,6 +20,7 @@
 
 #define SNAPSHOTS     ".snapshots"
 #define RECORD_PREFIX ".annex-"
+#define KEEPER        "trusted.lunfs.keeper" // of an annex: the native ID of a directory
 
 static bool read_link(int folder, const char *name, char target[PATH_MAX])
 {
@@ -165,30 +167,45 @@ static int list_snapshot_ids(int snapshots, const struct paths *names, struct pa
 struct record {
     int snapshots; // the folder that has it
     const char *name;
+    struct persistent_id id, native_id; // of its directory
     char annex[PATH_MAX], mount[PATH_MAX];
-    struct persistent_id of_directory;
-    const char *of_snapshot;
+    const char *of_directory, *of_snapshot; // the last two names of `annex`
 };
 
-// False for one that has come with a copy, or that a user has pointed elsewhere.
-static bool read_own_record(struct record *record)
+static bool parse_record(struct record *record, const char *of_directory)
 {
     TEXT(middle, NAME_MAX);
-    text_add(&middle, "/" ANNEX_FOLDER "/%s/", record->of_directory.text);
-    const char *found = read_link(record->snapshots, record->name, record->annex)
-                            ? strstr(record->annex, middle.bytes)
-                            : NULL;
+    text_add(&middle, "/" ANNEX_FOLDER "/%s/", of_directory);
+    const char *found = strstr(record->annex, middle.bytes);
     if (found == NULL)
         return false;
     text_copy(record->mount, (size_t)(found - record->annex) + 1, record->annex);
+    record->of_directory = of_directory;
     record->of_snapshot = found + middle.length;
     return strlen(record->of_snapshot) == PERSISTENT_ID_BYTES - 1 &&
            strchr(record->of_snapshot, '/') == NULL;
 }
 
+// False for one that has come with a copy, or that a user has pointed elsewhere. One from before an
+// adoption has the native ID.
+static bool read_own_record(struct record *record)
+{
+    return read_link(record->snapshots, record->name, record->annex) &&
+           (parse_record(record, record->id.text) || parse_record(record, record->native_id.text));
+}
+
+// Other users cannot read the native ID, and cannot open an annex either.
+static int read_ids(int directory, struct record *record)
+{
+    int result = persistent_id_read(directory, &record->id);
+    record->native_id = record->id;
+    return result == 0 && geteuid() == 0 ? persistent_id_read_native(directory, &record->native_id)
+                                         : result;
+}
+
 // Until `visit` returns other than 0.
 static int visit_records(int directory, unsigned choice,
-                         int (*visit)(const struct record *record, int heir), int heir)
+                         int (*visit)(const struct record *record, void *context), void *context)
 {
     CLEANUP_PATHS struct paths names = {.count = 0};
     CLEANUP_PATHS struct paths in_use = {.count = 0};
@@ -200,67 +217,131 @@ static int visit_records(int directory, unsigned choice,
         record.name = names.each[i];
         if (!is_record(record.name))
             continue;
-        if (*record.of_directory.text == '\0' &&
-            (result = persistent_id_read(directory, &record.of_directory)) == 0)
+        if (*record.id.text == '\0' && (result = read_ids(directory, &record)) == 0 &&
+            choice != ANNEX_ALL)
             result = list_snapshot_ids(snapshots, &names, &in_use);
         if (result == 0 && read_own_record(&record) &&
             (choice & (paths_have(&in_use, record.of_snapshot) ? ANNEX_IN_USE : ANNEX_ORPHANED)) !=
                 0)
-            result = visit(&record, heir);
+            result = visit(&record, context);
     }
     return result;
 }
 
-static int stop(const struct record *record, int heir)
+static int stop(const struct record *record, void *context)
 {
     (void)record;
-    (void)heir;
+    (void)context;
     return 1;
 }
 
 bool annex_is_needed(int directory)
 {
-    return visit_records(directory, ANNEX_IN_USE, stop, -1) != 0;
+    return visit_records(directory, ANNEX_IN_USE, stop, NULL) != 0;
+}
+
+static int add_path(const struct record *record, void *annexes)
+{
+    paths_add(annexes, record->annex);
+    return 0;
+}
+
+int annex_list_recorded(int directory, struct paths *annexes)
+{
+    return visit_records(directory, ANNEX_ALL, add_path, annexes);
+}
+
+bool annex_is_on(int directory, const char *mount)
+{
+    CLEANUP_PATHS struct paths annexes = {.count = 0};
+    TEXT(folder, PATH_MAX);
+    text_add(&folder, "%s/" ANNEX_FOLDER, mount);
+    annex_list_recorded(directory, &annexes);
+    for (size_t i = 0; i < annexes.count; i++) {
+        if (path_is_below(annexes.each[i], folder.bytes) && access(annexes.each[i], F_OK) == 0)
+            return true;
+    }
+    return false;
+}
+
+// --- the keeper ----------------------------------------------------------------------------------
+
+static int open_folder(int parent, const char *name)
+{
+    return parent >= 0 ? path_beneath_open(parent, name, O_RDONLY | O_DIRECTORY, 0) : parent;
+}
+
+static int keep(const struct record *record, void *context)
+{
+    (void)context;
+    CLEANUP_CLOSE int top = open_volume(record->mount);
+    CLEANUP_CLOSE int all = open_folder(top, ANNEX_FOLDER);
+    CLEANUP_CLOSE int own = open_folder(all, record->of_directory);
+    CLEANUP_CLOSE int annex = open_folder(own, record->of_snapshot);
+    if (annex < 0)
+        return annex == -ENOENT || annex == -ENODEV ? 0 : annex;
+    return fsetxattr(annex, KEEPER, record->native_id.text, PERSISTENT_ID_BYTES - 1, 0) == 0 &&
+                   fsync(annex) == 0
+               ? 0
+               : -errno;
+}
+
+int annex_keep_all(int directory)
+{
+    return visit_records(directory, ANNEX_ALL, keep, NULL);
+}
+
+// 1 if another directory keeps the annex, 0 or -errno.
+static int has_other_keeper(int own, const struct record *record)
+{
+    char keeper[PERSISTENT_ID_BYTES] = "";
+    CLEANUP_CLOSE int annex = open_folder(own, record->of_snapshot);
+    if (annex < 0)
+        return annex == -ENOENT ? 0 : annex;
+    if (fgetxattr(annex, KEEPER, keeper, sizeof(keeper) - 1) < 0)
+        return errno == ENODATA ? 0 : -errno;
+    return strcmp(keeper, record->native_id.text) != 0;
 }
 
 // --- removing ------------------------------------------------------------------------------------
 
 static int remove_annex(const struct record *record)
 {
-    const char *id = record->of_directory.text;
     CLEANUP_CLOSE int top = open_volume(record->mount);
-    CLEANUP_CLOSE int all =
-        top >= 0 ? path_beneath_open(top, ANNEX_FOLDER, O_RDONLY | O_DIRECTORY, 0) : top;
-    CLEANUP_CLOSE int own = all >= 0 ? path_beneath_open(all, id, O_RDONLY | O_DIRECTORY, 0) : all;
+    CLEANUP_CLOSE int all = open_folder(top, ANNEX_FOLDER);
+    CLEANUP_CLOSE int own = open_folder(all, record->of_directory);
     if (own < 0)
         return own == -ENOENT ? 0 : own;
-    int result = path_beneath_remove_tree(own, record->of_snapshot, record->of_snapshot);
+    int result = has_other_keeper(own, record);
+    if (result == 0)
+        result = path_beneath_remove_tree(own, record->of_snapshot, record->of_snapshot);
     if (result != 0)
-        return result;
-    bool was_last = unlinkat(all, id, AT_REMOVEDIR) == 0;
+        return result > 0 ? 0 : result;
+    bool was_last = unlinkat(all, record->of_directory, AT_REMOVEDIR) == 0;
     return (was_last || errno == ENOTEMPTY || errno == ENOENT) && fsync(was_last ? all : own) == 0
                ? 0
                : -errno;
 }
 
-static int pass_on(const struct record *record, int heir)
+static int pass_on(const struct record *record, void *heir)
 {
-    return write_record(heir, record->name, record->annex);
+    return write_record(*(int *)heir, record->name, record->annex);
 }
 
-static int remove_recorded(const struct record *record, int heir)
+// `heir` may be NULL.
+static int remove_recorded(const struct record *record, void *heir)
 {
     int result = remove_annex(record);
     if (result == 0)
         unlinkat(record->snapshots, record->name, 0);
-    else if (heir >= 0)
+    else if (heir != NULL)
         return pass_on(record, heir);
     return result == -ENODEV ? 0 : result;
 }
 
 int annex_remove(int directory, unsigned choice)
 {
-    return visit_records(directory, choice, remove_recorded, -1);
+    return visit_records(directory, choice, remove_recorded, NULL);
 }
 
 static bool is_lock_of(int directory, int lock)
@@ -274,6 +355,6 @@ static bool is_lock_of(int directory, int lock)
 int annex_remove_orphans(int directory, int lock, int heir)
 {
     if (is_lock_of(directory, lock))
-        return visit_records(directory, ANNEX_ORPHANED, remove_recorded, heir);
-    return heir >= 0 ? visit_records(directory, ANNEX_ORPHANED, pass_on, heir) : -ENOLCK;
+        return visit_records(directory, ANNEX_ORPHANED, remove_recorded, heir >= 0 ? &heir : NULL);
+    return heir >= 0 ? visit_records(directory, ANNEX_ORPHANED, pass_on, &heir) : -ENOLCK;
 }

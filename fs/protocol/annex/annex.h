@@ -7,11 +7,14 @@
 //
 // The IDs are persistent IDs, so a link that a user has made, or that has come with a copy, leads
 // to no annex of another snapshot (rule 100). A directory removes only the annexes that it has
-// recorded: after a hand-over, another directory has the same ID.
+// recorded: after a hand-over, another directory has the same ID. A copy of the volume has the
+// records too, so an adoption writes into each annex which directory keeps it from then on.
 #pragma once
 
 #include <limits.h>
 #include <stdbool.h>
+
+struct paths;
 
 #define ANNEX_FOLDER ".lunfs-annex"
 
@@ -24,6 +27,12 @@ bool annex_is_link(int snapshot, const char *name);
 bool annex_is_used(int directory);
 // Whether it has one of ANNEX_IN_USE, or cannot tell.
 bool annex_is_needed(int directory);
+// Whether it has one on the volume `mount`.
+bool annex_is_on(int directory, const char *mount);
+// Adds the paths of all that it has recorded, whether they exist or not. 0 or -errno.
+int annex_list_recorded(int directory, struct paths *annexes);
+// From now on, no other directory removes those of them whose volumes are mounted. 0 or -errno.
+int annex_keep_all(int directory);
 
 // These need the lock of the snapshots. `directory` is the one that has them.
 
@@ -33,6 +42,7 @@ int annex_create(int directory, int snapshot, const char *mount, char path[PATH_
 enum annex_choice {
     ANNEX_ORPHANED = 1, // their snapshots are gone, or were never completed
     ANNEX_IN_USE = 2,   // of the snapshots that the directory has
+    ANNEX_ALL = ANNEX_ORPHANED | ANNEX_IN_USE,
 };
 // Removes annexes. Those on a volume that is not mounted stay for a later call. 0 or -errno.
 int annex_remove(int directory, unsigned choice);

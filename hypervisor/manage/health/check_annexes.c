@@ -15,6 +15,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/annex/annex.h"
+#include "fs/protocol/annex/annex_holders.h"
 #include "fs/protocol/persistent_id.h"
 #include "hypervisor/manage/health/checks.h"
 #include "hypervisor/vm/catalog/vm_id.h"
@@ -30,7 +31,6 @@ struct search {
     struct json_object *report;
     struct vm_glance glance;
     struct paths volumes;
-    struct paths used; // the IDs whose annexes may be needed
 };
 
 // Without ".", ".." and the folders of snapshots. `type` is a DT_* value.
@@ -48,18 +48,14 @@ static void list(int folder, const char *path, unsigned char type, struct paths 
     free((void *)entries);
 }
 
-// Notes the annex that the entry leads to. True with its volume in `mount` if the file is not
-// there.
-static bool is_lost(struct search *search, int snapshot, const char *name, char mount[PATH_MAX])
+// True with its volume in `mount` if the entry leads to an annex, and the file is not there.
+static bool is_lost(int snapshot, const char *name, char mount[PATH_MAX])
 {
     ssize_t length = readlinkat(snapshot, name, mount, PATH_MAX - 1);
     mount[length > 0 ? length : 0] = '\0';
     char *folder = strstr(mount, "/" ANNEX_FOLDER "/");
     if (folder == NULL)
         return false;
-    *strchrnul(folder + strlen("/" ANNEX_FOLDER "/"), '/') = '\0';
-    if (!paths_have(&search->used, basename(mount)))
-        paths_add(&search->used, basename(mount));
     *folder = '\0';
     CLEANUP_CLOSE int file = annex_open(snapshot, name, O_PATH);
     return file < 0 && annex_is_link(snapshot, name); // else the snapshot was deleted meanwhile
@@ -74,25 +70,26 @@ static void report_lost(const struct search *search, const char *directory, cons
     text_add(&source, ANNEXES, paths_find_holder(&search->volumes, directory) ?: directory);
     text_add(&detail, "the first is %s; %s", snapshot,
              is_mounted
-                 ? "its file there was removed, or belongs to the VM that this one was copied from"
-                 : "that volume is not mounted");
-    report_add(
-        search->report,
-        &(struct condition){
-            .kind = KIND_SNAPSHOT_INCOMPLETE,
-            .source = source.bytes,
-            .directory = directory,
-            .vm_id = id,
-            .is_of_vm = true,
-            .detail = detail.bytes,
-            .remedy = is_mounted
-                          ? "Such a snapshot cannot be used. Delete it with lunvm snapshot delete."
-                          : "Mount the volume. If it is lost, delete these snapshots with lunvm "
-                            "snapshot delete."},
-        "snapshots of the VM %s cannot reach their disks on %s", directory, mount);
+                 ? "its file is not there, or belongs to the VM that this one was copied from"
+                 : "no volume is mounted there");
+    report_add(search->report,
+               &(struct condition){
+                   .kind = KIND_SNAPSHOT_INCOMPLETE,
+                   .source = source.bytes,
+                   .directory = directory,
+                   .vm_id = id,
+                   .is_of_vm = true,
+                   .detail = detail.bytes,
+                   .remedy = is_mounted
+                                 ? "Check that the right volume is mounted there. If the VM's "
+                                   "volume replaces a lost one, run lunvm settings adopt. "
+                                   "Otherwise delete these snapshots with lunvm snapshot delete."
+                                 : "Mount the volume at that path. If it is lost, delete these "
+                                   "snapshots with lunvm snapshot delete."},
+               "snapshots of the VM %s cannot reach their disks on %s", directory, mount);
 }
 
-static void check_snapshots(struct search *search, const char *directory)
+static void check_snapshots(const struct search *search, const char *directory)
 {
     CLEANUP_PATHS struct paths snapshots = {.count = 0};
     CLEANUP_PATHS struct paths reported = {.count = 0};
@@ -101,7 +98,6 @@ static void check_snapshots(struct search *search, const char *directory)
     if (folder < 0 || !annex_is_used(folder))
         return;
     persistent_id_read(folder, &id);
-    paths_add(&search->used, id.text);
     CLEANUP_CLOSE int all = path_beneath_open(folder, MACHINE_SNAPSHOTS, O_PATH | O_DIRECTORY, 0);
     list(all, ".", DT_DIR, &snapshots);
     for (size_t i = 0; i < snapshots.count; i++) {
@@ -112,7 +108,7 @@ static void check_snapshots(struct search *search, const char *directory)
         if (snapshots.each[i][0] != '.') // else it is being made or deleted
             list(snapshot, ".", DT_LNK, &links);
         for (size_t j = 0; j < links.count; j++) {
-            if (!is_lost(search, snapshot, links.each[j], mount) || paths_have(&reported, mount))
+            if (!is_lost(snapshot, links.each[j], mount) || paths_have(&reported, mount))
                 continue;
             paths_add(&reported, mount);
             report_lost(search, directory, id.text, snapshots.each[i], mount);
@@ -150,49 +146,38 @@ static void check_disks(struct search *search, const char *directory)
     vm_unload(&vm);
 }
 
-// A VM that was handed over to another site, and any other directory, may have annexes too.
-static void note_all_directories(struct search *search)
+static bool is_unused(struct json_object *holders, const char *annex)
 {
-    CLEANUP_PATHS struct paths pending = {.count = 0};
-    for (size_t i = 0; i < search->volumes.count; i++)
-        paths_add(&pending, search->volumes.each[i]);
-    for (size_t i = 0; i < pending.count; i++) {
-        CLEANUP_PATHS struct paths names = {.count = 0};
-        struct persistent_id id;
-        if (persistent_id_read_path(pending.each[i], &id) == 0)
-            paths_add(&search->used, id.text);
-        list(AT_FDCWD, pending.each[i], DT_DIR, &names);
-        for (size_t j = 0; j < names.count; j++) {
-            TEXT(below, PATH_MAX);
-            text_add(&below, "%s/%s", pending.each[i], names.each[j]);
-            if (!below.truncated && !mount_type_is_foreign(below.bytes))
-                paths_add(&pending, below.bytes);
-        }
-    }
+    return annex_holders_find(holders, annex) == NULL && access(annex, F_OK) == 0;
 }
 
-static bool is_unused(const struct search *search, const char *annex)
+// Only a note, and nothing is removed: this host cannot know that it has seen every volume. It
+// names the parent only if no directory can make another annex in it.
+static void report_unused(const struct search *search, const struct paths *annexes,
+                          const struct paths *vms)
 {
-    return !paths_have(&search->used, basename(annex)) && access(annex, F_OK) == 0;
-}
-
-// Only a note, and nothing is removed: this host cannot know that it has seen every volume.
-static void report_unused(struct search *search, const struct paths *annexes)
-{
+    CLEANUP_JSON struct json_object *holders = json_object_new_object();
+    char reported[PATH_MAX] = "";
     bool has_any = false;
+    for (size_t i = 0; i < vms->count && annexes->count > 0; i++)
+        annex_holders_note(holders, vms->each[i]);
     for (size_t i = 0; i < annexes->count && !has_any; i++)
-        has_any = is_unused(search, annexes->each[i]);
+        has_any = is_unused(holders, annexes->each[i]);
     if (has_any)
-        note_all_directories(search);
+        annex_holders_note_all(holders);
     for (size_t i = 0; i < annexes->count; i++) {
-        if (is_unused(search, annexes->each[i]))
-            report_add(search->report,
-                       &(struct condition){
-                           .kind = KIND_SNAPSHOT_LEFTOVER,
-                           .remedy =
-                               "If every volume is mounted here, the VM was deleted. Free the "
-                               "space with chattr -R -i and rm -r on that directory."},
-                       "%s has disks of snapshots of no known VM", annexes->each[i]);
+        const char *annex = annexes->each[i];
+        if (!is_unused(holders, annex) || (*reported != '\0' && path_is_below(annex, reported)))
+            continue;
+        text_copy(reported, sizeof(reported), annex);
+        if (annex_holders_find_of_parent(holders, annex) == NULL)
+            *strrchr(reported, '/') = '\0';
+        report_add(search->report,
+                   &(struct condition){
+                       .kind = KIND_SNAPSHOT_LEFTOVER,
+                       .remedy = "If every volume is mounted here, nothing needs them. Free the "
+                                 "space with chattr -R -i and rm -r on that directory."},
+                   "%s has disks of no known snapshot", reported);
     }
 }
 
@@ -205,17 +190,8 @@ void check_annexes(struct json_object *report, const char *host)
     TEXT(why, SENTENCE_BYTES);
     search = (struct search){.report = report};
     mount_type_list_volumes(&search.volumes);
-    for (size_t i = 0; i < search.volumes.count; i++) {
-        CLEANUP_PATHS struct paths ids = {.count = 0};
-        TEXT(folder, PATH_MAX);
-        text_add(&folder, "%s/" ANNEX_FOLDER, search.volumes.each[i]);
-        list(AT_FDCWD, folder.bytes, DT_DIR, &ids);
-        for (size_t j = 0; j < ids.count; j++) {
-            TEXT(annex, SENTENCE_BYTES);
-            text_add(&annex, "%s/%s", folder.bytes, ids.each[j]);
-            paths_add(&annexes, annex.bytes);
-        }
-    }
+    for (size_t i = 0; i < search.volumes.count; i++)
+        annex_list_on(search.volumes.each[i], &annexes);
     if (vm_names_list(NULL, &directories, &why)) {
         for (size_t i = 0; i < directories.count; i++) {
             check_disks(&search, directories.each[i]);
@@ -223,11 +199,10 @@ void check_annexes(struct json_object *report, const char *host)
         }
         for (size_t i = 0; i < search.volumes.count; i++)
             report_add_source(report, ANNEXES, search.volumes.each[i]);
-        report_unused(&search, &annexes);
+        report_unused(&search, &annexes, &directories);
     } else {
         report_add_unchecked(report, host, "disks on other volumes", why.bytes);
     }
     vm_glance_end(&search.glance);
     paths_deinit(&search.volumes);
-    paths_deinit(&search.used);
 }

@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
+#include "fs/protocol/annex/annex.h"
 #include "fs/protocol/persistent_id.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/store/recovery.h"
@@ -75,9 +76,23 @@ static bool give_id_back(const char *directory, const uint8_t original[UUID_BYTE
     return result == 0;
 }
 
+// Such a snapshot was taken on the copy, or has got its ID back already. Another ID would cut it
+// off from its annex.
+static bool has_recorded_annex(const char *snapshot, const struct paths *recorded)
+{
+    struct persistent_id id;
+    if (recorded->count == 0 || persistent_id_read_path(snapshot, &id) != 0)
+        return false;
+    for (size_t i = 0; i < recorded->count; i++) {
+        if (strcmp(basename(recorded->each[i]), id.text) == 0)
+            return true;
+    }
+    return false;
+}
+
 // Before their VM, whose ID decides which annexes it takes for its own and may remove.
-static bool give_snapshots_ids_back(const char *directory, const uint8_t original[UUID_BYTES],
-                                    struct text *why)
+static bool give_snapshots_ids_back(const char *directory, const struct paths *recorded,
+                                    const uint8_t original[UUID_BYTES], struct text *why)
 {
     struct dirent **entries = NULL;
     TEXT(folder, 2 * PATH_MAX);
@@ -91,12 +106,32 @@ static bool give_snapshots_ids_back(const char *directory, const uint8_t origina
     for (int i = 0; i < count; i++) {
         TEXT(path, 3 * PATH_MAX);
         text_add(&path, "%s/%s", folder.bytes, entries[i]->d_name);
-        if (is_done && entries[i]->d_type == DT_DIR && entries[i]->d_name[0] != '.')
+        if (is_done && entries[i]->d_type == DT_DIR && entries[i]->d_name[0] != '.' &&
+            !has_recorded_annex(path.bytes, recorded))
             is_done = give_id_back(path.bytes, original, why);
         free(entries[i]);
     }
     free((void *)entries);
     return is_done;
+}
+
+// The original may return, with the same IDs and the same records of annexes.
+static bool adopt_vm(const char *directory, const uint8_t original[UUID_BYTES], struct text *why)
+{
+    CLEANUP_PATHS struct paths recorded = {.count = 0};
+    CLEANUP_CLOSE int folder = path_named_open(directory, O_RDONLY | O_DIRECTORY, 0);
+    int result = folder < 0 ? folder : annex_list_recorded(folder, &recorded);
+    if (result == 0) {
+        if (!give_snapshots_ids_back(directory, &recorded, original, why) ||
+            !give_id_back(directory, original, why))
+            return false;
+        result = annex_keep_all(folder);
+    }
+    if (result != 0)
+        text_fail(why, code_of_errno(result),
+                  "cannot take over what the snapshots of %s have on other volumes: %s", directory,
+                  path_beneath_error_text(result));
+    return result == 0;
 }
 
 static bool give_ids_back(const char *mount, const char *original, struct text *why)
@@ -111,8 +146,7 @@ static bool give_ids_back(const char *mount, const char *original, struct text *
     for (size_t i = 0; is_done && i < vms.count; i++)
         is_done = check_stopped(vms.each[i], why);
     for (size_t i = 0; is_done && i < vms.count; i++)
-        is_done =
-            give_snapshots_ids_back(vms.each[i], uuid, why) && give_id_back(vms.each[i], uuid, why);
+        is_done = adopt_vm(vms.each[i], uuid, why);
     return is_done;
 }
 

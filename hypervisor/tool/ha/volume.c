@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "fs/protocol/annex/annex_holders.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/cluster/shared_files.h"
@@ -71,6 +72,19 @@ static bool check_vm(const struct volume_work *work, const char *directory,
     return why->length == 0;
 }
 
+// A directory that was handed over to another site is no VM here, and keeps its annexes.
+static bool check_no_annexes(const struct volume_work *work, struct text *why)
+{
+    CLEANUP_PATHS struct paths annexes = {.count = 0};
+    if (work->is_removal && work->is_mounted)
+        annex_list_on(work->mount, &annexes);
+    if (annexes.count > 0)
+        text_fail(why, CODE_HOST_NOT_EMPTY,
+                  "snapshots on other volumes have disks on %s; run `lunvm volume empty`",
+                  work->mount);
+    return annexes.count == 0;
+}
+
 static bool check_unused(const struct volume_work *work, struct text *why)
 {
     CLEANUP_PATHS struct paths directories = {.count = 0};
@@ -83,7 +97,7 @@ static bool check_unused(const struct volume_work *work, struct text *why)
         if (!check_vm(work, directories.each[i], left, why))
             return false;
     }
-    return true;
+    return check_no_annexes(work, why);
 }
 
 static int begin(const struct cli_call *call, struct volume_work *work)

@@ -85,14 +85,23 @@ static void derive_unlisted(const char *owner, struct json_object *list, const c
 }
 
 // The list of a clone or a restored backup names another VM, and its disks are other disks.
+static bool read_id(const struct reading *reading, struct json_object *entry, const char *key,
+                    char id[PERSISTENT_ID_BYTES])
+{
+    const char *owner = reading->disks->vm_id, *listed_owner = json_text(reading->stored, "vm");
+    if (!persistent_id_parse(json_text(entry, key), id))
+        return false;
+    if (strcmp(listed_owner, owner) != 0)
+        persistent_id_inherit(id, listed_owner, owner, id);
+    return true;
+}
+
 static void choose_id(const struct reading *reading, struct json_object *entry,
                       struct vm_disk *disk)
 {
     const char *owner = reading->disks->vm_id, *name = name_of(reading->vm, disk->path);
     struct disk_owner mark;
-    if (persistent_id_parse(json_text(entry, "id"), disk->id)) {
-        if (strcmp(json_text(reading->stored, "vm"), owner) != 0)
-            persistent_id_inherit(disk->id, json_text(reading->stored, "vm"), owner, disk->id);
+    if (read_id(reading, entry, "id", disk->id)) {
         reading->disks->is_list_stale |= json_flag(entry, "outside");
     } else if (disk->place != VM_DISK_FOREIGN &&
                (disk->place == VM_DISK_OUTSIDE || disk->index < 0 || reading->has_new) &&
@@ -105,7 +114,8 @@ static void choose_id(const struct reading *reading, struct json_object *entry,
         derive_unlisted(owner, reading->stored, name, disk->id);
     }
     if (has_id(reading->disks, disk->id)) { // the file from which it was moved
-        persistent_id_derive(disk->id, name, disk->id);
+        if (!read_id(reading, entry, "left", disk->id) || has_id(reading->disks, disk->id))
+            persistent_id_derive(disk->id, name, disk->id);
         reading->disks->is_list_stale = true;
     }
 }
@@ -463,12 +473,13 @@ static bool record_locked(const struct vm *vm, const struct vm_disks_change *cha
             disk_owner_remove(disk->path);
             continue;
         }
-        add_entry(list, disk, name);
+        struct json_object *entry = add_entry(list, disk, name);
         struct vm_disk marked = *disk;
-        if (change->source != NULL && strcmp(disk->path, change->source) == 0) {
+        if (disk->index >= 0 && change->source != NULL && strcmp(disk->path, change->source) == 0) {
             add_entry(list, disk, name_of(vm, change->target));
             // If the command is killed after the switch, this file stays behind with that ID.
-            persistent_id_derive(disk->id, name, marked.id);
+            persistent_id_make(marked.id);
+            json_add_text(entry, "left", marked.id);
         }
         if (*disks.vm_id != '\0')
             mark(&disks, &marked,

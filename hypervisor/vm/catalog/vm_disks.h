@@ -4,11 +4,12 @@
 //
 //   DIRECTORY/disks.json   {"version": 1, "vm": ID, "salt", "disks": [{"id", "file", "member"}]}
 //
-// "file" is as in vm.json; "member" is the name that a disk from outside has in a snapshot. A disk
-// that the file lacks has an ID that follows from the VM's, its name and the optional "salt", so
-// VMs of earlier releases need no step. A user may be able to write the file. So an unused disk
-// outside the directory counts only with an extended attribute that names the VM, and the same
-// attribute keeps a disk that was handed to another VM from counting here.
+// "file" is as in vm.json; "member" is the name that a disk from outside has in a snapshot. During
+// a move, the entry of the source has "left": its ID if it stays behind. A disk that the file lacks
+// has an ID that follows from the VM's, its name and the optional "salt", so VMs of earlier
+// releases need no step. A user may be able to write the file. So an unused disk outside the
+// directory counts only with an extended attribute that names the VM, and the same attribute keeps
+// a disk that was handed to another VM from counting here.
 //
 // What returns false has put one sentence into `why`.
 #pragma once

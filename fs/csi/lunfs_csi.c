@@ -100,14 +100,15 @@ static int run_node(const struct cli_call *call)
     CLEANUP_FREE char *hidden =
         csi_text("%.*s/.%s", (int)(slash - registration), registration, slash + 1);
     int exit_code = start(call, &driver, hidden);
-    for (; exit_code == EXIT_SUCCESS; sleep(LOOK_S)) {
+    if (exit_code != EXIT_SUCCESS)
+        return exit_code;
+    for (;; sleep(LOOK_S)) {
         if ((has_new_label(&driver, &labels) || access(registration, F_OK) != 0) &&
             ((unlink(registration) != 0 && errno != ENOENT) || link(hidden, registration) != 0)) {
             csi_log("cannot create %s: %s", registration, strerror(errno));
             _exit(EXIT_FAILURE);
         }
     }
-    return exit_code;
 }
 
 // --- beside the sidecars -------------------------------------------------------------------------

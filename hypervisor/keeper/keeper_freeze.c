@@ -300,7 +300,8 @@ static void forget_all(struct keeper *keeper)
     struct event *ticks = keeper->freeze.ticks ?: evtimer_new(base, tick, keeper);
     CHECK(ticks != NULL);
     agent_line_close(&keeper->freeze.agent);
-    keeper->freeze = (struct keeper_freeze){.agent = {base, hear_agent, keeper}, .ticks = ticks};
+    keeper->freeze = (struct keeper_freeze){
+        .agent = {.base = base, .done = hear_agent, .context = keeper}, .ticks = ticks};
 }
 
 // A checkpoint does not say what the primary owed, so a standby that takes over asks the agent.

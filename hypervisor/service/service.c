@@ -341,11 +341,15 @@ void service_run(const struct service_config *config, struct text *why)
 {
     struct service service = {
         .config = config,
-        .workers = {[WATCHER] = {"the watcher of high availability", run_watcher, 1, 1},
-                    [STANDBYS] = {"the maker of standbys", run_standbys, 0, 1},
-                    [MONITOR] = {"the monitor", run_monitor, 0, MONITOR_AGAIN_S},
-                    [JOBS] = {"the starter of jobs", run_jobs, 0, 1},
-                    [SETTINGS] = {"the care of the settings", run_settings, TEND_S, TEND_S}},
+        .workers = {[WATCHER] = {"the watcher of high availability", run_watcher, .first_s = 1,
+                                 .again_s = 1},
+                    [STANDBYS] = {"the maker of standbys", run_standbys, .first_s = 0,
+                                  .again_s = 1},
+                    [MONITOR] = {"the monitor", run_monitor, .first_s = 0,
+                                 .again_s = MONITOR_AGAIN_S},
+                    [JOBS] = {"the starter of jobs", run_jobs, .first_s = 0, .again_s = 1},
+                    [SETTINGS] = {"the care of the settings", run_settings, .first_s = TEND_S,
+                                  .again_s = TEND_S}},
         .worker_count = config->is_listener_only ? JOBS : WORKERS,
         .listens = -1};
     if (config->is_listener_only ? !open_listener(&service, why) : !lock_service(why))

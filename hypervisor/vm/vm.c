@@ -686,6 +686,7 @@ void vm_adopt(struct vm *vm, struct vm *derived)
 void vm_pending_replace(struct vm *vm, struct json_object *pending)
 {
     CLEANUP_JSON struct json_object *taken = pending, *former = vm->pending;
+    (void)former;
     vm->pending =
         taken != NULL && json_object_object_length(taken) > 0 ? json_object_get(taken) : NULL;
 }

@@ -136,7 +136,8 @@ int file_copy(struct copier *copier, int before, int from, int to)
         result = -errno;
     if (result != 0)
         return result;
-    CLEANUP_FREE char *buffer = copying.buffer = memory_resize(NULL, STEP_BYTES, 1);
+    CLEANUP_FREE char *buffer = memory_resize(NULL, STEP_BYTES, 1);
+    copying.buffer = buffer;
     posix_fadvise(from, 0, 0, POSIX_FADV_RANDOM); // read-ahead would read what has not changed
     result = visit_changes(before, from, copy_change, &copying);
     progress_clear(&copier->progress);

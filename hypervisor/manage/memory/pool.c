@@ -99,6 +99,7 @@ bool memory_pool_check_swap(const struct vm *running, const struct vm *next, str
 {
     uint64_t has = vm_reserved_bytes(running), needs = vm_reserved_bytes(next);
     CLEANUP_CLOSE int lock = lock_pool();
+    (void)lock;
     return needs <= has || fits(needs - has, memory_pool_bytes(), why);
 }
 

@@ -159,6 +159,7 @@ bool relocation_commit(struct vm *vm, const struct vm_transfer *transfer,
     json_object_get(staged->pending);
     rename_pending(staged, transfer->names);
     CLEANUP_JSON struct json_object *pending = staged->pending;
+    (void)pending;
     if (!vm_save(staged, transfer->stage, why) || !vm_transfer_commit(transfer, why)) {
         close(staged->lock);
         return false;

@@ -203,7 +203,7 @@ static int fail_after_leaving(const struct vm *vm, const struct mirror *mirror)
 }
 
 // Whether the old file was removed. A running VM can be renamed at any moment after the switch, and
-// its name given to another.
+// its name given to another. A relocation also takes the new file away, with its ID.
 static bool release_source(const struct vm *vm, const struct mirror *mirror, const char *disk_id,
                            bool is_inside)
 {
@@ -221,7 +221,8 @@ static bool release_source(const struct vm *vm, const struct mirror *mirror, con
             (is_inside &&
              vm_uses_check_none(&(struct vm_uses_query){.path = source.bytes}, mirror->why) &&
              path_named_unlink(source.bytes) == 0);
-        record(directory, &(struct vm_disks_change){.released = source.bytes, .ids = ids});
+        record(directory, &(struct vm_disks_change){
+                              .released = source.bytes, .ids = ids, .ids_depend_on = target.bytes});
         text_copy(tried, sizeof(tried), directory);
     }
     return is_removed;

@@ -413,6 +413,15 @@ static void mark(const struct vm_disks *disks, const struct vm_disk *disk, bool 
         disk_owner_write(disk->path, disks->vm_id, disk->id);
 }
 
+static bool has_path(const struct vm_disks *disks, const char *path)
+{
+    for (size_t i = 0; i < disks->count; i++) {
+        if (strcmp(disks->each[i].path, path) == 0)
+            return true;
+    }
+    return false;
+}
+
 static bool is_imposed(struct json_object *ids, const char *id)
 {
     json_object_object_foreach(ids, path, imposed)
@@ -428,9 +437,7 @@ static bool is_imposed(struct json_object *ids, const char *id)
 static void impose_ids(const struct vm *vm, struct vm_disks *disks, struct json_object *ids,
                        struct json_object *list)
 {
-    CLEANUP_PATHS struct paths present = {.count = 0};
     for (struct vm_disk *disk = disks->each; disk < disks->each + disks->count; disk++) {
-        paths_add(&present, disk->path);
         if (json_string(ids, disk->path) != NULL)
             text_copy(disk->id, sizeof(disk->id), json_string(ids, disk->path));
         else if (is_imposed(ids, disk->id))
@@ -440,7 +447,7 @@ static void impose_ids(const struct vm *vm, struct vm_disks *disks, struct json_
     {
         struct vm_disk coming = {.index = -1};
         text_copy(coming.id, sizeof(coming.id), json_object_get_string(id));
-        if (!paths_have(&present, path))
+        if (!has_path(disks, path))
             add_entry(list, &coming, name_of(vm, path));
     }
 }
@@ -464,7 +471,8 @@ static bool record_locked(const struct vm *vm, const struct vm_disks_change *cha
         persistent_id_make(salt);
     if (*salt != '\0')
         json_add_text(list, "salt", salt);
-    if (change->ids != NULL)
+    if (change->ids != NULL &&
+        (change->ids_depend_on == NULL || has_path(&disks, change->ids_depend_on)))
         impose_ids(vm, &disks, change->ids, list);
     for (const struct vm_disk *disk = disks.each; disk < disks.each + disks.count; disk++) {
         const char *name = name_of(vm, disk->path);

@@ -80,6 +80,8 @@ struct vm_disks_change {
     // By path, the IDs that these disks have, also those that are yet to come. Another disk that
     // had one of them gets a new one.
     struct json_object *ids;
+    // NULL, or `ids` is ignored unless the VM still has a disk with this path.
+    const char *ids_depend_on;
 };
 // Stores the list, with the description that is on the volume now.
 bool vm_disks_record(const char *directory, const struct vm_disks_change *change, struct text *why);

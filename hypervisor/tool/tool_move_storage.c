@@ -165,16 +165,6 @@ static void follow(const struct vm *vm, const char *directory, const char *path,
     text_add(now, "%s%s", is_inside ? directory : "", is_inside ? path + length : path);
 }
 
-// No search finds a VM in a hidden directory, so its old place comes first.
-static bool find_again(const struct vm *vm, char directory[PATH_MAX], struct text *why)
-{
-    struct persistent_id id;
-    text_copy(directory, PATH_MAX, vm->directory);
-    return *vm->id == '\0' ||
-           (persistent_id_read_path(directory, &id) == 0 && strcmp(id.text, vm->id) == 0) ||
-           vm_id_find(vm->id, NULL, directory, why);
-}
-
 // False also if the volume does not tell.
 static bool has_left_directory(const struct vm *vm)
 {
@@ -190,7 +180,7 @@ static int fail_after_leaving(const struct vm *vm, const struct mirror *mirror)
     char directory[PATH_MAX], target[PATH_MAX];
     TEXT(source, 2 * PATH_MAX);
     TEXT(ignored, 1); // a VM that is not found continues no copy
-    if (find_again(vm, directory, &ignored))
+    if (vm_id_follow(vm, directory, &ignored))
         follow(vm, directory, mirror->source, &source);
     if (source.length > 0 && mirror_is_unfinished(source.bytes, target))
         return tool_fail(CODE_BUSY,
@@ -209,7 +199,7 @@ static bool release_source(const struct vm *vm, const struct mirror *mirror, con
 {
     char directory[PATH_MAX], tried[PATH_MAX] = "";
     bool is_removed = false;
-    while (find_again(vm, directory, mirror->why) && strcmp(directory, tried) != 0) {
+    while (vm_id_follow(vm, directory, mirror->why) && strcmp(directory, tried) != 0) {
         CLEANUP_JSON struct json_object *ids = json_object_new_object();
         TEXT(source, 2 * PATH_MAX);
         TEXT(target, 2 * PATH_MAX);

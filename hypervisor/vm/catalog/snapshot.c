@@ -20,6 +20,7 @@
 #include "fs/protocol/annex/annex.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/disk_serials.h"
@@ -115,11 +116,11 @@ static bool fail(const struct vm *vm, struct text *why)
     return false;
 }
 
-static bool ask_lunfs(const struct vm *vm, const char *action, const char *name, struct text *why)
+static bool ask_lunfs(const char *directory, const char *action, const char *name, struct text *why)
 {
     // We have asked the VMs of all volumes already.
     return program_run_quietly(
-        CHILD_ARGUMENTS("lunfs", "snapshot", action, vm->directory, name, "--ignore-vms",
+        CHILD_ARGUMENTS("lunfs", "snapshot", action, directory, name, "--ignore-vms",
                         strcmp(action, "revert") == 0 ? "--keep-links" : NULL),
         why);
 }
@@ -253,8 +254,10 @@ bool snapshot_create(const struct vm *vm, const char *name, struct text *why)
 
 void snapshot_discard(const struct vm *vm, const char *name)
 {
+    char directory[PATH_MAX];
     TEXT(ignored, 1);
-    ask_lunfs(vm, "delete", name, &ignored);
+    if (vm_id_follow(vm, directory, &ignored))
+        ask_lunfs(directory, "delete", name, &ignored);
 }
 
 // As fs/trees/tool_tree_lock.h has it: a holder may remove the file. A volume without space for the
@@ -299,7 +302,7 @@ bool snapshot_delete(const struct vm *vm, const char *name, struct text *why)
         return false;
     snapshot_path(vm, name, "", path);
     return vm_uses_check_none(&(struct vm_uses_query){.path = path}, why) &&
-           ask_lunfs(vm, "delete", name, why);
+           ask_lunfs(vm->directory, "delete", name, why);
 }
 
 struct reverting {
@@ -343,8 +346,8 @@ static bool remove_leftovers(const struct vm *vm, const char *name)
 // refused: the disks are other files now.
 static bool revert_files(struct vm *vm, const char *name, struct text *why)
 {
-    return ask_lunfs(vm, "revert", name, why) && (remove_leftovers(vm, name) || fail(vm, why)) &&
-           vm_reload(vm, why);
+    return ask_lunfs(vm->directory, "revert", name, why) &&
+           (remove_leftovers(vm, name) || fail(vm, why)) && vm_reload(vm, why);
 }
 
 // The snapshot may be older than the VM's record of serial numbers.

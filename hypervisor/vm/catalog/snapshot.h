@@ -45,7 +45,7 @@ void snapshot_order_deinit(struct snapshot_order *order);
     __attribute__((cleanup(snapshot_order_deinit))) struct snapshot_order variable = {.name = NULL}
 // Both steps, for a guest that stands still.
 bool snapshot_create(const struct vm *vm, const char *name, struct text *why);
-// Deletes one that this command has made, and that nothing uses.
+// Deletes one that this command has made, and that nothing uses. The VM may have been renamed.
 void snapshot_discard(const struct vm *vm, const char *name);
 // Keeps all hosts from taking, deleting and reverting to snapshots: a descriptor to close, or -1.
 int snapshot_lock(const struct vm *vm, struct text *why);

@@ -136,3 +136,13 @@ bool vm_id_find(const char *id, const char *hint, char directory[PATH_MAX], stru
     vm_id_remember(valid, directory);
     return true;
 }
+
+// No search finds a VM in a hidden directory, so its old place comes first.
+bool vm_id_follow(const struct vm *vm, char directory[PATH_MAX], struct text *why)
+{
+    struct persistent_id id;
+    text_copy(directory, PATH_MAX, vm->directory);
+    return *vm->id == '\0' ||
+           (persistent_id_read_path(directory, &id) == 0 && strcmp(id.text, vm->id) == 0) ||
+           vm_id_find(vm->id, NULL, directory, why);
+}

@@ -21,6 +21,8 @@ void vm_id_note(struct vm *vm);
 // The directory of the VM with this ID, on any mounted volume. `hint` is where it was last, or
 // NULL. The code in `why` is CODE_NO_VM only if all volumes were searched.
 bool vm_id_find(const char *id, const char *hint, char directory[PATH_MAX], struct text *why);
+// Where the VM is now, after a rename or a move by another command. Without `vm->id`, where it was.
+bool vm_id_follow(const struct vm *vm, char directory[PATH_MAX], struct text *why);
 // Adds the directories on these volumes that have the ID.
 bool vm_id_search(const struct paths *volumes, const char *id, struct paths *found,
                   struct text *why);

@@ -205,7 +205,11 @@ static bool shake_hands(struct section_stream *stream, int (*shake)(SSL *tls))
     stream->write = write_tls;
     signal(SIGPIPE, SIG_IGN);
     SSL_set_app_data(tls, key);
-    int result = shake(tls);
+    int result;
+    do { // a socket with a timeout is interrupted even by Ctrl-Z and `fg`
+        errno = 0;
+        result = shake(tls);
+    } while (result != 1 && errno == EINTR && SSL_get_error(tls, result) != SSL_ERROR_SSL);
     SSL_set_app_data(tls, NULL);
     explicit_bzero(key, sizeof(key));
     if (result == 1 && SSL_session_reused(tls) == 1)

@@ -195,7 +195,14 @@ static void check_annexes(struct emptying *emptying)
     for (size_t i = 0; i < annexes.count; i++) {
         const char *holder = annex_holders_find(holders, annexes.each[i]);
         TEXT(sentence, WHY_BYTES);
-        if (holder != NULL)
+        if (holder != NULL && !annex_holders_use_path(holders, annexes.each[i]))
+            text_add(
+                &sentence,
+                "%s: its snapshots expect their disks at another path than %s; if this volume is "
+                "only a copy, remove its " ANNEX_FOLDER " with `chattr -R -i` and `rm -r`, "
+                "otherwise mount it where it was",
+                holder, emptying->mount);
+        else if (holder != NULL)
             text_add(&sentence,
                      "%s: its snapshots have disks on %s; fail back to it first, or delete them "
                      "with `lunfs snapshot delete`",

@@ -165,12 +165,13 @@ static bool take_place(const struct store *store, const struct store_volume *cop
            store_sign_member(copy, known, why);
 }
 
-bool store_adopt(const char *mount, store_adopter *prepare, struct text *why)
+bool store_adopt(const char *mount, store_adopter *prepare, void *context, struct text *why)
 {
     STORE(store);
     const struct store_volume *copy = open_copy(&store, mount, why);
     return copy != NULL && check_original_gone(&store, copy, why) &&
-           (!store_volume_is_signed(copy) || prepare(copy->mount, copy->sign.volume, why)) &&
+           (!store_volume_is_signed(copy) ||
+            prepare(context, copy->mount, copy->sign.volume, why)) &&
            take_place(&store, copy, why) && tell_others();
 }
 

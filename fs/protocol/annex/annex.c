@@ -169,29 +169,63 @@ struct record {
     const char *name;
     struct persistent_id id, native_id; // of its directory
     char annex[PATH_MAX], mount[PATH_MAX];
-    const char *of_directory, *of_snapshot; // the last two names of `annex`
+    char of_directory[PERSISTENT_ID_BYTES]; // the last two names of `annex`
+    const char *of_snapshot;
 };
 
-static bool parse_record(struct record *record, const char *of_directory)
+static bool is_id(const char *name)
 {
-    TEXT(middle, NAME_MAX);
-    text_add(&middle, "/" ANNEX_FOLDER "/%s/", of_directory);
-    const char *found = strstr(record->annex, middle.bytes);
-    if (found == NULL)
+    return strlen(name) == PERSISTENT_ID_BYTES - 1 && strchr(name, '/') == NULL;
+}
+
+static bool read_record(struct record *record)
+{
+    const char *folder = read_link(record->snapshots, record->name, record->annex)
+                             ? strstr(record->annex, "/" ANNEX_FOLDER "/")
+                             : NULL;
+    const char *ids = folder != NULL ? folder + strlen("/" ANNEX_FOLDER "/") : "";
+    if (strlen(ids) < PERSISTENT_ID_BYTES || ids[PERSISTENT_ID_BYTES - 1] != '/')
         return false;
-    text_copy(record->mount, (size_t)(found - record->annex) + 1, record->annex);
-    record->of_directory = of_directory;
-    record->of_snapshot = found + middle.length;
-    return strlen(record->of_snapshot) == PERSISTENT_ID_BYTES - 1 &&
-           strchr(record->of_snapshot, '/') == NULL;
+    text_copy(record->mount, (size_t)(folder - record->annex) + 1, record->annex);
+    text_copy(record->of_directory, sizeof(record->of_directory), ids);
+    record->of_snapshot = ids + PERSISTENT_ID_BYTES;
+    return is_id(record->of_directory) && is_id(record->of_snapshot);
+}
+
+static int open_folder(int parent, const char *name)
+{
+    return parent >= 0 ? path_beneath_open(parent, name, O_RDONLY | O_DIRECTORY, 0) : parent;
+}
+
+static int open_annex(const struct record *record)
+{
+    CLEANUP_CLOSE int top = open_volume(record->mount);
+    CLEANUP_CLOSE int all = open_folder(top, ANNEX_FOLDER);
+    CLEANUP_CLOSE int own = open_folder(all, record->of_directory);
+    return open_folder(own, record->of_snapshot);
+}
+
+// `keeper` stays empty if there is none, or no annex.
+static int read_keeper(const struct record *record, char keeper[PERSISTENT_ID_BYTES])
+{
+    CLEANUP_CLOSE int annex = open_annex(record);
+    memset(keeper, 0, PERSISTENT_ID_BYTES);
+    if (annex < 0)
+        return annex == -ENOENT ? 0 : annex;
+    return fgetxattr(annex, KEEPER, keeper, PERSISTENT_ID_BYTES - 1) >= 0 || errno == ENODATA
+               ? 0
+               : -errno;
 }
 
 // False for one that has come with a copy, or that a user has pointed elsewhere. One from before an
-// adoption has the native ID.
-static bool read_own_record(struct record *record)
+// adoption has the native ID. After a further adoption it has that of the previous copy, and is
+// known by its snapshot or by its keeper.
+static bool is_own(const struct record *record, bool is_in_use)
 {
-    return read_link(record->snapshots, record->name, record->annex) &&
-           (parse_record(record, record->id.text) || parse_record(record, record->native_id.text));
+    char keeper[PERSISTENT_ID_BYTES];
+    return is_in_use || strcmp(record->of_directory, record->id.text) == 0 ||
+           strcmp(record->of_directory, record->native_id.text) == 0 ||
+           (read_keeper(record, keeper) == 0 && strcmp(keeper, record->native_id.text) == 0);
 }
 
 // Other users cannot read the native ID, and cannot open an annex either.
@@ -217,12 +251,13 @@ static int visit_records(int directory, unsigned choice,
         record.name = names.each[i];
         if (!is_record(record.name))
             continue;
-        if (*record.id.text == '\0' && (result = read_ids(directory, &record)) == 0 &&
-            choice != ANNEX_ALL)
+        if (*record.id.text == '\0' && (result = read_ids(directory, &record)) == 0)
             result = list_snapshot_ids(snapshots, &names, &in_use);
-        if (result == 0 && read_own_record(&record) &&
-            (choice & (paths_have(&in_use, record.of_snapshot) ? ANNEX_IN_USE : ANNEX_ORPHANED)) !=
-                0)
+        if (result != 0 || !read_record(&record))
+            continue;
+        bool is_in_use = paths_have(&in_use, record.of_snapshot);
+        if ((choice & (is_in_use ? ANNEX_IN_USE : ANNEX_ORPHANED)) != 0 &&
+            is_own(&record, is_in_use))
             result = visit(&record, context);
     }
     return result;
@@ -266,18 +301,43 @@ bool annex_is_on(int directory, const char *mount)
 
 // --- the keeper ----------------------------------------------------------------------------------
 
-static int open_folder(int parent, const char *name)
+static bool links_to_unmounted(int snapshot, const struct paths *volumes, char mount[PATH_MAX])
 {
-    return parent >= 0 ? path_beneath_open(parent, name, O_RDONLY | O_DIRECTORY, 0) : parent;
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    list(snapshot, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        char *folder =
+            read_link(snapshot, names.each[i], mount) ? strstr(mount, "/" ANNEX_FOLDER "/") : NULL;
+        if (folder == NULL)
+            continue;
+        *folder = '\0';
+        if (!paths_have(volumes, mount))
+            return true;
+    }
+    return false;
+}
+
+bool annex_find_unmounted(int directory, char mount[PATH_MAX])
+{
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    CLEANUP_CLOSE int snapshots = open_folder(directory, SNAPSHOTS);
+    if (!annex_is_used(directory) || list(snapshots, &names) != 0)
+        return false;
+    mount_type_list_volumes(&volumes);
+    for (size_t i = 0; i < names.count; i++) {
+        CLEANUP_CLOSE int snapshot =
+            names.each[i][0] != '.' ? open_folder(snapshots, names.each[i]) : -1;
+        if (snapshot >= 0 && links_to_unmounted(snapshot, &volumes, mount))
+            return true;
+    }
+    return false;
 }
 
 static int keep(const struct record *record, void *context)
 {
     (void)context;
-    CLEANUP_CLOSE int top = open_volume(record->mount);
-    CLEANUP_CLOSE int all = open_folder(top, ANNEX_FOLDER);
-    CLEANUP_CLOSE int own = open_folder(all, record->of_directory);
-    CLEANUP_CLOSE int annex = open_folder(own, record->of_snapshot);
+    CLEANUP_CLOSE int annex = open_annex(record);
     if (annex < 0)
         return annex == -ENOENT || annex == -ENODEV ? 0 : annex;
     return fsetxattr(annex, KEEPER, record->native_id.text, PERSISTENT_ID_BYTES - 1, 0) == 0 &&
@@ -292,15 +352,11 @@ int annex_keep_all(int directory)
 }
 
 // 1 if another directory keeps the annex, 0 or -errno.
-static int has_other_keeper(int own, const struct record *record)
+static int has_other_keeper(const struct record *record)
 {
-    char keeper[PERSISTENT_ID_BYTES] = "";
-    CLEANUP_CLOSE int annex = open_folder(own, record->of_snapshot);
-    if (annex < 0)
-        return annex == -ENOENT ? 0 : annex;
-    if (fgetxattr(annex, KEEPER, keeper, sizeof(keeper) - 1) < 0)
-        return errno == ENODATA ? 0 : -errno;
-    return strcmp(keeper, record->native_id.text) != 0;
+    char keeper[PERSISTENT_ID_BYTES];
+    int result = read_keeper(record, keeper);
+    return result != 0 ? result : *keeper != '\0' && strcmp(keeper, record->native_id.text) != 0;
 }
 
 // --- removing ------------------------------------------------------------------------------------
@@ -312,7 +368,7 @@ static int remove_annex(const struct record *record)
     CLEANUP_CLOSE int own = open_folder(all, record->of_directory);
     if (own < 0)
         return own == -ENOENT ? 0 : own;
-    int result = has_other_keeper(own, record);
+    int result = has_other_keeper(record);
     if (result == 0)
         result = path_beneath_remove_tree(own, record->of_snapshot, record->of_snapshot);
     if (result != 0)

@@ -31,6 +31,8 @@ bool annex_is_needed(int directory);
 bool annex_is_on(int directory, const char *mount);
 // Adds the paths of all that it has recorded, whether they exist or not. 0 or -errno.
 int annex_list_recorded(int directory, struct paths *annexes);
+// Whether one of its snapshots links to an annex on a volume that is not mounted; and to which.
+bool annex_find_unmounted(int directory, char mount[PATH_MAX]);
 // From now on, no other directory removes those of them whose volumes are mounted. 0 or -errno.
 int annex_keep_all(int directory);
 

@@ -17,7 +17,8 @@
 
 #define SNAPSHOTS ".snapshots"
 
-// The members of `holders` are named DIRECTORY_ID and DIRECTORY_ID/SNAPSHOT_ID.
+// The members of `holders` are named DIRECTORY_ID, DIRECTORY_ID/SNAPSHOT_ID, and by an annex's
+// path.
 enum { PARENT_KEY_BYTES = PERSISTENT_ID_BYTES, ANNEX_KEY_BYTES = 2 * PERSISTENT_ID_BYTES };
 
 // Adds paths, without the folders of snapshots. `type` is a DT_* value.
@@ -68,8 +69,13 @@ static void note_annex(struct json_object *holders, const char *path, const char
     char key[ANNEX_KEY_BYTES];
     if (make_key(path, key, PARENT_KEY_BYTES))
         json_add_text(holders, key, directory);
-    if (make_key(path, key, ANNEX_KEY_BYTES))
-        json_add_text(holders, key, directory);
+    if (!make_key(path, key, ANNEX_KEY_BYTES))
+        return;
+    json_add_text(holders, key, directory);
+    TEXT(whole, PATH_MAX);
+    text_add(&whole, "%.*s/" ANNEX_FOLDER "/%s", (int)(strstr(path, "/" ANNEX_FOLDER "/") - path),
+             path, key);
+    json_add_text(holders, whole.bytes, directory);
 }
 
 // The links count too, since a copy of a volume has no records of its own until it is adopted.
@@ -111,6 +117,11 @@ const char *annex_holders_find(struct json_object *holders, const char *annex)
 {
     char key[ANNEX_KEY_BYTES];
     return make_key(annex, key, sizeof(key)) ? json_string(holders, key) : NULL;
+}
+
+bool annex_holders_use_path(struct json_object *holders, const char *annex)
+{
+    return json_string(holders, annex) != NULL;
 }
 
 const char *annex_holders_find_of_parent(struct json_object *holders, const char *annex)

@@ -3,6 +3,8 @@
 // it. That need not be a VM: one that was handed over to another site keeps its annexes.
 #pragma once
 
+#include <stdbool.h>
+
 struct json_object;
 struct paths;
 
@@ -17,5 +19,7 @@ void annex_holders_note_all(struct json_object *holders);
 
 // NULL if none was noted. The annex's volume may be mounted at another path than it was.
 const char *annex_holders_find(struct json_object *holders, const char *annex);
+// Whether a holder expects it at this very path.
+bool annex_holders_use_path(struct json_object *holders, const char *annex);
 // A directory with the ID that the annex's parent is named after, or with an annex there; or NULL.
 const char *annex_holders_find_of_parent(struct json_object *holders, const char *annex);

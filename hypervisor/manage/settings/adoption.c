@@ -60,6 +60,20 @@ static bool check_stopped(const char *directory, struct text *why)
     return !runner.is_running;
 }
 
+// An adoption cannot be repeated, and a returning original could remove the annexes that it misses.
+static bool check_annexes_mounted(const char *directory, struct text *why)
+{
+    char mount[PATH_MAX];
+    CLEANUP_CLOSE int folder = path_named_open(directory, O_RDONLY | O_DIRECTORY, 0);
+    if (!annex_find_unmounted(folder, mount))
+        return true;
+    text_fail(why, CODE_SETTINGS,
+              "snapshots of %s have disks on %s; mount that volume first, or add --force if it is "
+              "lost",
+              directory, mount);
+    return false;
+}
+
 static bool give_id_back(const char *directory, const uint8_t original[UUID_BYTES],
                          struct text *why)
 {
@@ -134,7 +148,8 @@ static bool adopt_vm(const char *directory, const uint8_t original[UUID_BYTES], 
     return result == 0;
 }
 
-static bool give_ids_back(const char *mount, const char *original, struct text *why)
+static bool give_ids_back(void *is_forced, const char *mount, const char *original,
+                          struct text *why)
 {
     CLEANUP_PATHS struct paths vms = {.count = 0};
     uint8_t uuid[UUID_BYTES];
@@ -144,13 +159,14 @@ static bool give_ids_back(const char *mount, const char *original, struct text *
     }
     bool is_done = list_vms(mount, &vms, why);
     for (size_t i = 0; is_done && i < vms.count; i++)
-        is_done = check_stopped(vms.each[i], why);
+        is_done = check_stopped(vms.each[i], why) &&
+                  (*(bool *)is_forced || check_annexes_mounted(vms.each[i], why));
     for (size_t i = 0; is_done && i < vms.count; i++)
         is_done = adopt_vm(vms.each[i], uuid, why);
     return is_done;
 }
 
-bool adoption_run(const char *mount, struct text *why)
+bool adoption_run(const char *mount, bool is_forced, struct text *why)
 {
-    return store_adopt(mount, give_ids_back, why);
+    return store_adopt(mount, give_ids_back, &is_forced, why);
 }

@@ -7,5 +7,6 @@
 
 struct text;
 
-// Can be repeated after a kill. False with a sentence in `why`.
-bool adoption_run(const char *mount, struct text *why);
+// Can be repeated after a kill. Unless it is forced, it needs every volume on which the VMs'
+// snapshots have disks. False with a sentence in `why`.
+bool adoption_run(const char *mount, bool is_forced, struct text *why);

@@ -48,7 +48,8 @@ static bool adopt(const struct cli_call *call, struct text *why)
 {
     const char *mount = call->operands[0];
     bool is_separate = cli_has(call, "separate");
-    if (!(is_separate ? store_separate(mount, why) : adoption_run(mount, why)))
+    if (!(is_separate ? store_separate(mount, why)
+                      : adoption_run(mount, cli_has(call, "force"), why)))
         return false;
     if (is_separate)
         tool_say("%s is a volume of its own. The original's jobs, places, alert destinations and "
@@ -158,7 +159,10 @@ static const struct cli_command adopt_command = {
     .examples = "lunvm settings adopt /vm\nlunvm settings adopt --separate /vm-copy\n",
     .options = {CLI_OPTIONS({.name = "separate",
                              .help = "Make it a volume of its own, without the original's jobs, "
-                                     "places, alert destinations and plans"}),
+                                     "places, alert destinations and plans"},
+                            {.name = "force",
+                             .help = "Adopt it although snapshots of its VMs have disks on a "
+                                     "volume that is not mounted"}),
                 tool_outcome_options},
     .id = ADOPT,
     .run = run,

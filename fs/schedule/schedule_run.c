@@ -99,7 +99,11 @@ static enum outcome run_program(const struct run *run, const char *const *argume
 static bool ask_lunfs(const struct run *run, const char *action, const char *name)
 {
     TEXT(said, MESSAGE_BYTES);
-    const char *const arguments[] = {"lunfs", "snapshot", action, "--", run->path, name, NULL};
+    struct persistent_id id; // a daemon of an older release may not tell it
+    const char *const *arguments =
+        persistent_id_read(run->folder, &id) == 0
+            ? CHILD_ARGUMENTS("lunfs", "snapshot", action, "--id", id.text, "--", run->path, name)
+            : CHILD_ARGUMENTS("lunfs", "snapshot", action, "--", run->path, name);
     if (run_program(run, arguments, &said) == SUCCEEDED)
         return true;
     text_add(run->message, "%s%s", run->message->length > 0 ? "; " : "", said.bytes);

@@ -427,13 +427,28 @@ static bool find_target(const char *target, struct tool_path_parts *parts,
     return tool_tree_open(parts->parent, true, &snapshot->directory, snapshot->why);
 }
 
+static bool check_id(const struct snapshot *snapshot)
+{
+    struct persistent_id id;
+    const char *expected = cli_value(snapshot->call, "id");
+    if (expected == NULL)
+        return true;
+    errno = -persistent_id_read(snapshot->directory.fd, &id);
+    if (errno != 0)
+        return tool_tree_fail(snapshot->why, &snapshot->directory, NULL, "cannot read its ID");
+    return strcmp(id.text, expected) == 0 ||
+           tool_tree_refuse(snapshot->why, &snapshot->directory, snapshot->only,
+                            "another command has renamed or replaced it; try again");
+}
+
 static int run_verb(struct snapshot *snapshot, bool (*run)(struct snapshot *snapshot))
 {
     struct tool_path_parts parts;
     if (!tool_locks_init(&snapshot->locks, snapshot->call))
         return TOOL_EXIT_USAGE;
     descriptors_reserve(1); // raises the limit: each level of the tree takes descriptors
-    bool is_done = find_target(snapshot->call->operands[0], &parts, snapshot) && run(snapshot);
+    bool is_done = find_target(snapshot->call->operands[0], &parts, snapshot) &&
+                   check_id(snapshot) && run(snapshot);
     unlock(snapshot);
     tool_locks_deinit(&snapshot->locks);
     tool_tree_close(&snapshot->snapshots);
@@ -460,13 +475,21 @@ static int run_snapshot(const struct cli_call *call)
     return run_verb(&snapshot, actions[call->command->id]);
 }
 
+static const struct cli_option id_options[] = {
+    {.name = "id",
+     .value = "ID",
+     .help = "For lunvm and schedules: refuse a directory that has another ID (rule 99)",
+     .is_hidden = true},
+    {0},
+};
+
 static const struct cli_command create_command = {
     .name = "create",
     .operands = "DIRECTORY|FILE [NAME]",
     .summary = "Create a snapshot and print its name",
     .notes = "The default NAME is the current time.",
     .examples = "lunfs snapshot create /vm/guest1 before-update\n",
-    .options = {tool_members_options, tool_locks_options, cli_json_options},
+    .options = {tool_members_options, id_options, tool_locks_options, cli_json_options},
     .run = run_snapshot,
     .id = CREATE,
 };
@@ -516,7 +539,7 @@ static const struct cli_command revert_command = {
     .summary = "Replace the files with those of a snapshot",
     .notes = "Shut the guest down first.",
     .examples = "lunfs snapshot revert /vm/guest1 before-update\n",
-    .options = {revert_options, vm_options, tool_locks_options, tool_no_result_options},
+    .options = {revert_options, vm_options, id_options, tool_locks_options, tool_no_result_options},
     .run = run_snapshot,
     .id = REVERT,
 };
@@ -526,7 +549,7 @@ static const struct cli_command delete_command = {
     .operands = "DIRECTORY|FILE NAME",
     .summary = "Delete a snapshot",
     .examples = "lunfs snapshot delete /vm/guest1 before-update\n",
-    .options = {vm_options, tool_locks_options, tool_no_result_options},
+    .options = {vm_options, id_options, tool_locks_options, tool_no_result_options},
     .run = run_snapshot,
     .id = DELETE,
 };

@@ -10,6 +10,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/far_line.h"
 #include "hypervisor/link/vm_presence.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/vm.h"
 
 int vm_connect(const struct vm *vm, const char *name, struct text *why)
@@ -28,6 +29,9 @@ int vm_connect(const struct vm *vm, const char *name, struct text *why)
         text_fail(why, CODE_VM_OFF, "%s: the VM is not running", vm->name);
         return -1;
     }
+    // A list only asks, and must not take the lock of each directory.
+    if (vm->glance == NULL && !vm_id_check_not_replaced(vm, vm->directory, why))
+        return -1;
     // Not with a keeper of this node that waits for the machine, or has seen it off.
     int socket = node_name_is_own(runner.node) ? local_socket_connect(path) : -1;
     if (socket < 0)

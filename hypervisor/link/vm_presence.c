@@ -7,9 +7,11 @@
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
 #include "base/host/node_name.h"
+#include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/far_group.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm.h"
 
@@ -39,6 +41,31 @@ bool vm_presence_find(const struct vm *vm, struct vm_runner *runner)
     text_copy(runner->node, sizeof(runner->node), record.node);
     text_copy(runner->group, sizeof(runner->group), record.group);
     return true;
+}
+
+static bool catch_up(struct vm *vm)
+{
+    CLEANUP_FREE struct vm *now = memory_new(sizeof(*now));
+    char directory[PATH_MAX];
+    TEXT(ignored, 1);
+    if (!vm_id_follow(vm, directory, &ignored) || !vm_find(now, directory, &ignored))
+        return false;
+    text_copy(vm->directory, sizeof(vm->directory), now->directory);
+    vm->name = vm->directory + (now->name - now->directory);
+    vm->inode = now->inode;
+    return true;
+}
+
+// The path is checked after the look, so that the answer is about this VM.
+bool vm_presence_follow(struct vm *vm, struct vm_runner *runner)
+{
+    do {
+        bool lacks_lock = vm_presence_find(vm, runner);
+        if (!vm_id_has_left(vm))
+            return lacks_lock;
+    } while (catch_up(vm));
+    *runner = (struct vm_runner){.is_running = false};
+    return false;
 }
 
 bool vm_presence_check_gone(const struct vm *vm, struct text *why)

@@ -4,7 +4,6 @@
 #include <errno.h>
 
 #include "base/cleanup.h"
-#include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/dependents/dependents.h"
@@ -13,6 +12,7 @@
 #include "hypervisor/storage/mirror.h"
 #include "hypervisor/vm/catalog/delete_protection.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_transfer.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
@@ -108,13 +108,11 @@ bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *
     if (keeps_file)
         return vm_disks_record(vm->directory, &change, why);
     CLEANUP_CLOSE int lock = disk_lock_to_delete(disk->path);
-    if (!check_idle(disk->path, lock, why))
+    if (!check_idle(disk->path, lock, why) || !vm_id_check_not_replaced(vm, vm->directory, why))
         return false;
     mirror_discard(disk->path, NULL);
-    if (path_named_unlink(disk->path) != 0) {
-        text_fail(why, code_of_errno(errno), "%s: %s", disk->path, path_beneath_error_text(-errno));
+    if (!vm_id_unlink(vm, vm->directory, disk->path, why))
         return false;
-    }
     // Without `released`: a revert may have brought the disk back by now.
     vm_disks_record(vm->directory, &(struct vm_disks_change){.released = NULL}, &ignored);
     return true;

@@ -20,7 +20,7 @@
 enum { LOOK_EVERY_US = 200000, ANSWER_MS = 60000, MS_PER_S = 1000, WHY_BYTES = PATH_MAX + 500 };
 
 struct reboot {
-    const struct vm *vm;
+    struct vm *vm;
     uint64_t deadline_ms;
     struct control_session session; // stays open, so that the event of the reset is not missed
     struct control_listener listener;
@@ -135,7 +135,7 @@ static bool follow(struct reboot *reboot, struct text *why)
         return true;
     control_session_close(&reboot->session);
     reboot->press_at_ms = 0;
-    vm_presence_find(reboot->vm, &runner);
+    vm_presence_follow(reboot->vm, &runner);
     if (!runner.is_running)
         text_fail(why, CODE_VM_OFF, "%s: the VM has stopped, and has not booted again",
                   reboot->vm->name);
@@ -169,7 +169,7 @@ static bool await_reset(struct reboot *reboot, uint64_t timeout_ms, struct text 
     return false;
 }
 
-bool reboot_run(const struct vm *vm, uint64_t timeout_ms, struct text *why)
+bool reboot_run(struct vm *vm, uint64_t timeout_ms, struct text *why)
 {
     struct reboot reboot = {.vm = vm, .deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + timeout_ms};
     bool is_done = check_state(&reboot, why);

@@ -12,4 +12,4 @@ struct vm;
 
 // Returns when the guest begins to boot. False with one sentence in `why`; a guest that has not
 // obeyed in time is left running.
-bool reboot_run(const struct vm *vm, uint64_t timeout_ms, struct text *why);
+bool reboot_run(struct vm *vm, uint64_t timeout_ms, struct text *why);

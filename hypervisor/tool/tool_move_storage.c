@@ -165,15 +165,6 @@ static void follow(const struct vm *vm, const char *directory, const char *path,
     text_add(now, "%s%s", is_inside ? directory : "", is_inside ? path + length : path);
 }
 
-// False also if the volume does not tell.
-static bool has_left_directory(const struct vm *vm)
-{
-    struct persistent_id id;
-    return *vm->id != '\0' && (persistent_id_read_path(vm->directory, &id) == 0
-                                   ? strcmp(id.text, vm->id) != 0
-                                   : access(vm->directory, F_OK) != 0 && errno == ENOENT);
-}
-
 // A rename takes the clones along, so the copy can be continued. A move to another volume does not.
 static int fail_after_leaving(const struct vm *vm, const struct mirror *mirror)
 {
@@ -203,6 +194,7 @@ static bool release_source(const struct vm *vm, const struct mirror *mirror, con
         CLEANUP_JSON struct json_object *ids = json_object_new_object();
         TEXT(source, 2 * PATH_MAX);
         TEXT(target, 2 * PATH_MAX);
+        TEXT(ignored, 1); // the caller says that the file has stayed
         follow(vm, directory, mirror->source, &source);
         follow(vm, directory, mirror->target, &target);
         json_add_text(ids, target.bytes, disk_id);
@@ -210,7 +202,7 @@ static bool release_source(const struct vm *vm, const struct mirror *mirror, con
             is_removed ||
             (is_inside &&
              vm_uses_check_none(&(struct vm_uses_query){.path = source.bytes}, mirror->why) &&
-             path_named_unlink(source.bytes) == 0);
+             vm_id_unlink(vm, directory, source.bytes, &ignored));
         record(directory, &(struct vm_disks_change){
                               .released = source.bytes, .ids = ids, .ids_depend_on = target.bytes});
         text_copy(tried, sizeof(tried), directory);
@@ -272,7 +264,7 @@ static int move_disk(struct moving *moving, unsigned index)
         record(moving->vm->directory,
                &(struct vm_disks_change){.source = source.bytes, .target = target.bytes});
     bool is_switched = is_copied && switch_over(moving, index, &mirror);
-    if (!is_switched && has_left_directory(moving->vm))
+    if (!is_switched && vm_id_has_left(moving->vm))
         return fail_after_leaving(moving->vm, &mirror);
     if (!is_switched && why.code == CODE_NO_DEVICE) { // so no repeat would find this copy
         mirror_clear(&mirror);

@@ -164,6 +164,7 @@ static int place_and_launch(struct start *start, tool_work *launch, int *host)
         return launch(vm, start->options);
     text_init(&why, why_bytes, sizeof(why_bytes));
     const struct host_start request = {.directory = vm->directory,
+                                       .id = vm->id,
                                        .restores = !start->may_choose,
                                        .is_eager = tool_is_given(start->options, "eager"),
                                        .bandwidth = cli_value(start->options->call, "bandwidth"),

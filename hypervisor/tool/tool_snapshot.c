@@ -27,6 +27,7 @@
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/snapshot_tree.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/files/vm_notes.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm_drives.h"
@@ -272,7 +273,8 @@ static int boot_after(struct vm *vm, const char *failure)
     TEXT(why, WHY_BYTES);
     cleanup_close_descriptor(&vm->lock);
     cleanup_close_descriptor(&vm->here);
-    if (command_run(CHILD_ARGUMENTS(CHILD_SELF, "start", vm->directory), NULL, NULL, &why))
+    if (command_run(CHILD_ARGUMENTS(CHILD_SELF, "start", vm_id_to_operand(vm->id, vm->directory)),
+                    NULL, NULL, &why))
         return tool_fail(CODE_SNAPSHOT, "%s %s, and has booted again", vm->name, failure);
     return tool_fail(CODE_SNAPSHOT, "%s %s, and was not booted again: %s", vm->name, failure,
                      why.bytes);
@@ -331,6 +333,7 @@ static int revert_running_on(const char *host, const struct vm *vm,
                              const struct tool_options *options)
 {
     const struct host_start request = {.directory = vm->directory,
+                                       .id = vm->id,
                                        .snapshot = options->second,
                                        .is_eager = tool_is_given(options, "eager"),
                                        .bandwidth = cli_value(options->call, "bandwidth"),

@@ -21,6 +21,7 @@
 #include "hypervisor/manage/tolerance/standby.h"
 #include "hypervisor/operations/reboot.h"
 #include "hypervisor/tool/tool_protected.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 
 enum {
     TIMEOUT_MS = 300000,
@@ -49,7 +50,7 @@ static bool ask(const struct vm *vm, const char *command, struct text *why)
 // --- waiting for the guest -----------------------------------------------------------------------
 
 struct waiting {
-    const struct vm *vm;
+    struct vm *vm;
     uint64_t timeout_ms;
     uint64_t shown_s;   // 0: nothing has been shown
     struct child asker; // of the guest agent
@@ -94,7 +95,7 @@ static bool wait_until_off(struct waiting *waiting, const struct vm_runner *firs
         struct vm_runner runner;
         TEXT(ignored, 1);
         uint64_t waited_ms = clock_now_ms(CLOCK_MONOTONIC) - begun_ms;
-        vm_presence_find(waiting->vm, &runner);
+        vm_presence_follow(waiting->vm, &runner);
         if (!runner.is_running || waited_ms >= waiting->timeout_ms)
             return !runner.is_running;
         show(waiting, waited_ms);
@@ -107,11 +108,11 @@ static bool wait_until_off(struct waiting *waiting, const struct vm_runner *firs
     }
 }
 
-static bool shut_down(const struct vm *vm, uint64_t timeout_ms, struct text *why)
+static bool shut_down(struct vm *vm, uint64_t timeout_ms, struct text *why)
 {
     struct waiting waiting = {.vm = vm, .timeout_ms = timeout_ms};
     struct vm_runner runner;
-    vm_presence_find(vm, &runner);
+    vm_presence_follow(vm, &runner);
     if (!ask(vm, "system_powerdown", why))
         return false;
     ask_agent(&waiting);
@@ -136,18 +137,20 @@ int tool_power_off(struct vm *vm, const struct tool_options *options)
 {
     (void)options;
     struct waiting waiting = {.vm = vm, .timeout_ms = QUIET_MS};
-    struct vm_runner runner;
+    struct vm_runner runner, after;
     TEXT(why, WHY_BYTES);
     char folder[VM_RUN_PATH_BYTES];
     TEXT(ignored, 1);
     CLEANUP_JSON struct json_object *tolerance =
         vm_tolerance_is_enabled(vm) ? standby_query(vm, &ignored) : NULL;
-    bool lacks_lock = vm_presence_find(vm, &runner);
+    bool lacks_lock = vm_presence_follow(vm, &runner);
     if (!ask(vm, "quit", &why) && !(runner.is_running && wait_until_off(&waiting, &runner)))
         return tool_fail_why(CODE_FAILED, &why);
+    vm_presence_follow(vm, &after);
     vm_run_path(vm, "", folder);
     host_step_quit_standby(tolerance, folder);
-    vm_wait(vm);
+    if (!vm_id_has_left(vm)) // else it was deleted, and the lock may be another VM's
+        vm_wait(vm);
     // The guest is killed by now. Its supervisor ends when its host has the volume again.
     if (lacks_lock)
         wait_until_off(&waiting, &runner);

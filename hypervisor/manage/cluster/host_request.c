@@ -18,6 +18,7 @@
 #include "hypervisor/manage/cluster/stale_claims.h"
 #include "hypervisor/manage/cluster/vm_survey.h"
 #include "hypervisor/manage/records/record_answer.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 
 enum { WORKING_EVERY_MS = 5000, WHY_BYTES = 2 * PATH_MAX };
 
@@ -99,6 +100,7 @@ bool host_request_start(const char *host, const struct host_start *wish, struct 
                                          : "start");
     json_add_text(request, "snapshot", wish->snapshot);
     json_add_text(request, "directory", wish->directory);
+    json_add_text(request, "id", wish->id);
     json_add_flag(request, "force", wish->is_forced);
     json_add_flag(request, "eager", wish->is_eager);
     json_add_text(request, "bandwidth", wish->bandwidth);
@@ -153,7 +155,8 @@ static struct json_object *start(struct json_object *request, const char *subcom
     enum { FIXED = 5, ARGUMENTS_MAX = 13 };
     const char *directory = json_text_or(request, "directory", NULL);
     const char *bandwidth = json_text_or(request, "bandwidth", NULL);
-    const char *arguments[ARGUMENTS_MAX] = {CHILD_SELF, subcommand, "--no-ha", "--json", directory};
+    const char *operand = vm_id_to_operand(json_text(request, "id"), directory ?: "");
+    const char *arguments[ARGUMENTS_MAX] = {CHILD_SELF, subcommand, "--no-ha", "--json", operand};
     size_t count = FIXED;
     bool reverts = strcmp(subcommand, "revert") == 0;
     if (reverts) {

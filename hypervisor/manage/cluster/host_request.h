@@ -2,9 +2,9 @@
 // Requests to `lunvm listen` on another host, over the link of live migration:
 //
 //   "request"  {"what": "report", "measure_ms": N, "directory": D or null}  ─►
-//              {"what": "start", "directory": D, "force": B}
-//              {"what": "restore", "directory": D, "eager": B, "bandwidth": RATE or null}
-//              {"what": "revert", "directory": D, "snapshot": S, "force": true, and as for restore}
+//              {"what": "start", "directory": D, "id": I (from 0.4.0), "force": B}
+//              {"what": "restore", "eager": B, "bandwidth": RATE or null, and as for start}
+//              {"what": "revert", "snapshot": S, "force": true, and as for restore}
 //              {"what": "release", "directory": D}
 //              {"what": "survey", "command": C}
 //              {"what": a step of host_steps.h, "argument": A}
@@ -36,6 +36,7 @@ struct json_object *host_request_record(const char *host, struct json_object *re
 
 struct host_start {
     const char *directory;
+    const char *id;       // of the VM, or ""
     const char *snapshot; // not NULL: `lunvm snapshot revert`, with the options of a restore
     bool restores;        // `lunvm restore`, with the next two; else `lunvm start`
     bool is_eager;

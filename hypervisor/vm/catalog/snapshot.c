@@ -116,13 +116,38 @@ static bool fail(const struct vm *vm, struct text *why)
     return false;
 }
 
-static bool ask_lunfs(const char *directory, const char *action, const char *name, struct text *why)
+static void add_words(struct paths *arguments, const char *const *words)
 {
-    // We have asked the VMs of all volumes already.
-    return program_run_quietly(
-        CHILD_ARGUMENTS("lunfs", "snapshot", action, directory, name, "--ignore-vms",
-                        strcmp(action, "revert") == 0 ? "--keep-links" : NULL),
-        why);
+    for (; *words != NULL; words++)
+        paths_add(arguments, *words);
+}
+
+// A VM that runs is not locked, so its path can lead to another by the time that lunfs opens it.
+static void begin_command(struct paths *arguments, const struct vm *vm, const char *directory,
+                          const char *action, const char *name)
+{
+    add_words(arguments, CHILD_ARGUMENTS("lunfs", "snapshot", action, directory, name));
+    if (*vm->id != '\0')
+        add_words(arguments, CHILD_ARGUMENTS("--id", vm->id));
+}
+
+static bool run_command(const struct paths *words, struct text *why)
+{
+    CLEANUP_FREE const char **arguments =
+        (const char **)memory_new((words->count + 1) * sizeof(*arguments));
+    memcpy((void *)arguments, (const void *)words->each, words->count * sizeof(*arguments));
+    return program_run_quietly(arguments, why);
+}
+
+static bool ask_lunfs(const struct vm *vm, const char *directory, const char *action,
+                      const char *name, struct text *why)
+{
+    CLEANUP_PATHS struct paths arguments = {.count = 0};
+    begin_command(&arguments, vm, directory, action, name);
+    paths_add(&arguments, "--ignore-vms"); // we have asked the VMs of all volumes already
+    if (strcmp(action, "revert") == 0)
+        paths_add(&arguments, "--keep-links");
+    return run_command(&arguments, why);
 }
 
 // A revert that was cut off has left another snapshot's state.
@@ -203,10 +228,7 @@ bool snapshot_order_make(struct snapshot_order *order, const struct vm *vm, cons
         return false;
     *order = (struct snapshot_order){
         .name = name, .is_plain = vm_disks_are_plain(&disks) && !disks.is_list_stale};
-    for (const char *const *word =
-             CHILD_ARGUMENTS("lunfs", "snapshot", "create", vm->directory, name);
-         *word != NULL; word++)
-        paths_add(&order->arguments, *word);
+    begin_command(&order->arguments, vm, vm->directory, "create", name);
     if (!order->is_plain)
         add_members(order, vm, &disks);
     return true;
@@ -227,11 +249,7 @@ static bool has_same_disks(const struct vm *vm)
 
 bool snapshot_order_run(const struct vm *vm, const struct snapshot_order *order, struct text *why)
 {
-    size_t count = order->arguments.count;
-    CLEANUP_FREE const char **arguments =
-        (const char **)memory_new((count + 1) * sizeof(*arguments));
-    memcpy((void *)arguments, (const void *)order->arguments.each, count * sizeof(*arguments));
-    if (!program_run_quietly(arguments, why))
+    if (!run_command(&order->arguments, why))
         return false;
     if (order->is_plain || has_same_disks(vm))
         return true;
@@ -257,7 +275,7 @@ void snapshot_discard(const struct vm *vm, const char *name)
     char directory[PATH_MAX];
     TEXT(ignored, 1);
     if (vm_id_follow(vm, directory, &ignored))
-        ask_lunfs(directory, "delete", name, &ignored);
+        ask_lunfs(vm, directory, "delete", name, &ignored);
 }
 
 // As fs/trees/tool_tree_lock.h has it: a holder may remove the file. A volume without space for the
@@ -302,7 +320,7 @@ bool snapshot_delete(const struct vm *vm, const char *name, struct text *why)
         return false;
     snapshot_path(vm, name, "", path);
     return vm_uses_check_none(&(struct vm_uses_query){.path = path}, why) &&
-           ask_lunfs(vm->directory, "delete", name, why);
+           ask_lunfs(vm, vm->directory, "delete", name, why);
 }
 
 struct reverting {
@@ -346,7 +364,7 @@ static bool remove_leftovers(const struct vm *vm, const char *name)
 // refused: the disks are other files now.
 static bool revert_files(struct vm *vm, const char *name, struct text *why)
 {
-    return ask_lunfs(vm->directory, "revert", name, why) &&
+    return ask_lunfs(vm, vm->directory, "revert", name, why) &&
            (remove_leftovers(vm, name) || fail(vm, why)) && vm_reload(vm, why);
 }
 

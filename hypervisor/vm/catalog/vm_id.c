@@ -146,3 +146,54 @@ bool vm_id_follow(const struct vm *vm, char directory[PATH_MAX], struct text *wh
            (persistent_id_read_path(directory, &id) == 0 && strcmp(id.text, vm->id) == 0) ||
            vm_id_find(vm->id, NULL, directory, why);
 }
+
+// --- a VM that is not locked ---------------------------------------------------------------------
+
+static bool is_replaced(const struct vm *vm, const char *directory)
+{
+    struct persistent_id id;
+    return *vm->id != '\0' && persistent_id_read_path(directory, &id) == 0 &&
+           strcmp(id.text, vm->id) != 0;
+}
+
+bool vm_id_has_left(const struct vm *vm)
+{
+    return *vm->id != '\0' && (is_replaced(vm, vm->directory) ||
+                               (access(vm->directory, F_OK) != 0 && errno == ENOENT));
+}
+
+bool vm_id_check_not_replaced(const struct vm *vm, const char *directory, struct text *why)
+{
+    if (!is_replaced(vm, directory))
+        return true;
+    text_fail(why, CODE_BUSY, "%s: another command has replaced this VM; try again", directory);
+    return false;
+}
+
+bool vm_id_unlink(const struct vm *vm, const char *directory, const char *path, struct text *why)
+{
+    char name[NAME_MAX + 1];
+    CLEANUP_CLOSE int parent = path_named_parent(path, name);
+    if (parent >= 0 && !vm_id_check_not_replaced(vm, directory, why))
+        return false;
+    int result = parent < 0 ? parent : unlinkat(parent, name, 0) == 0 ? 0 : -errno;
+    if (result != 0)
+        text_fail(why, code_of_errno(result), "%s: %s", path, path_beneath_error_text(result));
+    return result == 0;
+}
+
+const char *vm_id_to_operand(const char *id, const char *directory)
+{
+    CLEANUP_PATHS struct paths volume = {.count = 0};
+    struct persistent_id found;
+    char valid[PERSISTENT_ID_BYTES];
+    int result = persistent_id_read_path(directory, &found);
+    if (result == 0)
+        mount_type_find_volume(directory, &volume);
+    if (!persistent_id_parse(id, valid) || strstr(directory, "/.") != NULL ||
+        (result != -ENOENT && volume.count == 0))
+        return directory;
+    if (result == 0 && strcmp(found.text, valid) == 0)
+        vm_id_remember(valid, directory);
+    return id;
+}

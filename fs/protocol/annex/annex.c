@@ -219,11 +219,11 @@ static int read_keeper(const struct record *record, char keeper[PERSISTENT_ID_BY
 
 // False for one that has come with a copy, or that a user has pointed elsewhere. One from before an
 // adoption has the native ID. After a further adoption it has that of the previous copy, and is
-// known by its snapshot or by its keeper.
-static bool is_own(const struct record *record, bool is_in_use)
+// known by its keeper.
+static bool is_own(const struct record *record)
 {
     char keeper[PERSISTENT_ID_BYTES];
-    return is_in_use || strcmp(record->of_directory, record->id.text) == 0 ||
+    return strcmp(record->of_directory, record->id.text) == 0 ||
            strcmp(record->of_directory, record->native_id.text) == 0 ||
            (read_keeper(record, keeper) == 0 && strcmp(keeper, record->native_id.text) == 0);
 }
@@ -237,7 +237,7 @@ static int read_ids(int directory, struct record *record)
                                          : result;
 }
 
-// Until `visit` returns other than 0.
+// Its own records, and those of its snapshots' annexes. Until `visit` returns other than 0.
 static int visit_records(int directory, unsigned choice,
                          int (*visit)(const struct record *record, void *context), void *context)
 {
@@ -257,7 +257,7 @@ static int visit_records(int directory, unsigned choice,
             continue;
         bool is_in_use = paths_have(&in_use, record.of_snapshot);
         if ((choice & (is_in_use ? ANNEX_IN_USE : ANNEX_ORPHANED)) != 0 &&
-            is_own(&record, is_in_use))
+            (is_in_use || is_own(&record)))
             result = visit(&record, context);
     }
     return result;
@@ -387,6 +387,8 @@ static int pass_on(const struct record *record, void *heir)
 // `heir` may be NULL.
 static int remove_recorded(const struct record *record, void *heir)
 {
+    if (!is_own(record)) // an adoption has reached the snapshot, and may never be completed
+        return 0;
     int result = remove_annex(record);
     if (result == 0)
         unlinkat(record->snapshots, record->name, 0);

@@ -187,7 +187,11 @@ static bool create(const struct run *run)
         json_object_object_del(run->record, "pending");
         return false;
     }
-    const char *const of_vm[] = {"lunvm", "snapshot", "create", run->path, name.bytes, NULL};
+    struct persistent_id id; // a daemon of an older release may not tell it
+    const char *const *of_vm =
+        persistent_id_read(run->folder, &id) == 0
+            ? CHILD_ARGUMENTS("lunvm", "snapshot", "create", run->path, name.bytes, "--id", id.text)
+            : CHILD_ARGUMENTS("lunvm", "snapshot", "create", run->path, name.bytes);
     enum outcome outcome = run->is_vm ? run_program(run, of_vm, run->message) : NOT_INSTALLED;
     if (outcome == NOT_INSTALLED && run->is_vm)
         text_add(run->message, ", so the snapshot is crash-consistent");

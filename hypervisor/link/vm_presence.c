@@ -2,11 +2,14 @@
 #include "hypervisor/link/vm_presence.h"
 
 #include <errno.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
+#include "base/host/mount_type.h"
 #include "base/host/node_name.h"
+#include "base/host/paths.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
@@ -15,17 +18,21 @@
 #include "hypervisor/vm/status/run_record.h"
 #include "hypervisor/vm/vm.h"
 
-// This host is asked without corosync, which it may not have.
-static bool has_supervisor(const struct vm *vm, const struct run_record *record)
+static bool answers_here(const struct vm *vm)
 {
     char control[VM_RUN_PATH_BYTES], standby[VM_RUN_PATH_BYTES];
-    if (!node_name_is_own(record->node))
-        return far_group_has_member(record->group);
     vm_run_path(vm, "control", control);
     vm_run_path(vm, VM_RUN_STANDBY, standby);
     CLEANUP_CLOSE int socket =
         access(standby, F_OK) != 0 ? local_socket_connect_at_once(control) : -1;
-    return (socket >= 0 || socket == -EAGAIN) && !vm_run_is_of_other(vm);
+    return socket >= 0 || socket == -EAGAIN;
+}
+
+// This host is asked without corosync, which it may not have.
+static bool has_supervisor(const struct vm *vm, const struct run_record *record)
+{
+    return node_name_is_own(record->node) ? answers_here(vm) && !vm_run_is_of_other(vm)
+                                          : far_group_has_member(record->group);
 }
 
 bool vm_presence_find(const struct vm *vm, struct vm_runner *runner)
@@ -43,12 +50,27 @@ bool vm_presence_find(const struct vm *vm, struct vm_runner *runner)
     return true;
 }
 
-static bool catch_up(struct vm *vm)
+static bool is_same_directory(const struct vm *vm, const struct vm *now)
+{
+    CLEANUP_PATHS struct paths volume = {.count = 0};
+    mount_type_find_volume(now->directory, &volume);
+    return now->inode == vm->inode && volume.count > 0 &&
+           path_is_below(vm->directory, volume.each[0]);
+}
+
+// The ID is not enough: the original of an adopted volume has a VM with it too.
+static bool catch_up(struct vm *vm, const struct vm_runner *last)
 {
     CLEANUP_FREE struct vm *now = memory_new(sizeof(*now));
+    struct vm_runner runner;
     char directory[PATH_MAX];
     TEXT(ignored, 1);
     if (!vm_id_follow(vm, directory, &ignored) || !vm_find(now, directory, &ignored))
+        return false;
+    vm_presence_find(now, &runner);
+    bool is_same_run =
+        last->is_running && runner.is_running && strcmp(last->group, runner.group) == 0;
+    if (!is_same_run && !is_same_directory(vm, now))
         return false;
     text_copy(vm->directory, sizeof(vm->directory), now->directory);
     vm->name = vm->directory + (now->name - now->directory);
@@ -56,15 +78,19 @@ static bool catch_up(struct vm *vm)
     return true;
 }
 
-// The path is checked after the look, so that the answer is about this VM.
+// The path is checked after the look, so that the answer is about this VM. No search finds it in
+// the middle of a relocation, or while any volume fails, so then its supervisor decides.
 bool vm_presence_follow(struct vm *vm, struct vm_runner *runner)
 {
+    const struct vm_runner last = *runner;
     do {
         bool lacks_lock = vm_presence_find(vm, runner);
         if (!vm_id_has_left(vm))
             return lacks_lock;
-    } while (catch_up(vm));
-    *runner = (struct vm_runner){.is_running = false};
+    } while (catch_up(vm, &last));
+    *runner = last;
+    runner->is_running = last.is_running && ((node_name_is_own(last.node) && answers_here(vm)) ||
+                                             far_group_has_member(last.group));
     return false;
 }
 

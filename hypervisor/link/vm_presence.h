@@ -12,8 +12,8 @@ struct vm_runner;
 // As vm_find_runner. Returns true if the guest is there without its lock. A command that starts a
 // VM or replaces its disks takes the lock instead, and lets the ownership of the disks decide.
 bool vm_presence_find(const struct vm *vm, struct vm_runner *runner);
-// The same for a command that waits without the lock. After a rename or a move, `vm` gets its new
-// directory and name, but the paths of its disks stay. One that is gone does not run.
+// The same for a command that waits without the lock. `runner` is the previous answer, or zero.
+// After a rename or a move, `vm` gets its new directory and name, but the paths of its disks stay.
 bool vm_presence_follow(struct vm *vm, struct vm_runner *runner);
 // For a caller that has the lock, and changes the description of a stopped VM. Fails while the
 // guest is still there, because it would continue without the change.

@@ -24,7 +24,8 @@ struct reboot {
     uint64_t deadline_ms;
     struct control_session session; // stays open, so that the event of the reset is not missed
     struct control_listener listener;
-    struct child asker; // of the guest agent
+    struct vm_runner runner; // as last seen
+    struct child asker;      // of the guest agent
     bool needs_button, has_reset, is_starting;
     uint64_t press_at_ms;
 };
@@ -126,7 +127,6 @@ static bool press_button(struct reboot *reboot, uint64_t now_ms, struct text *wh
 // After a migration, the new supervisor has to be told of the reboot.
 static bool follow(struct reboot *reboot, struct text *why)
 {
-    struct vm_runner runner;
     TEXT(ignored, 1); // the VM's lock tells the cause
     CLEANUP_JSON struct json_object *status = NULL;
     bool has_answered = call(reboot, "query-status", NULL, &status, &ignored);
@@ -135,11 +135,11 @@ static bool follow(struct reboot *reboot, struct text *why)
         return true;
     control_session_close(&reboot->session);
     reboot->press_at_ms = 0;
-    vm_presence_follow(reboot->vm, &runner);
-    if (!runner.is_running)
+    vm_presence_follow(reboot->vm, &reboot->runner);
+    if (!reboot->runner.is_running)
         text_fail(why, CODE_VM_OFF, "%s: the VM has stopped, and has not booted again",
                   reboot->vm->name);
-    return runner.is_running;
+    return reboot->runner.is_running;
 }
 
 static bool await_reset(struct reboot *reboot, uint64_t timeout_ms, struct text *why)
@@ -172,6 +172,7 @@ static bool await_reset(struct reboot *reboot, uint64_t timeout_ms, struct text 
 bool reboot_run(struct vm *vm, uint64_t timeout_ms, struct text *why)
 {
     struct reboot reboot = {.vm = vm, .deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + timeout_ms};
+    vm_presence_find(vm, &reboot.runner);
     bool is_done = check_state(&reboot, why);
     if (is_done) {
         reboot.listener = (struct control_listener){hear, &reboot};

@@ -111,8 +111,12 @@ static void note(const struct vm *vm, const struct snapshot_note *note)
 static int create(struct vm *vm, const struct tool_options *options)
 {
     const char *typed = cli_value(options->call, "description");
+    const char *id = cli_value(options->call, "id");
     struct stop_request stop; // Ctrl-C leaves no guest frozen
     TEXT(why, WHY_BYTES);
+    if (id != NULL && strcmp(id, vm->id) != 0)
+        return tool_fail(CODE_BUSY, "%s: another command has replaced this VM; try again",
+                         vm->directory);
     const char *description = typed != NULL ? parse_description(typed, &why) : "";
     if (description == NULL)
         return tool_refuse("%s", why.bytes);
@@ -394,6 +398,10 @@ static int run_snapshot_delete(const struct cli_call *call)
 // --- command line --------------------------------------------------------------------------------
 
 static const struct cli_option snapshot_create_options[] = {
+    {.name = "id",
+     .value = "ID",
+     .help = "For schedules: refuse a VM that has another ID (rule 99)",
+     .is_hidden = true},
     {.name = "memory", .help = "Include the memory, so that a revert continues the guest"},
     {.name = "as-state",
      .help = "As replication takes it: no freeze, no event, and no place in the tree"},

@@ -88,19 +88,19 @@ static void show(struct waiting *waiting, uint64_t waited_ms)
 }
 
 // The button is pressed again only in the same run: the VM may have been started anew meanwhile.
-static bool wait_until_off(struct waiting *waiting, const struct vm_runner *first)
+static bool wait_until_off(struct waiting *waiting, struct vm_runner *runner)
 {
+    const struct vm_runner first = *runner;
     uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC), pressed_ms = 0;
     for (;; usleep(LOOK_EVERY_US)) {
-        struct vm_runner runner;
         TEXT(ignored, 1);
         uint64_t waited_ms = clock_now_ms(CLOCK_MONOTONIC) - begun_ms;
-        vm_presence_follow(waiting->vm, &runner);
-        if (!runner.is_running || waited_ms >= waiting->timeout_ms)
-            return !runner.is_running;
+        vm_presence_follow(waiting->vm, runner);
+        if (!runner->is_running || waited_ms >= waiting->timeout_ms)
+            return !runner->is_running;
         show(waiting, waited_ms);
         if (waited_ms - pressed_ms >= CONTROL_PRESS_AGAIN_MS &&
-            strcmp(runner.group, first->group) == 0) {
+            strcmp(runner->group, first.group) == 0) {
             ask(waiting->vm, "system_powerdown", &ignored);
             ask_agent(waiting);
             pressed_ms = waited_ms;
@@ -111,7 +111,7 @@ static bool wait_until_off(struct waiting *waiting, const struct vm_runner *firs
 static bool shut_down(struct vm *vm, uint64_t timeout_ms, struct text *why)
 {
     struct waiting waiting = {.vm = vm, .timeout_ms = timeout_ms};
-    struct vm_runner runner;
+    struct vm_runner runner = {.is_running = false};
     vm_presence_follow(vm, &runner);
     if (!ask(vm, "system_powerdown", why))
         return false;
@@ -137,7 +137,7 @@ int tool_power_off(struct vm *vm, const struct tool_options *options)
 {
     (void)options;
     struct waiting waiting = {.vm = vm, .timeout_ms = QUIET_MS};
-    struct vm_runner runner, after;
+    struct vm_runner runner = {.is_running = false};
     TEXT(why, WHY_BYTES);
     char folder[VM_RUN_PATH_BYTES];
     TEXT(ignored, 1);
@@ -146,10 +146,12 @@ int tool_power_off(struct vm *vm, const struct tool_options *options)
     bool lacks_lock = vm_presence_follow(vm, &runner);
     if (!ask(vm, "quit", &why) && !(runner.is_running && wait_until_off(&waiting, &runner)))
         return tool_fail_why(CODE_FAILED, &why);
-    vm_presence_follow(vm, &after);
+    vm_presence_follow(vm, &runner);
     vm_run_path(vm, "", folder);
     host_step_quit_standby(tolerance, folder);
-    if (!vm_id_has_left(vm)) // else it was deleted, and the lock may be another VM's
+    if (vm_id_has_left(vm)) // the lock may be another VM's
+        lacks_lock = true;
+    else
         vm_wait(vm);
     // The guest is killed by now. Its supervisor ends when its host has the volume again.
     if (lacks_lock)

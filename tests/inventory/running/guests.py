@@ -40,6 +40,10 @@ def start(host):
     return only_if("stopped", lambda guest: _booted(guest, host))
 
 
+def discard_state(host):
+    return only_if("saved", lambda guest: _booted(guest._replace(power_when_restored=None), host))
+
+
 def restore(host):
     return only_if("saved", lambda guest: guest._replace(power=guest.power_when_restored, power_when_restored=None,
                                                          host=host))

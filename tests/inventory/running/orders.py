@@ -96,6 +96,11 @@ def restore(at):
                  guests.restore(guests.ANY))
 
 
+@command(0, "saved")
+def discard_state(at):
+    return Order(f"start {at.name} --force", guests.discard_state(at.host))
+
+
 @command(6, "running paused", lambda at: len(at.hosts) > 1)
 def migrate(at):
     target = at.random.choice([host for host in at.hosts if host != at.guest.host])

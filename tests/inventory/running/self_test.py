@@ -53,9 +53,21 @@ def unfrozen_snapshot(run, name):
         raise Fault("a snapshot without a freeze has the mark of one")
 
 
+def detach_after_save(run, name):
+    """The model takes it for one before the save, but the state still has the disk."""
+    with run.step("one"):
+        run.one(orders.make("attach_disk", run.situation(name)))
+    with run.step("two"):
+        for order in [orders.make(verb, run.situation(name)) for verb in ("save", "detach_disk")]:
+            run.finish(order, run.launch(order))
+    if not run.counts["discard_state"]:
+        raise Fault("the detach has not warned of the saved state")
+
+
 def main(seed):
     run = Run(random.Random(seed), os.environ["GUESTS"].split())
     start_all(run)
+    detach_after_save(run, next(iter(run.model)))
     for name in run.model:
         untold(run, name, "freeze", "whether the guest is frozen", "the list of n1", "the list of n2")
         untold(run, name, "reset", "the guest's boot")

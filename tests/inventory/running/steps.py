@@ -177,6 +177,12 @@ class Run:
                     raise Fault("the move cannot be abandoned")
                 time.sleep(1)
 
+    def discard_unfit_states(self):
+        """As the warning says, if a change of devices has come just after a save."""
+        for name in {order.name for order, process in self.ended if "cannot be restored like this" in process.output}:
+            self.succeed(orders.make("discard_state", self.situation(name)))
+            self.settle(1)
+
     def check_snapshots(self):
         for order, process in self.ended:
             says_frozen = order.snapshot and "file systems frozen" in process.output
@@ -206,6 +212,7 @@ class Run:
             events.clear()
         self.abandon_moves()
         self.settle(2 if is_disturbed else 1)
+        self.discard_unfit_states()
         self.check_snapshots()
         self.tidy()
         self.counts.update(["steps", kind, *(order.verb for order, _ in self.ended if order.verb != kind)])

@@ -182,7 +182,7 @@ static bool remove_sign(const struct store_volume *volume, struct text *why)
            (folder.descriptor < 0 || json_folder_remove_spared(&folder, SIGN_FILE, why));
 }
 
-bool store_separate(const char *mount, struct text *why)
+bool store_separate(const char *mount, store_adopter *prepare, void *context, struct text *why)
 {
     STORE(store);
     const struct store_volume *copy = open_copy(&store, mount, why);
@@ -193,6 +193,8 @@ bool store_separate(const char *mount, struct text *why)
                   store.home->mount);
         return false;
     }
+    if (store_volume_is_signed(copy) && !prepare(context, copy->mount, copy->sign.volume, why))
+        return false;
     if (!archive_set_aside(copy->mount, store.is_on_copy ? ARCHIVE_ACTING : ARCHIVE_ALL, why))
         return false;
     people_sign_remove(copy->mount);

@@ -12,7 +12,7 @@ struct text;
 bool store_reset(const char *mount, struct text *why);
 
 // Called after all checks and before the first change, with the UUID of the original, if a sign
-// tells it. It is called again if the adoption is repeated after a kill.
+// tells it. It is called again if the command is repeated after a kill.
 typedef bool store_adopter(void *context, const char *mount, const char *original,
                            struct text *why);
 // The copy at `mount` takes its original's place, as the home if that was the home. Refused while
@@ -20,4 +20,4 @@ typedef bool store_adopter(void *context, const char *mount, const char *origina
 bool store_adopt(const char *mount, store_adopter *prepare, void *context, struct text *why);
 // The copy becomes a volume of its own, and what would act outside is set aside (archive.h). So
 // are its users and tokens, if this host has a store already.
-bool store_separate(const char *mount, struct text *why);
+bool store_separate(const char *mount, store_adopter *prepare, void *context, struct text *why);

@@ -20,7 +20,8 @@
 
 #define SNAPSHOTS     ".snapshots"
 #define RECORD_PREFIX ".annex-"
-#define KEEPER        "trusted.lunfs.keeper" // of an annex: the native ID of a directory
+#define KEEPER        "trusted.lunfs.keeper"        // of an annex: the native ID of a directory
+#define LAST_KEEPER   "trusted.lunfs.keeper-before" // empty if it had none
 
 static bool read_link(int folder, const char *name, char target[PATH_MAX])
 {
@@ -217,15 +218,17 @@ static int read_keeper(const struct record *record, char keeper[PERSISTENT_ID_BY
                : -errno;
 }
 
-// False for one that has come with a copy, or that a user has pointed elsewhere. One from before an
-// adoption has the native ID. After a further adoption it has that of the previous copy, and is
-// known by its keeper.
-static bool is_own(const struct record *record)
+// 1, -errno, or 0 for one that has come with a copy, or that a user has pointed elsewhere. One from
+// before an adoption has the native ID. After a further adoption it has that of the previous copy,
+// and is known by its keeper.
+static int find_if_own(const struct record *record)
 {
     char keeper[PERSISTENT_ID_BYTES];
-    return strcmp(record->of_directory, record->id.text) == 0 ||
-           strcmp(record->of_directory, record->native_id.text) == 0 ||
-           (read_keeper(record, keeper) == 0 && strcmp(keeper, record->native_id.text) == 0);
+    if (strcmp(record->of_directory, record->id.text) == 0 ||
+        strcmp(record->of_directory, record->native_id.text) == 0)
+        return 1;
+    int result = read_keeper(record, keeper);
+    return result != 0 ? result : strcmp(keeper, record->native_id.text) == 0;
 }
 
 // Other users cannot read the native ID, and cannot open an annex either.
@@ -257,7 +260,7 @@ static int visit_records(int directory, unsigned choice,
             continue;
         bool is_in_use = paths_have(&in_use, record.of_snapshot);
         if ((choice & (is_in_use ? ANNEX_IN_USE : ANNEX_ORPHANED)) != 0 &&
-            (is_in_use || is_own(&record)))
+            (is_in_use || find_if_own(&record) > 0))
             result = visit(&record, context);
     }
     return result;
@@ -334,21 +337,51 @@ bool annex_find_unmounted(int directory, char mount[PATH_MAX])
     return false;
 }
 
+static int set_keeper(int annex, const char *keeper)
+{
+    return fsetxattr(annex, KEEPER, keeper, strlen(keeper), 0) == 0 && fsync(annex) == 0 ? 0
+                                                                                         : -errno;
+}
+
 static int keep(const struct record *record, void *context)
 {
+    char before[PERSISTENT_ID_BYTES];
     (void)context;
     CLEANUP_CLOSE int annex = open_annex(record);
     if (annex < 0)
         return annex == -ENOENT || annex == -ENODEV ? 0 : annex;
-    return fsetxattr(annex, KEEPER, record->native_id.text, PERSISTENT_ID_BYTES - 1, 0) == 0 &&
-                   fsync(annex) == 0
-               ? 0
-               : -errno;
+    int result = read_keeper(record, before);
+    if (result != 0)
+        return result;
+    if (strcmp(before, record->native_id.text) != 0 &&
+        fsetxattr(annex, LAST_KEEPER, before, strlen(before), 0) != 0)
+        return -errno;
+    return set_keeper(annex, record->native_id.text);
 }
 
 int annex_keep_all(int directory)
 {
     return visit_records(directory, ANNEX_ALL, keep, NULL);
+}
+
+static int give_back(const struct record *record, void *context)
+{
+    char keeper[PERSISTENT_ID_BYTES], before[PERSISTENT_ID_BYTES] = "";
+    (void)context;
+    int result = read_keeper(record, keeper);
+    if (result != 0 || strcmp(keeper, record->native_id.text) != 0)
+        return result == -ENODEV ? 0 : result;
+    CLEANUP_CLOSE int annex = open_annex(record);
+    if (annex < 0)
+        return annex;
+    return fgetxattr(annex, LAST_KEEPER, before, sizeof(before) - 1) >= 0 || errno == ENODATA
+               ? set_keeper(annex, before)
+               : -errno;
+}
+
+int annex_give_all_back(int directory)
+{
+    return visit_records(directory, ANNEX_ALL, give_back, NULL);
 }
 
 // 1 if another directory keeps the annex, 0 or -errno.
@@ -387,9 +420,11 @@ static int pass_on(const struct record *record, void *heir)
 // `heir` may be NULL.
 static int remove_recorded(const struct record *record, void *heir)
 {
-    if (!is_own(record)) // an adoption has reached the snapshot, and may never be completed
+    int result = find_if_own(record);
+    if (result == 0) // an adoption has reached the snapshot, and may never be completed
         return 0;
-    int result = remove_annex(record);
+    if (result > 0)
+        result = remove_annex(record);
     if (result == 0)
         unlinkat(record->snapshots, record->name, 0);
     else if (heir != NULL)

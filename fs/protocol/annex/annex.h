@@ -35,6 +35,8 @@ int annex_list_recorded(int directory, struct paths *annexes);
 bool annex_find_unmounted(int directory, char mount[PATH_MAX]);
 // From now on, no other directory removes those of them whose volumes are mounted. 0 or -errno.
 int annex_keep_all(int directory);
+// Undoes that: each has the keeper that it had before, or none. 0 or -errno.
+int annex_give_all_back(int directory);
 
 // These need the lock of the snapshots. `directory` is the one that has them.
 

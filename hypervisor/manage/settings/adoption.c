@@ -148,19 +148,31 @@ static bool adopt_vm(const char *directory, const uint8_t original[UUID_BYTES], 
     return result == 0;
 }
 
+static bool parse_original(const char *mount, const char *original, uint8_t uuid[UUID_BYTES],
+                           struct text *why)
+{
+    if (parse_uuid(original, uuid))
+        return true;
+    text_fail(why, CODE_FILE, "%s names its original by an invalid UUID", mount);
+    return false;
+}
+
+static bool check_all(const struct paths *vms, bool is_forced, struct text *why)
+{
+    bool is_ready = true;
+    for (size_t i = 0; is_ready && i < vms->count; i++)
+        is_ready = check_stopped(vms->each[i], why) &&
+                   (is_forced || check_annexes_mounted(vms->each[i], why));
+    return is_ready;
+}
+
 static bool give_ids_back(void *is_forced, const char *mount, const char *original,
                           struct text *why)
 {
     CLEANUP_PATHS struct paths vms = {.count = 0};
     uint8_t uuid[UUID_BYTES];
-    if (!parse_uuid(original, uuid)) {
-        text_fail(why, CODE_FILE, "%s names its original by an invalid UUID", mount);
-        return false;
-    }
-    bool is_done = list_vms(mount, &vms, why);
-    for (size_t i = 0; is_done && i < vms.count; i++)
-        is_done = check_stopped(vms.each[i], why) &&
-                  (*(bool *)is_forced || check_annexes_mounted(vms.each[i], why));
+    bool is_done = parse_original(mount, original, uuid, why) && list_vms(mount, &vms, why) &&
+                   check_all(&vms, *(bool *)is_forced, why);
     for (size_t i = 0; is_done && i < vms.count; i++)
         is_done = adopt_vm(vms.each[i], uuid, why);
     return is_done;
@@ -169,4 +181,60 @@ static bool give_ids_back(void *is_forced, const char *mount, const char *origin
 bool adoption_run(const char *mount, bool is_forced, struct text *why)
 {
     return store_adopt(mount, give_ids_back, &is_forced, why);
+}
+
+// --- separating ----------------------------------------------------------------------------------
+
+static bool add_if_adopted(const char *directory, const uint8_t original[UUID_BYTES],
+                           struct paths *adopted, struct text *why)
+{
+    struct persistent_id id, there;
+    CLEANUP_CLOSE int folder = path_named_open(directory, O_RDONLY | O_DIRECTORY, 0);
+    int result = folder < 0 ? folder : persistent_id_read(folder, &id);
+    if (result == 0)
+        result = persistent_id_read_original(folder, original, &there);
+    if (result == 0 && strcmp(id.text, there.text) == 0)
+        paths_add(adopted, directory);
+    if (result != 0 && result != -EOPNOTSUPP) // with such a daemon, no adoption has begun
+        text_fail(why, code_of_errno(result), "cannot read the ID of %s: %s", directory,
+                  path_beneath_error_text(result));
+    return result == 0 || result == -EOPNOTSUPP;
+}
+
+// The ID comes last, since it tells a repeated command that something is left to undo.
+static bool undo_adoption(const char *directory, struct text *why)
+{
+    struct persistent_id native;
+    CLEANUP_CLOSE int folder = path_named_open(directory, O_RDONLY | O_DIRECTORY, 0);
+    int result = folder < 0 ? folder : annex_give_all_back(folder);
+    if (result == 0)
+        result = persistent_id_read_native(folder, &native);
+    if (result == 0)
+        result = persistent_id_give(folder, &native);
+    if (result == 0 && fsync(folder) != 0)
+        result = -errno;
+    if (result != 0)
+        text_fail(why, code_of_errno(result), "cannot undo the interrupted adoption of %s: %s",
+                  directory, path_beneath_error_text(result));
+    return result == 0;
+}
+
+static bool take_ids_away(void *is_forced, const char *mount, const char *original,
+                          struct text *why)
+{
+    CLEANUP_PATHS struct paths vms = {.count = 0};
+    CLEANUP_PATHS struct paths adopted = {.count = 0};
+    uint8_t uuid[UUID_BYTES];
+    bool is_done = parse_original(mount, original, uuid, why) && list_vms(mount, &vms, why);
+    for (size_t i = 0; is_done && i < vms.count; i++)
+        is_done = add_if_adopted(vms.each[i], uuid, &adopted, why);
+    is_done = is_done && check_all(&adopted, *(bool *)is_forced, why);
+    for (size_t i = 0; is_done && i < adopted.count; i++)
+        is_done = undo_adoption(adopted.each[i], why);
+    return is_done;
+}
+
+bool adoption_separate(const char *mount, bool is_forced, struct text *why)
+{
+    return store_separate(mount, take_ids_away, &is_forced, why);
 }

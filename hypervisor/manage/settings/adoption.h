@@ -10,3 +10,6 @@ struct text;
 // Can be repeated after a kill. Unless it is forced, it needs every volume on which the VMs'
 // snapshots have disks. False with a sentence in `why`.
 bool adoption_run(const char *mount, bool is_forced, struct text *why);
+// The copy becomes a volume of its own instead. What an interrupted adoption has done to its VMs is
+// undone, under the same condition.
+bool adoption_separate(const char *mount, bool is_forced, struct text *why);

@@ -48,8 +48,7 @@ static bool adopt(const struct cli_call *call, struct text *why)
 {
     const char *mount = call->operands[0];
     bool is_separate = cli_has(call, "separate");
-    if (!(is_separate ? store_separate(mount, why)
-                      : adoption_run(mount, cli_has(call, "force"), why)))
+    if (!(is_separate ? adoption_separate : adoption_run)(mount, cli_has(call, "force"), why))
         return false;
     if (is_separate)
         tool_say("%s is a volume of its own. The original's jobs, places, alert destinations and "

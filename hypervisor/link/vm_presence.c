@@ -52,10 +52,11 @@ bool vm_presence_find(const struct vm *vm, struct vm_runner *runner)
 
 static bool is_same_directory(const struct vm *vm, const struct vm *now)
 {
-    CLEANUP_PATHS struct paths volume = {.count = 0};
-    mount_type_find_volume(now->directory, &volume);
-    return now->inode == vm->inode && volume.count > 0 &&
-           path_is_below(vm->directory, volume.each[0]);
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    mount_type_list_volumes(&volumes);
+    const char *volume = paths_find_holder(&volumes, vm->directory);
+    return now->inode == vm->inode && volume != NULL &&
+           volume == paths_find_holder(&volumes, now->directory);
 }
 
 // The ID is not enough: the original of an adopted volume has a VM with it too.
@@ -78,6 +79,16 @@ static bool catch_up(struct vm *vm, const struct vm_runner *last)
     return true;
 }
 
+// A later VM with the same name and inode has the same run folder.
+static bool still_runs(const struct vm *vm, const struct vm_runner *last)
+{
+    char link[VM_RUN_PATH_BYTES], id[PERSISTENT_ID_BYTES] = "";
+    vm_run_path(vm, VM_RUN_ID, link);
+    bool is_of_other = readlink(link, id, sizeof(id) - 1) > 0 && strcmp(id, vm->id) != 0;
+    return (node_name_is_own(last->node) && !is_of_other && answers_here(vm)) ||
+           far_group_has_member(last->group);
+}
+
 // The path is checked after the look, so that the answer is about this VM. No search finds it in
 // the middle of a relocation, or while any volume fails, so then its supervisor decides.
 bool vm_presence_follow(struct vm *vm, struct vm_runner *runner)
@@ -89,8 +100,7 @@ bool vm_presence_follow(struct vm *vm, struct vm_runner *runner)
             return lacks_lock;
     } while (catch_up(vm, &last));
     *runner = last;
-    runner->is_running = last.is_running && ((node_name_is_own(last.node) && answers_here(vm)) ||
-                                             far_group_has_member(last.group));
+    runner->is_running = last.is_running && still_runs(vm, &last);
     return false;
 }
 

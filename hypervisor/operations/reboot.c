@@ -15,6 +15,7 @@
 #include "hypervisor/link/agent_shutdown.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/vm_presence.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/vm.h"
 
 enum { LOOK_EVERY_US = 200000, ANSWER_MS = 60000, MS_PER_S = 1000, WHY_BYTES = PATH_MAX + 500 };
@@ -131,6 +132,9 @@ static bool follow(struct reboot *reboot, struct text *why)
     CLEANUP_JSON struct json_object *status = NULL;
     bool has_answered = call(reboot, "query-status", NULL, &status, &ignored);
     reboot->is_starting = strcmp(json_text(status, "status"), "prelaunch") == 0;
+    // After a relocation and a migration, neither its directory nor its run would be the known one.
+    if (has_answered && vm_id_has_left(reboot->vm))
+        vm_presence_follow(reboot->vm, &reboot->runner);
     if (has_answered)
         return true;
     control_session_close(&reboot->session);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/host/socket_files.h"
 
+#include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -33,7 +34,8 @@ bool socket_files_send(int socket, const struct iovec *parts, size_t part_count,
         control.head = (struct cmsghdr){CMSG_LEN(file_bytes), SOL_SOCKET, SCM_RIGHTS};
         memcpy(CMSG_DATA(&control.head), files, file_bytes);
     }
-    return sendmsg(socket, &whole, flags | MSG_NOSIGNAL) == (ssize_t)length_of(parts, part_count);
+    return TEMP_FAILURE_RETRY(sendmsg(socket, &whole, flags | MSG_NOSIGNAL)) ==
+           (ssize_t)length_of(parts, part_count);
 }
 
 // The kernel closes those for which there is no room.
@@ -50,7 +52,7 @@ bool socket_files_receive(int socket, void *bytes, size_t length, int *files, un
     }
     for (unsigned i = 0; i < file_count; i++)
         files[i] = -1;
-    ssize_t got = recvmsg(socket, &whole, flags | MSG_CMSG_CLOEXEC);
+    ssize_t got = TEMP_FAILURE_RETRY(recvmsg(socket, &whole, flags | MSG_CMSG_CLOEXEC));
     if (file_count > 0 && got > 0 && whole.msg_controllen >= CMSG_LEN(sizeof(int)))
         memcpy(files, CMSG_DATA(&control.head), control.head.cmsg_len - CMSG_LEN(0));
     for (unsigned i = 0; i < file_count && got != (ssize_t)length; i++) {

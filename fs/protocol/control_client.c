@@ -32,8 +32,9 @@ static int send_request(int descriptor, const char *verb, struct json_object *ar
         json_object_object_add(request, "arguments", json_object_get(arguments));
     const char *text = json_object_to_json_string_ext(request, JSON_C_TO_STRING_PLAIN);
     size_t length = strlen(text);
-    bool is_sent = send(descriptor, text, length, MSG_NOSIGNAL) == (ssize_t)length &&
-                   send(descriptor, "\n", 1, MSG_NOSIGNAL) == 1;
+    bool is_sent =
+        TEMP_FAILURE_RETRY(send(descriptor, text, length, MSG_NOSIGNAL)) == (ssize_t)length &&
+        TEMP_FAILURE_RETRY(send(descriptor, "\n", 1, MSG_NOSIGNAL)) == 1;
     int error = is_sent ? 0 : -errno;
     json_object_put(request);
     return error;
@@ -52,7 +53,7 @@ static char *receive_line(int descriptor)
             line = larger;
             capacity = 2 * capacity + CHUNK_BYTES;
         }
-        ssize_t got = recv(descriptor, line + length, CHUNK_BYTES, 0);
+        ssize_t got = TEMP_FAILURE_RETRY(recv(descriptor, line + length, CHUNK_BYTES, 0));
         if (got <= 0) {
             errno = got == 0 ? ECONNRESET : errno;
             break;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/link/control_call.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,6 +25,22 @@ struct talk {
     bool is_guest;                           // so its errors have no code of ours
 };
 
+// A socket with a timeout is interrupted even by Ctrl-Z and `fg`, and fgets would then drop what it
+// has read.
+static bool read_line(FILE *answers, char *line, size_t capacity)
+{
+    size_t length = 0;
+    while (length + 1 < capacity && (length == 0 || line[length - 1] != '\n')) {
+        int next = getc_unlocked(answers);
+        if (next != EOF)
+            line[length++] = (char)next;
+        else if (feof(answers) || errno != EINTR)
+            break;
+    }
+    line[length] = '\0';
+    return length > 0;
+}
+
 // The member of the next message that has one of these names: events may come between. NULL: none
 // will come.
 static struct json_object *receive(const struct talk *talk, const char *good, const char *bad,
@@ -31,7 +48,7 @@ static struct json_object *receive(const struct talk *talk, const char *good, co
 {
     enum { LINE_BYTES_MAX = 4 << 20 }; // a guest may never end one; the rest is then no JSON
     CLEANUP_FREE char *line = memory_resize(NULL, LINE_BYTES_MAX, 1);
-    while (fgets(line, LINE_BYTES_MAX, talk->answers) != NULL) {
+    while (read_line(talk->answers, line, LINE_BYTES_MAX)) {
         const char *mark = strrchr(line, AGENT_MARK);
         struct json_object *message = json_tokener_parse(mark != NULL ? mark + 1 : line),
                            *found = NULL;

@@ -101,7 +101,7 @@ static bool answer(int socket, struct vhost_message *message)
         sent.msg_controllen = sizeof(control.space);
     }
     size_t length = sizeof(message->header) + message->header.size;
-    return sendmsg(socket, &sent, MSG_NOSIGNAL) == (ssize_t)length;
+    return TEMP_FAILURE_RETRY(sendmsg(socket, &sent, MSG_NOSIGNAL)) == (ssize_t)length;
 }
 
 static void close_descriptors(struct vhost_message *message)

@@ -220,7 +220,8 @@ static int read_keeper(const struct record *record, char keeper[PERSISTENT_ID_BY
 
 // 1, -errno, or 0 for one that has come with a copy, or that a user has pointed elsewhere. One from
 // before an adoption has the native ID. After a further adoption it has that of the previous copy,
-// and is known by its keeper.
+// and is known by its keeper. A directory that has its native ID is not adopted, even if an
+// interrupted adoption has left it as the keeper.
 static int find_if_own(const struct record *record)
 {
     char keeper[PERSISTENT_ID_BYTES];
@@ -228,7 +229,8 @@ static int find_if_own(const struct record *record)
         strcmp(record->of_directory, record->native_id.text) == 0)
         return 1;
     int result = read_keeper(record, keeper);
-    return result != 0 ? result : strcmp(keeper, record->native_id.text) == 0;
+    bool is_adopted = strcmp(record->id.text, record->native_id.text) != 0;
+    return result != 0 ? result : is_adopted && strcmp(keeper, record->native_id.text) == 0;
 }
 
 // Other users cannot read the native ID, and cannot open an annex either.

@@ -3,12 +3,14 @@
 // caller may have threads, so the child allocates nothing before it becomes the program.
 #include "base/host/child.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <json-c/json.h>
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdalign.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,6 +32,8 @@ enum {
     EXIT_NOT_RUN = 127,
     TERMINATE_MS = 2000,
     ERRORS_BYTES = 65536,
+    LISTING_BYTES = 4096,
+    DECIMAL = 10,
 };
 
 // --- in the child --------------------------------------------------------------------------------
@@ -93,6 +97,22 @@ static void reset_signals(bool also_ignored)
 static bool follow_parent(int number, pid_t parent)
 {
     return number == 0 || (prctl(PR_SET_PDEATHSIG, number) == 0 && getppid() == parent);
+}
+
+// execve(2) would close them too, but under a lock that `ps` needs. Closing a file of a volume
+// waits for its daemon, so `ps` would hang while that is away. `listing` is /proc/self/fd.
+static void close_before_execution(int listing, int kept)
+{
+    alignas(struct dirent64) char entries[LISTING_BYTES];
+    for (ssize_t length; (length = getdents64(listing, entries, sizeof(entries))) > 0;) {
+        const struct dirent64 *entry;
+        for (ssize_t at = 0; at < length; at += entry->d_reclen) {
+            entry = (const struct dirent64 *)(entries + at);
+            int file = entry->d_name[0] != '.' ? (int)strtol(entry->d_name, NULL, DECIMAL) : kept;
+            if (file != kept && file != listing && fcntl(file, F_GETFD) == FD_CLOEXEC)
+                close(file);
+        }
+    }
 }
 
 // execvpe(3) would pass a file that is no program to the shell, and an empty one would succeed.
@@ -214,9 +234,12 @@ int child_start(struct child *child, const char *const *arguments,
     int result = reader >= 0 && report >= 0 ? begin(child, options, report) : -EMFILE;
     if (result == 0 && child->pid == 0) {
         reset_signals(options->has_session);
-        if (options->prepare == NULL || options->prepare(options->context))
-            become(options->program != NULL ? options->program : arguments[0],
-                   (char *const *)arguments, (char *const *)variables);
+        int listing = open("/proc/self/fd", O_RDONLY | O_CLOEXEC); // `prepare` may forbid that
+        if (options->prepare != NULL && !options->prepare(options->context))
+            give_up(report);
+        close_before_execution(listing, report);
+        become(options->program != NULL ? options->program : arguments[0], (char *const *)arguments,
+               (char *const *)variables);
         give_up(report);
     }
     cleanup_close_descriptor(&report);

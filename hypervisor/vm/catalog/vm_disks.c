@@ -108,9 +108,7 @@ static void choose_id(const struct reading *reading, struct json_object *entry,
                disk_owner_read(disk->path, &mark)) {
         text_copy(disk->id, sizeof(disk->id), mark.disk);
         reading->disks->is_list_stale = true;
-    } else if (reading->has_new) {
-        persistent_id_make(disk->id);
-    } else {
+    } else { // also a new disk: a snapshot may have seen it before it is listed
         derive_unlisted(owner, reading->stored, name, disk->id);
     }
     if (has_id(reading->disks, disk->id)) { // the file from which it was moved
@@ -467,7 +465,7 @@ static bool record_locked(const struct vm *vm, const struct vm_disks_change *cha
     CLEANUP_JSON struct json_object *list = new_list(&disks);
     char salt[PERSISTENT_ID_BYTES];
     text_copy(salt, sizeof(salt), json_text(stored, "salt"));
-    if (change->expects_new)
+    if (change->expects_new || change->has_new) // another command may still be making a disk
         persistent_id_make(salt);
     if (*salt != '\0')
         json_add_text(list, "salt", salt);

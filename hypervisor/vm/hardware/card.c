@@ -212,6 +212,7 @@ static bool start_passt(int socket, unsigned mtu)
     int waited = -1;
     posix_spawn_file_actions_init(&files);
     posix_spawn_file_actions_adddup2(&files, socket, 3);
+    posix_spawn_file_actions_addclosefrom_np(&files, 4); // not left to execve(2): see child.c
     if (posix_spawnp(&child, arguments[0], &files, NULL, (char *const *)arguments, environ) == 0)
         TEMP_FAILURE_RETRY(waitpid(child, &waited, 0));
     posix_spawn_file_actions_destroy(&files);

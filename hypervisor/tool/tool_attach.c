@@ -323,7 +323,11 @@ static int attach(struct vm *vm, const struct tool_options *given)
     bool is_listed =
         record_disks(directory, options, (struct vm_disks_change){.expects_new = true});
     bool is_done = attach_locked(vm, options, &why);
-    record_disks(directory, options, (struct vm_disks_change){.has_new = is_listed});
+    is_listed |= record_disks(directory, options, (struct vm_disks_change){.has_new = is_listed});
+    if (is_done && options->disk_count > 0 && !is_listed)
+        tool_say_warning("warning: %s/" VM_DISK_LIST " could not be updated, so a revert to an "
+                         "earlier snapshot may replace a new disk that has a former disk's name",
+                         directory);
     if (is_done && options->disk_count > 0)
         warn_of_foreign(vm);
     return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_CHANGE, &why);

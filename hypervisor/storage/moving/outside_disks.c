@@ -42,10 +42,11 @@ static bool fail(const char *path, int result, struct text *why)
     return false;
 }
 
-static struct json_object *read_list(const struct vm *vm, const char *snapshot)
+static bool read_list(const struct vm *vm, const char *snapshot, struct json_object **list,
+                      struct text *why)
 {
     CLEANUP_CLOSE int file = snapshot_open(vm, snapshot, VM_DISK_LIST, O_RDONLY);
-    return file >= 0 ? json_object_from_fd(file) : NULL;
+    return vm_disks_parse_list(vm, file, list, why);
 }
 
 static bool is_annexed(const struct vm *vm, const char *snapshot, const char *member)
@@ -204,7 +205,9 @@ bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why)
 {
     VM_DISKS(disks);
     TEXT(ignored, 1); // a revert works on a full volume too
-    CLEANUP_JSON struct json_object *list = read_list(vm, snapshot);
+    CLEANUP_JSON struct json_object *list = NULL;
+    if (!read_list(vm, snapshot, &list, why))
+        return false;
     struct reverted_ids ids = {.vm = vm, .disks = &disks, .snapshot = snapshot, .list = list};
     unsigned count = json_count(list, "disks"), staged_count = 0;
     CLEANUP_FREE struct staged *all = memory_new((count + 1) * sizeof(*all));

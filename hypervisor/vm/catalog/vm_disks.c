@@ -43,13 +43,31 @@ void vm_disks_deinit(struct vm_disks *disks)
 
 // --- one disk ------------------------------------------------------------------------------------
 
-static struct json_object *load(const struct vm *vm)
+bool vm_disks_parse_list(const struct vm *vm, int file, struct json_object **list, struct text *why)
 {
+    CLEANUP_FREE char *bytes = NULL;
     struct stat status;
+    int result = file < 0 ? file : fstat(file, &status) == 0 ? 0 : -errno;
+    *list = NULL;
+    if (result == 0 && status.st_size <= LIST_BYTES_MAX) {
+        bytes = memory_new((size_t)status.st_size + 1);
+        ssize_t got = TEMP_FAILURE_RETRY(read(file, bytes, (size_t)status.st_size));
+        result = got == status.st_size ? 0 : got < 0 ? -errno : -EIO;
+        *list = result == 0 ? json_tokener_parse(bytes) : NULL;
+    }
+    // A link or a special file is no list, and whoever may not read it cannot change the VM.
+    if (result == 0 || result == -ENOENT || result == -ELOOP || result == -ENXIO ||
+        result == -EMLINK || result == -EACCES)
+        return true;
+    text_fail(why, code_of_errno(-result), "%s: cannot read " VM_DISK_LIST ": %s", vm->directory,
+              path_beneath_error_text(result));
+    return false;
+}
+
+static bool load(const struct vm *vm, struct json_object **list, struct text *why)
+{
     CLEANUP_CLOSE int file = vm_open(vm, VM_DISK_LIST, O_RDONLY, 0);
-    return file >= 0 && fstat(file, &status) == 0 && status.st_size <= LIST_BYTES_MAX
-               ? json_object_from_fd(file)
-               : NULL;
+    return vm_disks_parse_list(vm, file, list, why);
 }
 
 static const char *name_of(const struct vm *vm, const char *path)
@@ -313,13 +331,15 @@ static bool read_all(const struct reading *reading, struct text *why)
 
 bool vm_disks_read(const struct vm *vm, struct vm_disks *disks, struct text *why)
 {
-    CLEANUP_JSON struct json_object *stored = load(vm);
-    return read_all(&(struct reading){vm, disks, stored, false}, why);
+    CLEANUP_JSON struct json_object *stored = NULL;
+    return load(vm, &stored, why) && read_all(&(struct reading){vm, disks, stored, false}, why);
 }
 
 void vm_disks_read_attached(const struct vm *vm, struct vm_disks *disks)
 {
-    CLEANUP_JSON struct json_object *stored = load(vm);
+    CLEANUP_JSON struct json_object *stored = NULL;
+    TEXT(ignored, 1); // no ID that is stored comes from here
+    load(vm, &stored, &ignored);
     add_attached(&(struct reading){vm, disks, stored, false});
 }
 
@@ -454,7 +474,9 @@ static bool record_locked(const struct vm *vm, const struct vm_disks_change *cha
                           struct text *why)
 {
     VM_DISKS(disks);
-    CLEANUP_JSON struct json_object *stored = load(vm);
+    CLEANUP_JSON struct json_object *stored = NULL;
+    if (!load(vm, &stored, why))
+        return false;
     if (json_number(stored, "version") > VERSION) {
         text_fail(why, CODE_OTHER_RELEASE, "%s/" VM_DISK_LIST " was written by a later release",
                   vm->directory);
@@ -463,12 +485,6 @@ static bool record_locked(const struct vm *vm, const struct vm_disks_change *cha
     if (!read_all(&(struct reading){vm, &disks, stored, change->has_new}, why))
         return false;
     CLEANUP_JSON struct json_object *list = new_list(&disks);
-    char salt[PERSISTENT_ID_BYTES];
-    text_copy(salt, sizeof(salt), json_text(stored, "salt"));
-    if (change->expects_new || change->has_new) // another command may still be making a disk
-        persistent_id_make(salt);
-    if (*salt != '\0')
-        json_add_text(list, "salt", salt);
     if (change->ids != NULL &&
         (change->ids_depend_on == NULL || has_path(&disks, change->ids_depend_on)))
         impose_ids(vm, &disks, change->ids, list);
@@ -491,8 +507,14 @@ static bool record_locked(const struct vm *vm, const struct vm_disks_change *cha
             mark(&disks, &marked,
                  change->detaches || (change->has_new && find_entry(stored, name) == NULL));
     }
-    return *disks.vm_id == '\0' || json_object_equal(list, stored) ||
-           vm_write_record(vm, VM_DISK_LIST, list, why);
+    if (json_object_is_type(stored, json_type_object))
+        json_object_object_del(stored, "salt");
+    if (*disks.vm_id == '\0' || (!change->expects_new && json_object_equal(list, stored)))
+        return true;
+    char salt[PERSISTENT_ID_BYTES]; // so that no later disk gets the ID of one that is listed here
+    persistent_id_make(salt);
+    json_add_text(list, "salt", salt);
+    return vm_write_record(vm, VM_DISK_LIST, list, why);
 }
 
 bool vm_disks_record(const char *directory, const struct vm_disks_change *change, struct text *why)

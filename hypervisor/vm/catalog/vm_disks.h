@@ -7,9 +7,9 @@
 // "file" is as in vm.json; "member" is the name that a disk from outside has in a snapshot. During
 // a move, the entry of the source has "left": its ID if it stays behind. A disk that the file lacks
 // has an ID that follows from the VM's, its name and the optional "salt", so VMs of earlier
-// releases need no step. A user may be able to write the file. So an unused disk outside the
-// directory counts only with an extended attribute that names the VM, and the same attribute keeps
-// a disk that was handed to another VM from counting here.
+// releases need no step. Each change of the file renews the salt. A user may be able to write the
+// file. So an unused disk outside the directory counts only with an extended attribute that names
+// the VM, and the same attribute keeps a disk that was handed to another VM from counting here.
 //
 // What returns false has put one sentence into `why`.
 #pragma once
@@ -86,6 +86,10 @@ struct vm_disks_change {
 // Stores the list, with the description that is on the volume now.
 bool vm_disks_record(const char *directory, const struct vm_disks_change *change, struct text *why);
 
+// Reads a list from `file`, which is -errno if it could not be opened. One that is missing or
+// damaged gives NULL. An I/O error fails, because the disks would then get the IDs of others.
+bool vm_disks_parse_list(const struct vm *vm, int file, struct json_object **list,
+                         struct text *why);
 // The ID that the disk `name` has in a snapshot whose list is `list`, which may be NULL. False if
 // the list lacks it.
 bool vm_disks_id_in(const struct vm_disks *disks, struct json_object *list, const char *name,

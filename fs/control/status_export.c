@@ -256,6 +256,11 @@ static void add_unrestored(void *rows, const struct export_options *options, boo
     json_add_text(row, "reason", why);
 }
 
+static void add_unfinished(void *rows, const struct export_options *options)
+{
+    status_export_add_options(json_append_object(rows), options);
+}
+
 int status_export_list(struct exports *exports, struct json_object *arguments,
                        struct json_object *result, const char **why)
 {
@@ -270,6 +275,7 @@ int status_export_list(struct exports *exports, struct json_object *arguments,
     rows = json_object_new_array();
     exports_visit_unrestored(exports, add_unrestored, rows);
     json_object_object_add(result, "unrestored", rows);
+    exports_visit_unfinished(exports, add_unfinished, json_add_array(result, "unfinished"));
     add_io_control(result, exports_io_control(exports));
     return 0;
 }

@@ -231,6 +231,10 @@ int exports_tune(struct exports *exports, uint64_t inode, const char *socket,
 bool exports_may_write(const struct exports *exports);
 void exports_visit(const struct exports *exports,
                    void (*visit)(void *context, const struct export_status *status), void *context);
+// Those that exports_visit omits because they are still being created, or are almost gone.
+void exports_visit_unfinished(const struct exports *exports,
+                              void (*visit)(void *context, const struct export_options *options),
+                              void *context);
 // Only the block export with this link. -EALREADY while it is being made or removed.
 int exports_visit_link(const struct exports *exports, const char *link,
                        void (*visit)(void *context, const struct export_status *status),

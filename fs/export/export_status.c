@@ -67,6 +67,17 @@ void exports_visit(const struct exports *exports,
     }
 }
 
+void exports_visit_unfinished(const struct exports *exports,
+                              void (*visit)(void *context, const struct export_options *options),
+                              void *context)
+{
+    const struct export *export;
+    LIST_FOREACH (export, &exports->all, link) {
+        if (!export_has_server(export))
+            visit(context, &export->options);
+    }
+}
+
 int exports_visit_link(const struct exports *exports, const char *link,
                        void (*visit)(void *context, const struct export_status *status),
                        void *context)

@@ -259,8 +259,10 @@ static int change(struct keeper *keeper, unsigned number, const char *file, cons
         return -text.code;
     if (file != NULL &&
         (!vm_medium_check(file, &text) || !vm_access_grant(keeper->vm, file, &text) ||
-         !export_medium(keeper, number, file, other_socket(keeper, number), &text)))
+         !export_medium(keeper, number, file, other_socket(keeper, number), &text))) {
+        keeper->cdrom.has_leftover[number] = text.code == CODE_DAEMON_SLOW; // it may yet appear
         return -code_or(&text, CODE_EXPORT);
+    }
     if (!record(keeper, number, file, &text)) {
         end_leftover(keeper, number);
         return -code_or(&text, CODE_CHANGE);

@@ -50,31 +50,36 @@ bool disk_exports_has_leftovers(const struct disk_exports *exports)
     return !memory_is_zero((const void *)exports->leftovers, sizeof(exports->leftovers));
 }
 
-// The row of the export at `socket`, the caller's; or NULL, and `*is_answered` tells why.
-static struct json_object *find_export(const char *file, const char *socket, bool *is_answered)
+static struct json_object *find_row(struct json_object *answer, const char *list,
+                                    const char *socket)
+{
+    for (unsigned i = 0; i < json_count(answer, list); i++) {
+        if (strcmp(json_text(json_element(answer, list, i), "socket"), socket) == 0)
+            return json_element(answer, list, i);
+    }
+    return NULL;
+}
+
+// The row of the export at `socket`, the caller's; or NULL. `*is_sure` is false if lunfsd has not
+// answered, or is still creating that export.
+static struct json_object *find_export(const char *file, const char *socket, bool *is_sure)
 {
     const char *const arguments[] = {"lunfs", "export", "list", file, "--json", NULL};
-    struct json_object *found = NULL, *answer = program_ask(arguments);
-    *is_answered = answer != NULL;
-    for (unsigned i = 0; i < json_count(answer, "exports") && found == NULL; i++) {
-        struct json_object *row = json_element(answer, "exports", i);
-        if (strcmp(json_text(row, "socket"), socket) == 0)
-            found = json_object_get(row);
-    }
-    json_object_put(answer);
-    return found;
+    CLEANUP_JSON struct json_object *answer = program_ask(arguments);
+    *is_sure = answer != NULL && find_row(answer, "unfinished", socket) == NULL;
+    return json_object_get(find_row(answer, "exports", socket));
 }
 
 // A missing socket proves nothing: lunfsd removes it for a restart or a rejoin, and keeps the
 // export.
 bool disk_exports_ensure_ended(const char *file, const char *socket)
 {
-    bool is_answered;
+    bool is_sure;
     TEXT(ignored, 1); // there may be no such export, and otherwise the caller tries again
     if (end_export(file, socket, &ignored))
         return true;
-    CLEANUP_JSON struct json_object *row = find_export(file, socket, &is_answered);
-    return is_answered && row == NULL;
+    CLEANUP_JSON struct json_object *row = find_export(file, socket, &is_sure);
+    return is_sure && row == NULL;
 }
 
 void disk_exports_end_leftovers(struct disk_exports *exports)
@@ -255,6 +260,8 @@ bool disk_exports_add(struct disk_exports *exports, struct text *why)
     bool is_done = disk_exports_resume(exports, exports->count, why);
     if (is_done)
         set_leftover(exports, exports->used[exports->count], NULL);
+    else if (why->code == CODE_DAEMON_SLOW) // lunfsd goes on creating it
+        set_leftover(exports, exports->used[exports->count], volume_of(exports, exports->count));
     exports->count += is_done;
     // The export may have waited for `lunvm disk delete`.
     if (is_done && access(exports->vm->disks[exports->count - 1], F_OK) != 0 && errno == ENOENT) {
@@ -480,8 +487,8 @@ struct json_object *disk_exports_count(const struct disk_exports *exports, const
 
 struct json_object *disk_exports_find(const struct disk_exports *exports, unsigned index)
 {
-    bool is_answered;
-    return find_export(volume_of(exports, index), exports->used[index], &is_answered);
+    bool is_sure;
+    return find_export(volume_of(exports, index), exports->used[index], &is_sure);
 }
 
 void disk_exports_choose_options(const struct hardware *hardware, unsigned index,

@@ -19,8 +19,8 @@ struct disk_exports {
     bool is_foreign[MACHINE_DISKS_MAX];  // the same: hypervisor/vm/foreign_disk.h
     unsigned count;
     unsigned last; // socket that was chosen
-    // For each socket whose disk was removed while lunfsd could not end its export: a path on its
-    // volume, else NULL.
+    // For each socket whose disk was removed while lunfsd could not end its export, or had not yet
+    // created it: a path on its volume, else NULL.
     char *leftovers[MACHINE_DISKS_MAX];
 };
 

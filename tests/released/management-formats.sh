@@ -33,14 +33,19 @@ read_level_3_vms() {
 qemu_memory() { # the QEMU of the last run may not be reaped yet
     on n1 sh -c 'find "/proc/$(pgrep --newest "^qemu-system")/fd" -lname "*memory-backend-memfd*" -print -quit -o -lname "*guest memory*" -print -quit'
 }
-qemu_memory_is_kept() { on n1 cmp -n 256K "$WORK/qemu-memory" "$(qemu_memory)" 0 20M; }
+# The pattern lies above the memory that the guest fills while it boots.
+qemu_memory_is_kept() {
+    on n1 cmp -n 256K "$WORK/qemu-memory" "$(qemu_memory)" 0 40M ||
+        fail "the memory begins with$(on n1 od -An -tx1 -j40M -N16 "$(qemu_memory)"); $(on n1 sh -c 'cat /run/lunvm/on-qemu-*/log')"
+}
 
 write_qemu_states() {
     head -c 256K /dev/urandom > "$WORK/qemu-memory"
     on n1 "$OLD/lunvm" create on-qemu --engine qemu --firmware "$TESTS/idle.rom" --memory 64M --disk 1M --display vga --net bridge=front
     on n1 "$OLD/lunvm" start on-qemu
-    on n1 dd if="$WORK/qemu-memory" of="$(qemu_memory)" bs=1M seek=20 conv=notrunc status=none
+    on n1 dd if="$WORK/qemu-memory" of="$(qemu_memory)" bs=1M seek=40 conv=notrunc status=none
     on n1 "$OLD/lunvm" snapshot create on-qemu running --memory
+    qemu_memory_is_kept
     on n1 "$OLD/lunvm" save on-qemu
 }
 show_qemu_states() { lunvm show on-qemu --json && lunvm snapshot list on-qemu --json; }

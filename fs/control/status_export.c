@@ -148,7 +148,9 @@ int status_export_release(struct exports *exports, struct json_object *arguments
     (void)result;
     if (!status_export_take_inode(arguments, &inode, why))
         return -EINVAL;
-    return (inode & EXPORT_DEVICE) != 0 ? -ENOENT : export_witness_release(exports, inode);
+    return (inode & EXPORT_DEVICE) != 0
+               ? -ENOENT
+               : export_witness_release(exports, inode, json_number(arguments, "generation"));
 }
 
 int status_export_delete(struct exports *exports, struct json_object *arguments,

@@ -14,7 +14,8 @@
 //   export-set    {"inode": 8241, "shares": 2000}             also "socket", to choose one export,
 //                                                             "requests_per_s" and "bytes_per_s"
 //   export-await  {"inode": 8241}                             its VM will arrive on the mount
-//   export-release {"inode": 8241}                            ends an ownership without an export
+//   export-release {"inode": 8241}                            ends an ownership without an export,
+//                                                             or the offer with "generation"
 //   export-list                                               "exports": one object each
 //
 // In the place of "inode" may stand "device", the number of a block device whose path is "file".

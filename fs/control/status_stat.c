@@ -113,7 +113,10 @@ int status_stat(struct volume *volume, struct json_object *arguments, struct jso
             "permission denied: only root can examine a file that is not a readable regular file";
         return -EACCES;
     }
+    struct disk_claim claim = {.node_id = 0};
     int error = operation_get_attributes(volume, number, &attributes);
+    if (error == 0 && attributes.claim_node_id != 0)
+        error = operation_get_claim(volume, number, &claim);
     if (error != 0)
         return error;
     json_add_number(result, "inode", attributes.inode);
@@ -124,6 +127,8 @@ int status_stat(struct volume *volume, struct json_object *arguments, struct jso
     json_add_number(result, "allocated_bytes", (uint64_t)attributes.stat.st_blocks * 512);
     json_add_number(result, "disk_of_node", attributes.claim_node_id);
     json_add_number(result, "disk_generation", attributes.claim_generation);
+    json_add_flag(result, "disk_is_offered",
+                  disk_claim_is_offer(&claim) && claim.generation == attributes.claim_generation);
     return json_flag(arguments, "no_extents") ? 0
                                               : add_extents(volume, &attributes, arguments, result);
 }

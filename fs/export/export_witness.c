@@ -33,13 +33,14 @@ bool export_witness_denies(struct json_object *answer, uint64_t inode)
     return true;
 }
 
-int export_witness_release(struct exports *exports, uint64_t inode)
+int export_witness_release(struct exports *exports, uint64_t inode, uint64_t offer)
 {
     struct open_file *file;
     int result = operation_open(exports->volume, inode, O_RDONLY, &file);
     if (result != 0)
         return result;
-    result = operation_expire_claim(exports->volume, file, true);
+    result = offer != 0 ? operation_cancel_offer(exports->volume, file, offer)
+                        : operation_expire_claim(exports->volume, file, true);
     operation_release(exports->volume, file);
     return result < 0 ? result : 0;
 }

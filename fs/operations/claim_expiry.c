@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/operations/claim_request.h"
 
-#include "base/memory.h"
 #include "base/runtime/environment.h"
 #include "fs/files/claim_witness.h"
 #include "fs/files/open_file.h"
@@ -49,14 +48,24 @@ int operation_expire_claim(struct volume *volume, struct open_file *file, bool e
     int result = operation_get_claim(volume, inode, &found);
     if (result != 0 || found.node_id == 0)
         return result != 0 ? result : 1;
-    // An ID of zeroes is an offer of lunvm, whose VM may be saved. The first look at the lock saves
-    // the question for a disk that is in use. The node may leave the cluster after it, just when
-    // its next worker has resumed the export.
-    if (memory_is_zero(found.export_id, sizeof(found.export_id)) || is_served(volume, inode) ||
+    // The VM of an offer may be saved. The first look at the lock saves the question for a disk
+    // that is in use. The node may leave the cluster after it, just when its next worker has
+    // resumed the export.
+    if (disk_claim_is_offer(&found) || is_served(volume, inode) ||
         !has_ended(volume, found.node_id, inode, ends_absent) || is_served(volume, inode))
         return 0;
     log_notice(volume->log, "inode %llu: node %u has lost its export, so its ownership ends",
                (unsigned long long)inode, found.node_id);
     result = operation_withdraw_offer(volume, file, &found);
     return result != 0 ? result : 1;
+}
+
+int operation_cancel_offer(struct volume *volume, struct open_file *file, uint64_t generation)
+{
+    struct disk_claim found;
+    int result = operation_get_claim(volume, file->inode->number, &found);
+    if (result != 0 || !disk_claim_is_offer(&found) || found.generation != generation ||
+        is_served(volume, file->inode->number))
+        return result;
+    return operation_withdraw_offer(volume, file, &found);
 }

@@ -35,3 +35,6 @@ int operation_receive_claim(struct volume *volume, struct open_file *file);
 // An absent host may only be cut off, and its VM would lose the disk for good. So its ownership
 // ends only with `ends_absent`, for a caller that means to take the VM over.
 int operation_expire_claim(struct volume *volume, struct open_file *file, bool ends_absent);
+// Ends the offer with this generation, which nobody can take afterwards (rule 29). Does nothing if
+// the file has no such offer. 0 or an error. Waits.
+int operation_cancel_offer(struct volume *volume, struct open_file *file, uint64_t generation);

@@ -27,7 +27,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/memory.h"
 #include "base/sabotage.h"
 #include "fs/files/open_file.h"
 #include "fs/files/open_inode.h"
@@ -74,11 +73,6 @@ static bool is_same(const struct disk_claim *a, const struct disk_claim *b)
            memcmp(a->export_id, b->export_id, sizeof(a->export_id)) == 0;
 }
 
-static bool is_offered(const struct disk_claim *claim)
-{
-    return claim->node_id != 0 && memory_is_zero(claim->export_id, sizeof(claim->export_id));
-}
-
 // This very wish has made the claim: before its process died, or its answer was lost. A worker may
 // die between a renewal and its note of it. Any other owner would have replaced the export's ID.
 static bool is_granted(const struct claim_wish *wish, const struct disk_claim *found)
@@ -105,9 +99,9 @@ static bool may_take(const struct claim_wish *wish, const struct disk_claim *fou
         return SABOTAGE(disk_resumes_blindly);
     if (wish->after != 0)
         return !has_lost(wish, found) &&
-               (is_offered(found) || wish->succeeds || SABOTAGE(disk_taken_unoffered));
-    return found->node_id == 0 || is_offered(found) || found->node_id == wish->claim.node_id ||
-           wish->is_forced ||
+               (disk_claim_is_offer(found) || wish->succeeds || SABOTAGE(disk_taken_unoffered));
+    return found->node_id == 0 || disk_claim_is_offer(found) ||
+           found->node_id == wish->claim.node_id || wish->is_forced ||
            (wish->is_gone != NULL && wish->is_gone(wish->context, found->node_id));
 }
 

@@ -134,10 +134,14 @@ static bool check_entry_idle(void *context, const struct tool_directory *parent,
     if (file < 0 || fcntl(file, F_OFD_GETLK, &lock) != 0)
         return tool_tree_fail(replicated->why, parent, name, "cannot tell whether it is in use");
     CLEANUP_JSON struct json_object *answer = ask_stat(replicated, file, INT64_MAX);
-    return answer != NULL &&
-           ((lock.l_type == F_UNLCK && json_number(answer, "disk_of_node") == 0) ||
-            tool_tree_refuse(replicated->why, parent, name,
-                             "it is in use; stop its VM or program first"));
+    if (answer == NULL)
+        return false;
+    if (lock.l_type == F_UNLCK && json_number(answer, "disk_of_node") == 0)
+        return true;
+    tool_tree_refuse(replicated->why, parent, name, "it is in use; stop its VM or program first");
+    if (lock.l_type == F_UNLCK)
+        text_add(replicated->why, ". If its host has failed, run `lunfs export release FILE`");
+    return false;
 }
 
 bool contents_check_idle(const struct replicated *replicated, const struct tool_directory *tree)

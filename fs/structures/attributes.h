@@ -7,6 +7,8 @@
 #include <sys/stat.h>
 #include <sys/types.h>
 
+#include "base/memory.h"
+
 struct attributes {
     uint64_t inode;
     uint64_t generation;
@@ -32,3 +34,9 @@ struct disk_claim {
     uint64_t generation;   // counts the owners; never goes back
     uint32_t node_id;      // 0: nobody
 };
+
+// An offer of lunvm, for any node (rule 29).
+static inline bool disk_claim_is_offer(const struct disk_claim *claim)
+{
+    return claim->node_id != 0 && memory_is_zero(claim->export_id, sizeof(claim->export_id));
+}

@@ -105,8 +105,12 @@ bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *
         return false;
     }
     const struct vm_disks_change change = {.released = disk->path};
-    if (keeps_file)
+    if (keeps_file) {
+        disk_exports_free_unused(vm, disk->path, &ignored);
         return vm_disks_record(vm->directory, &change, why);
+    }
+    if (!disk_exports_free_unused(vm, disk->path, why))
+        return false;
     CLEANUP_CLOSE int lock = disk_lock_to_delete(disk->path);
     if (!check_idle(disk->path, lock, why) || !vm_id_check_not_replaced(vm, vm->directory, why))
         return false;

@@ -101,11 +101,15 @@ static bool is_parent_inside(void *vm, const struct vm_use *use)
 }
 
 // Its writes would go to a file that is about to be removed.
-static bool is_used_by_program(const struct moving *moving, const struct vm_disk *disk)
+static bool check_no_writer(const struct moving *moving, const struct vm_disk *disk)
 {
-    if (disk->index < 0 && disk_exports_find_claim(disk->path) != 0)
-        return true;
-    return (disk->index < 0 || !moving->is_running) && disk_is_written(disk->path);
+    if (disk->index < 0 && !disk_exports_free_unused(moving->vm, disk->path, moving->why))
+        return false;
+    bool is_written = (disk->index < 0 || !moving->is_running) && disk_is_written(disk->path);
+    if (is_written)
+        text_fail(moving->why, CODE_FILE_IN_USE,
+                  "%s: it is exported, or a program has it open for writing", disk->path);
+    return !is_written;
 }
 
 // Root is about to copy it into the VM's directory.
@@ -128,12 +132,8 @@ static bool check_own(const struct moving *moving)
         const struct vm_uses_query query = {.path = disks->each[i].path, .except = vm};
         if (disks->each[i].place == VM_DISK_OUTSIDE && !vm_uses_check_none(&query, moving->why))
             return false;
-        if (disks->each[i].place != VM_DISK_FOREIGN &&
-            is_used_by_program(moving, &disks->each[i])) {
-            text_fail(moving->why, CODE_FILE_IN_USE,
-                      "%s: it is exported, or a program has it open for writing", query.path);
+        if (disks->each[i].place != VM_DISK_FOREIGN && !check_no_writer(moving, &disks->each[i]))
             return false;
-        }
     }
     if (disks->lent.count > 0)
         text_fail(moving->why, CODE_FILE_IN_USE,

@@ -528,7 +528,7 @@ static const struct cli_command release_command = {
     .notes = "Does nothing if that node still has the export, or is not fenced yet. If the node "
              "was only cut off, its VM loses the disk.",
     .examples = "lunfs export release /vm/guest1.img\n",
-    .options = {tool_no_result_options},
+    .options = {tool_export_release_options, tool_no_result_options},
     .run = run_export,
     .id = RELEASE,
 };

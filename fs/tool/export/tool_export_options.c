@@ -204,6 +204,14 @@ const struct cli_option tool_export_offer_options[] = {
     {0},
 };
 
+const struct cli_option tool_export_release_options[] = {
+    {.name = "generation",
+     .value = "N",
+     .help = "End the offer with this generation instead, from lunfs stat --json",
+     .id = ID_GENERATION},
+    {0},
+};
+
 enum kind { KIND_FLAG, KIND_TEXT, KIND_COUNT, KIND_RATE, KIND_MS };
 
 static const struct {

@@ -12,6 +12,7 @@ extern const struct cli_option tool_export_resize_options[];
 extern const struct cli_option tool_export_set_options[];
 extern const struct cli_option tool_export_delete_options[];
 extern const struct cli_option tool_export_offer_options[];
+extern const struct cli_option tool_export_release_options[];
 
 // The request's arguments, which the caller releases. NULL after a usage error has been printed.
 // --device, --foreign and --size are left to the caller.

@@ -127,7 +127,7 @@ static const struct vm_disk *find_replaced(const struct vm *vm, const struct vm_
         stat(disk->path, &now) == 0 && fstat(member, &then) == 0 && now.st_dev == then.st_dev &&
         vhd_format_of_name(disk->path) == vhd_format_of_name(name) &&
         (disk->index >= 0 ? vm_access_check(vm, disk->path, &ignored) != VM_ACCESS_DENIED
-                          : disk_exports_find_claim(disk->path) == 0) &&
+                          : disk_exports_free_unused(vm, disk->path, &ignored)) &&
         vm_uses_check_none(&(struct vm_uses_query){.path = disk->path, .except = vm}, &ignored);
     return fits ? disk : NULL;
 }

@@ -148,9 +148,12 @@ int status_export_release(struct exports *exports, struct json_object *arguments
     (void)result;
     if (!status_export_take_inode(arguments, &inode, why))
         return -EINVAL;
-    return (inode & EXPORT_DEVICE) != 0
-               ? -ENOENT
-               : export_witness_release(exports, inode, json_number(arguments, "generation"));
+    uint64_t offer = json_number(arguments, "generation");
+    if (offer == 0 && json_object_object_get_ex(arguments, "generation", NULL)) {
+        *why = "the generation of an offer is at least 1";
+        return -EINVAL;
+    }
+    return (inode & EXPORT_DEVICE) != 0 ? -ENOENT : export_witness_release(exports, inode, offer);
 }
 
 int status_export_delete(struct exports *exports, struct json_object *arguments,

@@ -10,6 +10,7 @@
 #include "hypervisor/operations/jobs.h"
 #include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/storage/mirror.h"
+#include "hypervisor/storage/moving/unused_disks.h"
 #include "hypervisor/vm/catalog/delete_protection.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_id.h"
@@ -26,6 +27,18 @@ static bool check_not_written(const struct vm *vm, struct text *why)
         text_fail(why, CODE_FILE_IN_USE,
                   "%s: another program, such as QEMU, has this disk open for writing", written);
     return written == NULL;
+}
+
+// The volume refuses to remove a file that is served, which would leave half of the VM.
+static bool free_unused_disks(const struct vm *vm, struct text *why)
+{
+    VM_DISKS(disks);
+    bool is_done = vm_disks_read(vm, &disks, why);
+    for (size_t i = 0; is_done && i < disks.count; i++) {
+        if (disks.each[i].index < 0 && disks.each[i].place == VM_DISK_INSIDE)
+            is_done = unused_disk_free_unless_offered(vm, disks.each[i].path, why);
+    }
+    return is_done;
 }
 
 static void discard_storage_moves(const struct vm *vm)
@@ -53,8 +66,9 @@ bool delete_run(struct vm *vm, bool skips_ha, struct text *why)
     struct persistent_id id = {.text = ""};
     TEXT(ignored, 1); // jobs_drop goes by the path then
     if (!delete_protection_check_vm(vm, why) || !vm_take_to_delete(vm, why) ||
-        !vm_uses_check_unshared(vm, why) || !disk_exports_prove_idle(vm, why) ||
-        !check_not_written(vm, why) || !vm_disks_return_all(vm, why))
+        !vm_uses_check_unshared(vm, why) || !free_unused_disks(vm, why) ||
+        !disk_exports_prove_idle(vm, why) || !check_not_written(vm, why) ||
+        !vm_disks_return_all(vm, why))
         return false;
     discard_storage_moves(vm);
     (void)persistent_id_read_path(vm->directory, &id); // an older daemon may not tell it
@@ -77,8 +91,10 @@ static bool check_idle(const char *path, int lock, struct text *why)
     if (disk_exports_find_claim(path) == 0 && lock != -EAGAIN &&
         (lock >= 0 || !disk_is_written(path)))
         return true;
-    text_fail(why, CODE_FILE_IN_USE,
-              "%s: it is exported or being attached, or a program has it open for writing", path);
+    text_fail(
+        why, CODE_FILE_IN_USE,
+        "%s: it is exported, being attached or being deleted, or a program has it open for writing",
+        path);
     return false;
 }
 
@@ -106,10 +122,10 @@ bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *
     }
     const struct vm_disks_change change = {.released = disk->path};
     if (keeps_file) {
-        disk_exports_free_unused(vm, disk->path, &ignored);
+        unused_disk_free_unless_offered(vm, disk->path, &ignored);
         return vm_disks_record(vm->directory, &change, why);
     }
-    if (!disk_exports_free_unused(vm, disk->path, why))
+    if (!unused_disk_free(vm, disk->path, why))
         return false;
     CLEANUP_CLOSE int lock = disk_lock_to_delete(disk->path);
     if (!check_idle(disk->path, lock, why) || !vm_id_check_not_replaced(vm, vm->directory, why))

@@ -29,6 +29,7 @@
 #include "hypervisor/storage/copying/snapshots_copy.h"
 #include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/storage/moving/relocation.h"
+#include "hypervisor/storage/moving/unused_disks.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_id.h"
@@ -103,7 +104,7 @@ static bool is_parent_inside(void *vm, const struct vm_use *use)
 // Its writes would go to a file that is about to be removed.
 static bool check_no_writer(const struct moving *moving, const struct vm_disk *disk)
 {
-    if (disk->index < 0 && !disk_exports_free_unused(moving->vm, disk->path, moving->why))
+    if (disk->index < 0 && !unused_disk_free(moving->vm, disk->path, moving->why))
         return false;
     bool is_written = (disk->index < 0 || !moving->is_running) && disk_is_written(disk->path);
     if (is_written)

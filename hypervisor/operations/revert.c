@@ -20,6 +20,7 @@
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/cluster/start_checks.h"
 #include "hypervisor/manage/memory/pool.h"
+#include "hypervisor/storage/moving/outside_disks.h"
 #include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/vm_id.h"
@@ -122,7 +123,7 @@ bool revert_check_running(const struct vm *vm, const char *snapshot, struct vm *
                           struct text *why)
 {
     TEXT(obstacle, 2 * PATH_MAX);
-    if (!snapshot_check_revert(vm, snapshot, why) || !snapshot_load(then, vm, snapshot, why))
+    if (!outside_disks_check_revert(vm, snapshot, why) || !snapshot_load(then, vm, snapshot, why))
         return false;
     if (start_checks_pass(then, START_FORECAST, &obstacle) && maintenance_admits(then, &obstacle) &&
         card_pool_check(then, vm_id_find, &obstacle) && vm_access_check_all(then, &obstacle) &&

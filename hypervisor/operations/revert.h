@@ -9,7 +9,7 @@ struct text;
 struct vm;
 
 // Whether the VM, which runs on this host, can be reverted to the snapshot and then boot or
-// continue here. Changes nothing. With true, `then` has the snapshot's description and needs
+// continue here. Does not disturb it. With true, `then` has the snapshot's description and needs
 // vm_unload. False with one sentence in `why`.
 bool revert_check_running(const struct vm *vm, const char *snapshot, struct vm *then,
                           struct text *why);

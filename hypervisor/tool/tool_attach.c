@@ -23,6 +23,7 @@
 #include "hypervisor/tool/tool_defaults.h"
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/vm/card_pool.h"
+#include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
@@ -256,11 +257,12 @@ static bool take_unless_running(struct vm *vm, struct text *why)
 }
 
 // Disks come and go on a full volume too. They then have the IDs that follow from their names.
-static bool record_disks(const char *directory, const struct tool_options *options,
+static void record_disks(const char *directory, const struct tool_options *options,
                          struct vm_disks_change change)
 {
     TEXT(ignored, 1);
-    return options->disk_count > 0 && vm_disks_record(directory, &change, &ignored);
+    if (options->disk_count > 0)
+        vm_disks_record(directory, &change, &ignored);
 }
 
 static void warn_of_foreign(struct vm *vm)
@@ -297,6 +299,19 @@ static bool attach_locked(struct vm *vm, const struct tool_options *options, str
     return is_done;
 }
 
+static bool makes_disk(const struct vm *vm, const struct tool_options *options)
+{
+    char path[PATH_MAX];
+    uint64_t bytes;
+    TEXT(ignored, 1); // as in lock_wish
+    for (unsigned i = 0; i < options->disk_count; i++) {
+        if (machine_disk_interpret(vm->directory, options->disks[i], &bytes, path, &ignored) &&
+            *path == '\0')
+            return true;
+    }
+    return false;
+}
+
 static int attach(struct vm *vm, const struct tool_options *given)
 {
     struct tool_options suited = *given;
@@ -320,13 +335,19 @@ static int attach(struct vm *vm, const struct tool_options *given)
         return tool_fail_why(CODE_CHANGE, &why);
     char directory[PATH_MAX];
     text_copy(directory, sizeof(directory), vm->directory);
+    TEXT(unlisted, 2 * PATH_MAX);
     bool is_listed =
-        record_disks(directory, options, (struct vm_disks_change){.expects_new = true});
+        options->disk_count > 0 &&
+        vm_disks_record(directory, &(struct vm_disks_change){.expects_new = true}, &unlisted);
+    // A new disk could get the name and the ID of a deleted one, and a revert would replace it.
+    if (!is_listed && makes_disk(vm, options) && snapshot_may_have_any(vm))
+        return tool_fail(code_or(&unlisted, CODE_CHANGE),
+                         "cannot add a disk to a VM with snapshots: %s", unlisted.bytes);
     bool is_done = attach_locked(vm, options, &why);
-    is_listed |= record_disks(directory, options, (struct vm_disks_change){.has_new = is_listed});
-    if (is_done && options->disk_count > 0 && !is_listed)
+    record_disks(directory, options, (struct vm_disks_change){.has_new = is_listed});
+    if (is_done && options->disk_count > 0 && !is_listed && snapshot_may_have_any(vm))
         tool_say_warning("warning: %s/" VM_DISK_LIST " could not be updated, so a revert to an "
-                         "earlier snapshot may replace a new disk that has a former disk's name",
+                         "earlier snapshot may replace a disk that has a former disk's name",
                          directory);
     if (is_done && options->disk_count > 0)
         warn_of_foreign(vm);

@@ -254,7 +254,7 @@ static int check_bandwidth(const struct vm *vm, const char *name)
 static int revert_stopped(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, WHY_BYTES);
-    if (!vm_take(vm, &why) || !snapshot_check_revert(vm, options->second, &why))
+    if (!vm_take(vm, &why) || !outside_disks_check_revert(vm, options->second, &why))
         return tool_fail_why(CODE_SNAPSHOT, &why);
     if (options->bytes_per_s != 0 && check_bandwidth(vm, options->second) != TOOL_EXIT_OK)
         return TOOL_EXIT_FAILURE;

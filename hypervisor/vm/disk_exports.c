@@ -20,7 +20,6 @@
 #include "fs/protocol/detailed_status.h"
 #include "fs/protocol/export_link.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/hardware/pci_places.h"
@@ -332,19 +331,13 @@ bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struc
     return true;
 }
 
-struct claim_found {
-    int64_t node_id; // 0: there is no claim
-    uint64_t generation;
-    bool is_offered; // a daemon of release 0.3.0 does not say so
-};
-
-static struct claim_found find_claim(const char *file)
+struct disk_export_claim disk_exports_read_claim(const char *file)
 {
     const char *const arguments[] = {"lunfs", "stat", file, "--json", "--no-extents", NULL};
     struct json_object *answer = has_daemon(file) ? program_ask(arguments) : NULL;
-    const struct claim_found claim = {json_signed(answer, "disk_of_node"),
-                                      json_number(answer, "disk_generation"),
-                                      json_flag(answer, "disk_is_offered")};
+    const struct disk_export_claim claim = {json_signed(answer, "disk_of_node"),
+                                            json_number(answer, "disk_generation"),
+                                            json_flag(answer, "disk_is_offered")};
     json_object_put(answer);
     return claim;
 }
@@ -352,43 +345,13 @@ static struct claim_found find_claim(const char *file)
 // The ID of the node that owns the disk, or 0.
 static int64_t find_owner(const char *file)
 {
-    return find_claim(file).node_id;
+    return disk_exports_read_claim(file).node_id;
 }
 
 uint64_t disk_exports_find_claim(const char *file)
 {
-    const struct claim_found claim = find_claim(file);
+    const struct disk_export_claim claim = disk_exports_read_claim(file);
     return claim.node_id == 0 ? 0 : claim.generation != 0 ? claim.generation : UINT64_MAX;
-}
-
-// The claim is read first. A VM that gets the disk after the search for its users raises the
-// generation, so its offer is not the one that ends.
-bool disk_exports_free_unused(const struct vm *vm, const char *file, struct text *why)
-{
-    const struct claim_found claim = find_claim(file);
-    if (claim.node_id == 0)
-        return true;
-    if (!vm_uses_check_none(&(struct vm_uses_query){.path = file}, why))
-        return false;
-    if (claim.is_offered && vm_is_saved(vm)) {
-        text_fail(why, CODE_FILE_IN_USE,
-                  "%s: the VM's saved state may need it; attach it again and run `lunvm restore`, "
-                  "or discard the state with `lunvm start --force`",
-                  file);
-        return false;
-    }
-    TEXT(offer, DISK_EXPORT_OPTION_BYTES);
-    TEXT(problem, PATH_MAX + 500);
-    text_add(&offer, "--generation=%" PRIu64, claim.generation);
-    const char *const arguments[] = {
-        "lunfs", "export", "release", file, claim.is_offered ? offer.bytes : NULL, NULL};
-    bool has_asked = program_run_quietly(arguments, &problem);
-    int64_t owner = find_owner(file);
-    if (owner != 0)
-        text_fail(why, CODE_FILE_IN_USE,
-                  "%s: it is exported by node %lld; run `lunfs export delete FILE` there%s%s", file,
-                  (long long)owner, has_asked ? "" : "; ", problem.bytes);
-    return owner == 0;
 }
 
 // `cause` is why the disk could not be exported, which is not what the user has asked for.

@@ -38,13 +38,16 @@ bool disk_exports_suspend(const struct disk_exports *exports, unsigned index, st
 bool disk_exports_resume(struct disk_exports *exports, unsigned index, struct text *why);
 // Whether this node could export that file, or one in that directory; else `why` says so.
 bool disk_exports_can_serve(const char *path, struct text *why);
+
+struct disk_export_claim {
+    int64_t node_id; // 0: there is no claim
+    uint64_t generation;
+    bool is_offered; // a daemon of release 0.3.0 does not say so
+};
+struct disk_export_claim disk_exports_read_claim(const char *file);
 // The generation under which a file is served or offered; 0: it is not. UINT64_MAX: the daemon is
 // too old to say which.
 uint64_t disk_exports_find_claim(const char *file);
-// Before one of the VM's unused disks is deleted, moved or replaced. No start takes such a disk
-// over, so this ends the claim that a failed host or an interrupted migration has left on it (rule
-// 80). False with a sentence in `why` if it keeps a claim.
-bool disk_exports_free_unused(const struct vm *vm, const char *file, struct text *why);
 // Of a machine that has been taken, before its disks are replaced or removed. Its lock alone does
 // not say that no guest has them: that goes with a daemon that dies. The same as a start does; a
 // saved state is of no use after it.

@@ -288,7 +288,6 @@ static int create_numbered(const char *directory, uint64_t bytes, machine_name_t
                            const void *context, char name[PATH_MAX])
 {
     struct draft draft;
-    text_copy(name, PATH_MAX, "disk0.raw");
     CLEANUP_CLOSE int folder = path_named_open(directory, O_RDONLY | O_DIRECTORY, 0);
     if (folder < 0)
         return folder;
@@ -380,8 +379,8 @@ bool machine_disk_make_apart(const char *directory, const char *wish, machine_na
     }
     int result = create_numbered(directory, bytes, is_taken, context, name);
     if (result != 0)
-        text_fail(why, code_of_errno(-result), "cannot create the disk %s/%s of size %s: %s",
-                  directory, name, wish, path_beneath_error_text(result));
+        text_fail(why, code_of_errno(-result), "cannot create a disk of size %s in %s: %s", wish,
+                  directory, path_beneath_error_text(result));
     return result == 0;
 }
 

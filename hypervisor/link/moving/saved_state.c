@@ -2,6 +2,7 @@
 #include "hypervisor/link/moving/saved_state.h"
 
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/json.h"
 #include "base/text.h"
@@ -40,16 +41,45 @@ static bool has_disk(const struct vm *vm, const char *file)
     return false;
 }
 
-static void release(const struct vm *vm, const char *name, uint64_t generation)
+// The disk that the state has at `index`. False if it has no offer of one there.
+static bool name_offered(const struct vm *vm, const struct manifest *manifest, size_t index,
+                         struct text *file)
+{
+    const char *name = json_object_get_string(json_element(manifest->description, "disks", index));
+    if (name == NULL || manifest->generations[index] == 0)
+        return false;
+    text_add(file, "%s%s%s", *name == '/' ? "" : vm->directory, *name == '/' ? "" : "/", name);
+    return true;
+}
+
+static bool is_same_file(const char *one, const char *other)
+{
+    struct stat first, second;
+    return stat(one, &first) == 0 && stat(other, &second) == 0 && first.st_dev == second.st_dev &&
+           first.st_ino == second.st_ino;
+}
+
+bool saved_state_needs(const struct vm *vm, const char *file, uint64_t generation)
+{
+    struct manifest manifest = {0};
+    bool is_read = read_manifest(vm, &manifest), needs = !is_read && vm_is_saved(vm);
+    for (size_t i = 0; is_read && !needs && i < MACHINE_DISKS_MAX; i++) {
+        TEXT(offered, 2 * PATH_MAX);
+        needs = manifest.generations[i] == generation && name_offered(vm, &manifest, i, &offered) &&
+                is_same_file(offered.bytes, file);
+    }
+    manifest_deinit(&manifest);
+    return needs;
+}
+
+static void release(const struct vm *vm, const char *file, uint64_t generation)
 {
     static struct vm owner; // shares the VM's strings, and is not unloaded
-    TEXT(file, 2 * PATH_MAX);
     TEXT(ignored, 1);
-    text_add(&file, "%s%s%s", *name == '/' ? "" : vm->directory, *name == '/' ? "" : "/", name);
-    if (has_disk(vm, file.bytes) || disk_exports_find_claim(file.bytes) != generation)
+    if (has_disk(vm, file) || disk_exports_find_claim(file) != generation)
         return;
     owner = *vm;
-    owner.disks[0] = file.bytes;
+    owner.disks[0] = file;
     owner.disk_count = 1;
     disk_exports_prove_idle(&owner, &ignored);
     owner.disks[0] = NULL;
@@ -58,13 +88,11 @@ static void release(const struct vm *vm, const char *name, uint64_t generation)
 void saved_state_release_detached(struct vm *vm)
 {
     struct manifest manifest = {0};
-    struct json_object *disks =
-        read_manifest(vm, &manifest) ? json_object_object_get(manifest.description, "disks") : NULL;
-    size_t count = json_length(disks);
-    for (size_t i = 0; i < count && i < MACHINE_DISKS_MAX; i++) {
-        const char *name = json_object_get_string(json_object_array_get_idx(disks, i));
-        if (name != NULL && manifest.generations[i] != 0)
-            release(vm, name, manifest.generations[i]);
+    bool is_read = read_manifest(vm, &manifest);
+    for (size_t i = 0; is_read && i < MACHINE_DISKS_MAX; i++) {
+        TEXT(file, 2 * PATH_MAX);
+        if (name_offered(vm, &manifest, i, &file))
+            release(vm, file.bytes, manifest.generations[i]);
     }
     manifest_deinit(&manifest);
 }

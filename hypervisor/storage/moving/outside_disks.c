@@ -18,11 +18,11 @@
 #include "fs/protocol/copying/file_copy.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/moving/reverted_ids.h"
+#include "hypervisor/storage/moving/unused_disks.h"
 #include "hypervisor/vm/catalog/disk_owner.h"
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
-#include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/vm_access.h"
 #include "vhd/host/name.h"
@@ -127,7 +127,7 @@ static const struct vm_disk *find_replaced(const struct vm *vm, const struct vm_
         stat(disk->path, &now) == 0 && fstat(member, &then) == 0 && now.st_dev == then.st_dev &&
         vhd_format_of_name(disk->path) == vhd_format_of_name(name) &&
         (disk->index >= 0 ? vm_access_check(vm, disk->path, &ignored) != VM_ACCESS_DENIED
-                          : disk_exports_free_unused(vm, disk->path, &ignored)) &&
+                          : unused_disk_free(vm, disk->path, &ignored)) &&
         vm_uses_check_none(&(struct vm_uses_query){.path = disk->path, .except = vm}, &ignored);
     return fits ? disk : NULL;
 }
@@ -191,6 +191,29 @@ static bool return_replaced(const struct vm *vm, const char *snapshot, const str
     return true;
 }
 
+// The unused disks in the directory that the revert replaces.
+static bool free_replaced(const struct vm *vm, const char *snapshot, const struct vm_disks *disks,
+                          bool (*free_one)(const struct vm *, const char *, struct text *),
+                          struct text *why)
+{
+    for (size_t i = 0; i < disks->count; i++) {
+        const struct vm_disk *disk = &disks->each[i];
+        const char *name = disk->index < 0 ? vm_inside(vm, disk->path) : NULL;
+        if (name != NULL && snapshot_has(vm, snapshot, name) && !free_one(vm, disk->path, why))
+            return false;
+    }
+    return true;
+}
+
+bool outside_disks_check_revert(const struct vm *vm, const char *snapshot, struct text *why)
+{
+    VM_DISKS(disks);
+    CLEANUP_JSON struct json_object *list = NULL;
+    return snapshot_check_revert(vm, snapshot, why) && read_list(vm, snapshot, &list, why) &&
+           vm_disks_read(vm, &disks, why) &&
+           free_replaced(vm, snapshot, &disks, unused_disk_free_unless_offered, why);
+}
+
 static bool revert_directory(struct vm *vm, struct reverted_ids *ids, struct text *why)
 {
     bool is_done = reverted_ids_store(ids, why) && snapshot_revert(vm, ids->snapshot, why);
@@ -211,7 +234,9 @@ bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why)
     struct reverted_ids ids = {.vm = vm, .disks = &disks, .snapshot = snapshot, .list = list};
     unsigned count = json_count(list, "disks"), staged_count = 0;
     CLEANUP_FREE struct staged *all = memory_new((count + 1) * sizeof(*all));
-    bool is_done = vm_disks_read(vm, &disks, why) && return_replaced(vm, snapshot, &disks, why);
+    bool is_done = vm_disks_read(vm, &disks, why) &&
+                   free_replaced(vm, snapshot, &disks, unused_disk_free, why) &&
+                   return_replaced(vm, snapshot, &disks, why);
     if (is_done && !vm_disks_are_plain(&disks)) // those that the snapshot lacks become unused
         vm_disks_record(vm->directory, &(struct vm_disks_change){.detaches = true}, &ignored);
     for (; is_done && staged_count < count; staged_count++)

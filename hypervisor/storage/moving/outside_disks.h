@@ -9,7 +9,10 @@
 struct text;
 struct vm;
 
-// After snapshot_check_revert: snapshot_revert, and then each such disk replaces the file that has
+// snapshot_check_revert; the lists of disks can be read; no unused disk that would be replaced is
+// served. Changes nothing that the running or saved VM needs.
+bool outside_disks_check_revert(const struct vm *vm, const char *snapshot, struct text *why);
+// After that check: snapshot_revert, and then each such disk replaces the file that has
 // its ID now. It stays in the directory if the VM no longer owns that file, or has moved it to
 // another volume.
 bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why);

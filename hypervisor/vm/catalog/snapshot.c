@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/vm/catalog/snapshot.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <json-c/json.h>
@@ -311,6 +312,22 @@ int snapshot_lock_state(const struct vm *vm, bool is_exclusive)
     if (file >= 0 && TEMP_FAILURE_RETRY(flock(file, is_exclusive ? LOCK_EX : LOCK_SH)) != 0)
         cleanup_close_descriptor(&file);
     return file;
+}
+
+static int is_visible(const struct dirent *entry)
+{
+    return *entry->d_name != '.';
+}
+
+bool snapshot_may_have_any(const struct vm *vm)
+{
+    struct dirent **entries = NULL;
+    CLEANUP_CLOSE int folder = vm_open(vm, MACHINE_SNAPSHOTS, O_PATH | O_DIRECTORY, 0);
+    int count = folder >= 0 ? scandirat(folder, ".", &entries, is_visible, NULL) : -1;
+    for (int i = 0; i < count; i++)
+        free(entries[i]);
+    free((void *)entries);
+    return folder != -ENOENT && count != 0;
 }
 
 bool snapshot_delete(const struct vm *vm, const char *name, struct text *why)

@@ -29,18 +29,6 @@ static bool check_not_written(const struct vm *vm, struct text *why)
     return written == NULL;
 }
 
-// The volume refuses to remove a file that is served, which would leave half of the VM.
-static bool free_unused_disks(const struct vm *vm, struct text *why)
-{
-    VM_DISKS(disks);
-    bool is_done = vm_disks_read(vm, &disks, why);
-    for (size_t i = 0; is_done && i < disks.count; i++) {
-        if (disks.each[i].index < 0 && disks.each[i].place == VM_DISK_INSIDE)
-            is_done = unused_disk_free_unless_offered(vm, disks.each[i].path, why);
-    }
-    return is_done;
-}
-
 static void discard_storage_moves(const struct vm *vm)
 {
     VM_DISKS(disks);
@@ -66,9 +54,8 @@ bool delete_run(struct vm *vm, bool skips_ha, struct text *why)
     struct persistent_id id = {.text = ""};
     TEXT(ignored, 1); // jobs_drop goes by the path then
     if (!delete_protection_check_vm(vm, why) || !vm_take_to_delete(vm, why) ||
-        !vm_uses_check_unshared(vm, why) || !free_unused_disks(vm, why) ||
-        !disk_exports_prove_idle(vm, why) || !check_not_written(vm, why) ||
-        !vm_disks_return_all(vm, why))
+        !vm_uses_check_unshared(vm, why) || !disk_exports_prove_idle(vm, why) ||
+        !check_not_written(vm, why) || !vm_disks_return_all(vm, why))
         return false;
     discard_storage_moves(vm);
     (void)persistent_id_read_path(vm->directory, &id); // an older daemon may not tell it

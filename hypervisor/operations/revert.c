@@ -123,7 +123,7 @@ bool revert_check_running(const struct vm *vm, const char *snapshot, struct vm *
                           struct text *why)
 {
     TEXT(obstacle, 2 * PATH_MAX);
-    if (!outside_disks_check_revert(vm, snapshot, why) || !snapshot_load(then, vm, snapshot, why))
+    if (!outside_disks_check_revert(vm, snapshot, then, why))
         return false;
     if (start_checks_pass(then, START_FORECAST, &obstacle) && maintenance_admits(then, &obstacle) &&
         card_pool_check(then, vm_id_find, &obstacle) && vm_access_check_all(then, &obstacle) &&

@@ -340,12 +340,14 @@ static int attach(struct vm *vm, const struct tool_options *given)
         options->disk_count > 0 &&
         vm_disks_record(directory, &(struct vm_disks_change){.expects_new = true}, &unlisted);
     // A new disk could get the name and the ID of a deleted one, and a revert would replace it.
-    if (!is_listed && makes_disk(vm, options) && snapshot_may_have_any(vm))
+    bool makes_unlisted = !is_listed && makes_disk(vm, options);
+    if (makes_unlisted && snapshot_may_have_deleted_disk(vm))
         return tool_fail(code_or(&unlisted, CODE_CHANGE),
-                         "cannot add a disk to a VM with snapshots: %s", unlisted.bytes);
+                         "a revert could mistake the new disk for a deleted one: %s",
+                         unlisted.bytes);
     bool is_done = attach_locked(vm, options, &why);
     record_disks(directory, options, (struct vm_disks_change){.has_new = is_listed});
-    if (is_done && options->disk_count > 0 && !is_listed && snapshot_may_have_any(vm))
+    if (is_done && options->disk_count > 0 && !is_listed && !makes_unlisted)
         tool_say_warning("warning: %s/" VM_DISK_LIST " could not be updated, so a revert to an "
                          "earlier snapshot may replace a disk that has a former disk's name",
                          directory);

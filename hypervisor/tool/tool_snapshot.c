@@ -251,10 +251,21 @@ static int check_bandwidth(const struct vm *vm, const char *name)
     return status;
 }
 
+static bool check_stopped(const struct vm *vm, const char *name, struct text *why)
+{
+    static struct vm then;
+    if (!vm_is_saved(vm))
+        return snapshot_check_revert(vm, name, why);
+    if (!outside_disks_check_revert(vm, name, &then, why))
+        return false;
+    vm_unload(&then);
+    return true;
+}
+
 static int revert_stopped(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, WHY_BYTES);
-    if (!vm_take(vm, &why) || !outside_disks_check_revert(vm, options->second, &why))
+    if (!vm_take(vm, &why) || !check_stopped(vm, options->second, &why))
         return tool_fail_why(CODE_SNAPSHOT, &why);
     if (options->bytes_per_s != 0 && check_bandwidth(vm, options->second) != TOOL_EXIT_OK)
         return TOOL_EXIT_FAILURE;

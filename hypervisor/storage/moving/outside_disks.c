@@ -205,13 +205,15 @@ static bool free_replaced(const struct vm *vm, const char *snapshot, const struc
     return true;
 }
 
-bool outside_disks_check_revert(const struct vm *vm, const char *snapshot, struct text *why)
+bool outside_disks_check_revert(const struct vm *vm, const char *snapshot, struct vm *then,
+                                struct text *why)
 {
     VM_DISKS(disks);
     CLEANUP_JSON struct json_object *list = NULL;
     return snapshot_check_revert(vm, snapshot, why) && read_list(vm, snapshot, &list, why) &&
            vm_disks_read(vm, &disks, why) &&
-           free_replaced(vm, snapshot, &disks, unused_disk_free_unless_offered, why);
+           free_replaced(vm, snapshot, &disks, unused_disk_free_unless_saved, why) &&
+           snapshot_load(then, vm, snapshot, why);
 }
 
 static bool revert_directory(struct vm *vm, struct reverted_ids *ids, struct text *why)
@@ -234,9 +236,9 @@ bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why)
     struct reverted_ids ids = {.vm = vm, .disks = &disks, .snapshot = snapshot, .list = list};
     unsigned count = json_count(list, "disks"), staged_count = 0;
     CLEANUP_FREE struct staged *all = memory_new((count + 1) * sizeof(*all));
-    bool is_done = vm_disks_read(vm, &disks, why) &&
-                   free_replaced(vm, snapshot, &disks, unused_disk_free, why) &&
-                   return_replaced(vm, snapshot, &disks, why);
+    bool is_done = vm_disks_read(vm, &disks, why) && return_replaced(vm, snapshot, &disks, why);
+    if (is_done) // lunfs refuses a disk that keeps its owner
+        free_replaced(vm, snapshot, &disks, unused_disk_free, &ignored);
     if (is_done && !vm_disks_are_plain(&disks)) // those that the snapshot lacks become unused
         vm_disks_record(vm->directory, &(struct vm_disks_change){.detaches = true}, &ignored);
     for (; is_done && staged_count < count; staged_count++)

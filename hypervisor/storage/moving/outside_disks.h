@@ -9,10 +9,12 @@
 struct text;
 struct vm;
 
-// snapshot_check_revert; the lists of disks can be read; no unused disk that would be replaced is
-// served. Changes nothing that the running or saved VM needs.
-bool outside_disks_check_revert(const struct vm *vm, const char *snapshot, struct text *why);
-// After that check: snapshot_revert, and then each such disk replaces the file that has
-// its ID now. It stays in the directory if the VM no longer owns that file, or has moved it to
-// another volume.
+// Before a running or saved guest is given up for a revert: snapshot_check_revert; the lists of
+// disks can be read; no unused disk that would be replaced stays owned. The guest is not disturbed.
+// With true, `then` has the snapshot's description and needs vm_unload.
+bool outside_disks_check_revert(const struct vm *vm, const char *snapshot, struct vm *then,
+                                struct text *why);
+// After one of the two: snapshot_revert, and then each such disk replaces the file that has its
+// ID now. It stays in the directory if the VM no longer owns that file, or has moved it to another
+// volume.
 bool outside_disks_revert(struct vm *vm, const char *snapshot, struct text *why);

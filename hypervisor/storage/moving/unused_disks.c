@@ -15,7 +15,7 @@ static bool check_not_needed(const struct vm *vm, const char *file,
 {
     if (!vm_uses_check_none(&(struct vm_uses_query){.path = file}, why))
         return false;
-    if (!claim->is_offered || !saved_state_needs(vm, file, claim->generation))
+    if (!saved_state_needs(vm, file, claim->generation))
         return true;
     text_fail(why, CODE_FILE_IN_USE,
               "%s: the VM's saved state needs it; attach it again and run `lunvm restore`, or "
@@ -61,7 +61,12 @@ bool unused_disk_free(const struct vm *vm, const char *file, struct text *why)
 bool unused_disk_free_unless_offered(const struct vm *vm, const char *file, struct text *why)
 {
     const struct disk_export_claim claim = disk_exports_read_claim(file);
-    // The state tells what a daemon of release 0.3.0 does not.
-    return claim.node_id == 0 || claim.is_offered ||
-           saved_state_needs(vm, file, claim.generation) || end_claim(vm, file, &claim, why);
+    return claim.is_offered || end_claim(vm, file, &claim, why);
+}
+
+bool unused_disk_free_unless_saved(const struct vm *vm, const char *file, struct text *why)
+{
+    const struct disk_export_claim claim = disk_exports_read_claim(file);
+    return claim.node_id == 0 || saved_state_needs(vm, file, claim.generation) ||
+           end_claim(vm, file, &claim, why);
 }

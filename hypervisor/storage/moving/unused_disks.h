@@ -13,3 +13,5 @@ struct vm;
 bool unused_disk_free(const struct vm *vm, const char *file, struct text *why);
 // The same, but an offer stays and is no failure, so that every saved state remains usable.
 bool unused_disk_free_unless_offered(const struct vm *vm, const char *file, struct text *why);
+// The same only for an offer that the saved state of `vm` needs.
+bool unused_disk_free_unless_saved(const struct vm *vm, const char *file, struct text *why);

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <json-c/json.h>
 #include <stdio.h>
 #include <string.h>
@@ -314,20 +315,40 @@ int snapshot_lock_state(const struct vm *vm, bool is_exclusive)
     return file;
 }
 
-static int is_visible(const struct dirent *entry)
-{
-    return *entry->d_name != '.';
-}
-
-bool snapshot_may_have_any(const struct vm *vm)
+// Also true if the folder cannot be read.
+static bool has_entry(const struct vm *vm, const char *folder,
+                      bool (*fits)(const struct vm *vm, const char *name))
 {
     struct dirent **entries = NULL;
-    CLEANUP_CLOSE int folder = vm_open(vm, MACHINE_SNAPSHOTS, O_PATH | O_DIRECTORY, 0);
-    int count = folder >= 0 ? scandirat(folder, ".", &entries, is_visible, NULL) : -1;
-    for (int i = 0; i < count; i++)
+    CLEANUP_CLOSE int opened = vm_open(vm, folder, O_PATH | O_DIRECTORY, 0);
+    int count = opened >= 0 ? scandirat(opened, ".", &entries, NULL, NULL) : -1;
+    bool has = count < 0 && opened != -ENOENT;
+    for (int i = 0; i < count; i++) {
+        has = has || (*entries[i]->d_name != '.' && fits(vm, entries[i]->d_name));
         free(entries[i]);
+    }
     free((void *)entries);
-    return folder != -ENOENT && count != 0;
+    return has;
+}
+
+static bool is_deleted_disk(const struct vm *vm, const char *name)
+{
+    if (fnmatch("disk[0-9]*.raw", name, 0) != 0)
+        return false;
+    CLEANUP_CLOSE int file = vm_open(vm, name, O_PATH, 0);
+    return file < 0;
+}
+
+static bool has_deleted_disk(const struct vm *vm, const char *name)
+{
+    TEXT(folder, VM_PATH_BYTES);
+    text_add(&folder, MACHINE_SNAPSHOTS "/%s", name);
+    return has_entry(vm, folder.bytes, is_deleted_disk);
+}
+
+bool snapshot_may_have_deleted_disk(const struct vm *vm)
+{
+    return has_entry(vm, MACHINE_SNAPSHOTS, has_deleted_disk);
 }
 
 bool snapshot_delete(const struct vm *vm, const char *name, struct text *why)

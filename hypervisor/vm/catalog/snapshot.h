@@ -19,8 +19,8 @@ void snapshot_path(const struct vm *vm, const char *name, const char *file,
 // As vm_open, of that file.
 int snapshot_open(const struct vm *vm, const char *name, const char *file, int flags);
 bool snapshot_has(const struct vm *vm, const char *name, const char *file);
-// False only if the VM is known to have no snapshot.
-bool snapshot_may_have_any(const struct vm *vm);
+// False only if no snapshot has a file with a name that a new disk of the VM could get.
+bool snapshot_may_have_deleted_disk(const struct vm *vm);
 bool snapshot_find(const struct vm *vm, const char *name, struct text *why);
 // Loads the snapshot's description with the paths that it would have after a revert. Fails unless
 // the snapshot contains every disk that it names.

@@ -85,6 +85,25 @@ static bool check_idle(const char *path, int lock, struct text *why)
     return false;
 }
 
+// A relocation of the running VM has the labels' lock from its last look at the disks until its
+// commit. A disk that went meanwhile would return with the copy (rule 101).
+static bool remove_disk(const struct vm *vm, const char *path, bool is_running, struct text *why)
+{
+    CLEANUP_CLOSE int labels = is_running ? vm_labels_lock(vm, why) : -1;
+    if (is_running && labels < 0)
+        return false;
+    if (vm_id_has_left(vm)) {
+        text_fail(why, CODE_BUSY, "%s: another command has moved this VM; try again",
+                  vm->directory);
+        return false;
+    }
+    CLEANUP_CLOSE int lock = disk_lock_to_delete(path);
+    if (!check_idle(path, lock, why) || !vm_id_check_not_replaced(vm, vm->directory, why))
+        return false;
+    mirror_discard(path, NULL);
+    return vm_id_unlink(vm, vm->directory, path, why);
+}
+
 bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *why)
 {
     VM_DISKS(disks);
@@ -114,11 +133,7 @@ bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *
     }
     if (!unused_disk_free(vm, disk->path, why))
         return false;
-    CLEANUP_CLOSE int lock = disk_lock_to_delete(disk->path);
-    if (!check_idle(disk->path, lock, why) || !vm_id_check_not_replaced(vm, vm->directory, why))
-        return false;
-    mirror_discard(disk->path, NULL);
-    if (!vm_id_unlink(vm, vm->directory, disk->path, why))
+    if (!remove_disk(vm, disk->path, runner.is_running, why))
         return false;
     // Without `released`: a revert may have brought the disk back by now.
     vm_disks_record(vm->directory, &(struct vm_disks_change){.released = NULL}, &ignored);

@@ -30,11 +30,14 @@ void revert_locks_release(struct revert_locks *locks)
     free(locks->files);
 }
 
-// Without that file it has no snapshot to revert to.
+// Snapshots that were copied here come without that file. Without their folder there is no revert.
 static bool share(const struct walk *walk, const struct tool_directory *directory)
 {
     struct revert_locks *locks = walk->locks;
-    int file = path_beneath_open(directory->fd, TOOL_SNAPSHOTS "/" TOOL_SNAPSHOT_LOCK, O_RDONLY, 0);
+    const char *path = TOOL_SNAPSHOTS "/" TOOL_SNAPSHOT_LOCK;
+    int file = path_beneath_open(directory->fd, path, O_RDONLY, 0);
+    if (file == -ENOENT)
+        file = path_beneath_open(directory->fd, path, O_RDONLY | O_CREAT, 0644);
     if (file < 0)
         return true;
     locks->files = memory_resize(locks->files, locks->count + 1, sizeof(*locks->files));

@@ -93,7 +93,7 @@ static bool remove_disk(const struct vm *vm, const char *path, bool is_running, 
     if (is_running && labels < 0)
         return false;
     if (vm_id_has_left(vm)) {
-        text_fail(why, CODE_BUSY, "%s: another command has moved this VM; try again",
+        text_fail(why, CODE_BUSY, "%s: another command has moved or replaced this VM; try again",
                   vm->directory);
         return false;
     }

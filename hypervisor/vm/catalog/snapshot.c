@@ -306,10 +306,13 @@ int snapshot_lock(const struct vm *vm, struct text *why)
     }
 }
 
-// lunfs locks the same file with fcntl, which is independent of this.
+// lunfs locks the same file with fcntl, which is independent of this. Snapshots that were copied
+// here, as by a relocation, come without the file.
 int snapshot_lock_state(const struct vm *vm, bool is_exclusive)
 {
     int file = vm_open(vm, MACHINE_SNAPSHOTS "/.lock", O_RDONLY, 0);
+    if (file == -ENOENT)
+        file = vm_open(vm, MACHINE_SNAPSHOTS "/.lock", O_RDONLY | O_CREAT, 0644);
     if (file >= 0 && TEMP_FAILURE_RETRY(flock(file, is_exclusive ? LOCK_EX : LOCK_SH)) != 0)
         cleanup_close_descriptor(&file);
     return file;

@@ -13,6 +13,7 @@
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/host_request.h"
 #include "hypervisor/vm/catalog/snapshot.h"
+#include "hypervisor/vm/catalog/vm_id.h"
 
 enum { ANSWER_MS = 600000, TRIES = 150, REST_US = 100000, WHY_BYTES = 2 * PATH_MAX };
 
@@ -96,13 +97,30 @@ bool hold_begin(struct hold *hold, const struct vm *vm, struct text *why)
     }
 }
 
+// A request that was on its way while the VM moved has begun the hold at the new place.
+static void release_moved(const struct vm *vm, struct json_object *arguments)
+{
+    char directory[PATH_MAX];
+    TEXT(ignored, 1); // the supervisor ends the hold at its limit
+    CLEANUP_FREE struct vm *moved = memory_new(sizeof(*moved));
+    if (!vm_id_has_left(vm) || !vm_id_follow(vm, directory, &ignored) ||
+        !vm_load(moved, directory, &ignored))
+        return;
+    hold_call(moved, "release", arguments, &ignored);
+    vm_unload(moved);
+}
+
 bool hold_end(const struct hold *hold, const struct vm *vm, const char *volume, struct text *why)
 {
     CLEANUP_JSON struct json_object *arguments = json_object_new_object();
     json_add_text(arguments, "token", hold->token);
     if (volume != NULL)
         json_add_text(arguments, "volume", volume);
-    return hold_call(vm, volume != NULL ? "relocate" : "release", arguments, why);
+    if (hold_call(vm, volume != NULL ? "relocate" : "release", arguments, why))
+        return true;
+    if (volume == NULL)
+        release_moved(vm, arguments);
+    return false;
 }
 
 // --- snapshots -----------------------------------------------------------------------------------

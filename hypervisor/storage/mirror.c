@@ -344,6 +344,18 @@ static int open_partial(const char *path)
     return -1;
 }
 
+// The supervisor completes the mirror of a command that was killed, so a repeat can find the target
+// in use. The partial file that it has opened is then a new one, or even the target itself.
+static bool check_unpublished(const struct round *r)
+{
+    struct stat found;
+    if (lstat(r->mirror->target, &found) != 0)
+        return true;
+    if (lstat(r->partial, &found) == 0 && found.st_size == 0)
+        path_named_unlink(r->partial);
+    return check(r, r->mirror->target, -EEXIST);
+}
+
 // Nobody else clones this source, or moves to this target, meanwhile.
 static bool run(struct mirror *mirror, bool publishes)
 {
@@ -359,6 +371,8 @@ static bool run(struct mirror *mirror, bool publishes)
     CLEANUP_CLOSE int file = r.file = open_partial(r.partial);
     if (file < 0 || flock(file, LOCK_EX | LOCK_NB) != 0)
         return check(&r, mirror->target, errno == EAGAIN ? -EALREADY : -errno);
+    if (!check_unpublished(&r))
+        return false;
     if (mirror->changes != NULL &&
         !check(&r, mirror->changes, change_map_open(&r.map, mirror->changes)))
         return false;

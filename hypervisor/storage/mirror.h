@@ -31,7 +31,8 @@ struct mirror {
     const char *changes;   // its change map; NULL: nobody serves it
 };
 
-// The partial file has what the source had at some moment during this call.
+// The partial file has what the source had at some moment during this call. If the target exists,
+// the call fails, and neither copies nor clones anything.
 bool mirror_catch_up(struct mirror *mirror);
 // The same, of a source that nobody writes to any more; then the target is there.
 bool mirror_complete(struct mirror *mirror);

@@ -183,6 +183,35 @@ static int fail_after_leaving(const struct vm *vm, const struct mirror *mirror)
                      vm->name);
 }
 
+// False also if the description cannot be read.
+static bool has_lost_disk(const struct vm *vm, const char *file)
+{
+    struct vm now;
+    TEXT(ignored, 1);
+    if (!vm_load(&now, vm->directory, &ignored))
+        return false;
+    bool has_lost = vm_find_disk(&now, file) < 0;
+    vm_unload(&now);
+    return has_lost;
+}
+
+// The copy is kept only if a repeat of the command would find it.
+static int fail_unswitched(const struct vm *vm, const struct mirror *mirror, bool is_copied)
+{
+    if (vm_id_has_left(vm))
+        return fail_after_leaving(vm, mirror);
+    if (mirror->why->code != CODE_NO_DEVICE && !has_lost_disk(vm, mirror->source))
+        return tool_fail(
+            code_or(mirror->why, CODE_STORAGE),
+            "%s; repeat the command to continue, or add --abandon to discard the partial copy",
+            mirror->why->bytes);
+    mirror_clear(mirror);
+    if (is_copied)
+        return tool_fail_why(CODE_STORAGE, mirror->why);
+    return tool_fail(CODE_NO_DEVICE, "%s: another command has moved or detached this disk",
+                     mirror->source);
+}
+
 // Whether the old file was removed. A running VM can be renamed at any moment after the switch, and
 // its name given to another. A relocation also takes the new file away, with its ID.
 static bool release_source(const struct vm *vm, const struct mirror *mirror, const char *disk_id,
@@ -263,18 +292,8 @@ static int move_disk(struct moving *moving, unsigned index)
     if (is_copied)
         record(moving->vm->directory,
                &(struct vm_disks_change){.source = source.bytes, .target = target.bytes});
-    bool is_switched = is_copied && switch_over(moving, index, &mirror);
-    if (!is_switched && vm_id_has_left(moving->vm))
-        return fail_after_leaving(moving->vm, &mirror);
-    if (!is_switched && why.code == CODE_NO_DEVICE) { // so no repeat would find this copy
-        mirror_clear(&mirror);
-        return tool_fail_why(CODE_STORAGE, &why);
-    }
-    if (!is_switched)
-        return tool_fail(
-            code_or(&why, CODE_STORAGE),
-            "%s; repeat the command to continue, or add --abandon to discard the partial copy",
-            why.bytes);
+    if (!is_copied || !switch_over(moving, index, &mirror))
+        return fail_unswitched(moving->vm, &mirror, is_copied);
     mirror_clear(&mirror); // the supervisor of an earlier release leaves this to the command
     moving->has_left = moving->has_left || !vm_holds(moving->vm, target.bytes);
     bool is_removed = release_source(moving->vm, &mirror, id, is_inside);

@@ -207,6 +207,30 @@ static void round_that_goes_on_misses_nothing_before_its_mark(void **state)
     verify_target();
 }
 
+// The partial file's name leads to the target, as the descriptor of a repeat does that has opened
+// it before the rename.
+static void late_round_leaves_the_target_alone(void **state)
+{
+    TEXT(why, 2000);
+    TEXT(partial, 200);
+    struct mirror mirror = mirror_to("raw", NULL, &why);
+    (void)state;
+    text_add(&partial, "%s/.%s.partial", world.directory, strrchr(world.target, '/') + 1);
+    make_source("raw");
+    fill(0, 1 << 20, 1);
+    assert_true(mirror_complete(&mirror));
+    assert_false(mirror_catch_up(&mirror));
+    assert_non_null(strstr(why.bytes, strerror(EEXIST)));
+    assert_int_equal(access(partial.bytes, F_OK), -1);
+    assert_int_equal(link(world.target, partial.bytes), 0);
+    fill(0, 512, 2);
+    memset(world.model, 1, 512);
+    assert_false(mirror_catch_up(&mirror));
+    assert_int_equal(unlink(partial.bytes), 0);
+    stop_serving();
+    verify_target();
+}
+
 static void only_the_same_disk_is_resumed_and_once(void **state)
 {
     (void)state;
@@ -246,6 +270,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(target_has_all_that_was_written, setup, teardown),
         cmocka_unit_test_setup_teardown(round_that_goes_on_misses_nothing_before_its_mark, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(late_round_leaves_the_target_alone, setup, teardown),
         cmocka_unit_test_setup_teardown(only_the_same_disk_is_resumed_and_once, setup, teardown),
         cmocka_unit_test_setup_teardown(map_reaches_the_end_of_any_disk, setup, teardown),
     };

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A list of paths that grows, and whether one path lies in another. Zeroed the list is empty.
+// A list of paths that grows, and how one path relates to another. Zeroed the list is empty.
 #pragma once
 
 #include <stdbool.h>
@@ -23,3 +23,5 @@ bool path_is_within(const char *path, const char *directory);
 bool path_is_below(const char *path, const char *directory);
 // The longest of the directories that `path` is within, or NULL.
 const char *paths_find_holder(const struct paths *directories, const char *path);
+// Follows symbolic links. False if either path leads to nothing.
+bool path_is_same_file(const char *one, const char *other);

@@ -2,8 +2,8 @@
 #include "hypervisor/link/moving/saved_state.h"
 
 #include <string.h>
-#include <sys/stat.h>
 
+#include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/moving/manifest.h"
@@ -52,13 +52,6 @@ static bool name_offered(const struct vm *vm, const struct manifest *manifest, s
     return true;
 }
 
-static bool is_same_file(const char *one, const char *other)
-{
-    struct stat first, second;
-    return stat(one, &first) == 0 && stat(other, &second) == 0 && first.st_dev == second.st_dev &&
-           first.st_ino == second.st_ino;
-}
-
 bool saved_state_needs(const struct vm *vm, const char *file, uint64_t generation)
 {
     struct manifest manifest = {0};
@@ -66,7 +59,7 @@ bool saved_state_needs(const struct vm *vm, const char *file, uint64_t generatio
     for (size_t i = 0; is_read && !needs && i < MACHINE_DISKS_MAX; i++) {
         TEXT(offered, 2 * PATH_MAX);
         needs = manifest.generations[i] == generation && name_offered(vm, &manifest, i, &offered) &&
-                is_same_file(offered.bytes, file);
+                path_is_same_file(offered.bytes, file);
     }
     manifest_deinit(&manifest);
     return needs;

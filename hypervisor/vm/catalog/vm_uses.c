@@ -171,13 +171,6 @@ static bool visit_if_reached(void *context, const struct vm_use *use)
            finding->visit(finding->context, &found);
 }
 
-static bool is_same_directory(const char *one, const char *other)
-{
-    struct stat a, b;
-    return stat(one, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev &&
-           a.st_ino == b.st_ino;
-}
-
 // As a whole part of a path in a JSON string, where a slash may be escaped.
 static bool has_name(const char *text, const char *name)
 {
@@ -275,7 +268,7 @@ bool vm_uses_find(const struct vm_uses_query *query, vm_use_visitor *visit, void
     for (size_t i = 0; i < volumes->count && cause.length == 0; i++)
         vm_search(volumes->each[i], &vms, &cause);
     for (size_t i = 0; i < vms.count && cause.length == 0; i++) {
-        if ((query->except == NULL || !is_same_directory(vms.each[i], query->except->directory)) &&
+        if ((query->except == NULL || !path_is_same_file(vms.each[i], query->except->directory)) &&
             !ask_vm(vms.each[i], query->path, &finding, &cause))
             break;
     }

@@ -30,6 +30,7 @@
 #define TARGET "user.lunvm.mirror-target" // of a clone
 
 enum { MARK_EVERY_BYTES = 64 << 20, PATH_BYTES = PATH_MAX + 16 };
+enum { REST_US = 50000, ABANDON_RESTS = 200 };
 
 // A clone is known by when it was made: a move to another target may have used its name since.
 struct mark_disk {
@@ -80,6 +81,33 @@ static bool check(const struct round *r, const char *path, int result)
     return result == 0;
 }
 
+static bool has_partial_name(const struct round *r)
+{
+    struct stat held, named;
+    return fstat(r->file, &held) == 0 && lstat(r->partial, &named) == 0 &&
+           held.st_ino == named.st_ino;
+}
+
+// Before the locked file is used by its name. A user or an earlier release removes it regardless.
+static bool check_partial_name(const struct round *r)
+{
+    bool has_name = has_partial_name(r);
+    if (!has_name)
+        text_fail(r->mirror->why, CODE_BUSY,
+                  "%s: another command has removed or completed the partial copy",
+                  r->mirror->target);
+    return has_name;
+}
+
+// The partial file only if it is open, and then the caller has locked it.
+static void remove_files(const struct round *r)
+{
+    path_named_unlink(r->clones[0]);
+    path_named_unlink(r->clones[1]);
+    if (r->file >= 0 && has_partial_name(r))
+        path_named_unlink(r->partial);
+}
+
 // 0: it is not there. Nothing changes a clone, so its time of change serves as well where an older
 // daemon tells no birth time.
 static uint64_t born_ns(const char *path)
@@ -109,6 +137,13 @@ static bool open_image(const struct round *r, const char *path, struct vhd_image
                                 is_target ? VHD_CHAIN_WRITABLE : 0, image, NULL));
 }
 
+// The mark goes first: it may be that of another source, whose move would rely on the data.
+static bool empty_partial(const struct round *r)
+{
+    bool has_no_mark = fremovexattr(r->file, MARK) == 0 ? fsync(r->file) == 0 : errno == ENODATA;
+    return has_no_mark && ftruncate(r->file, 0) == 0;
+}
+
 // Whatever a try has left that came to no mark is thrown away.
 static bool make_target(const struct round *r, const struct vhd_information *source)
 {
@@ -123,7 +158,7 @@ static bool make_target(const struct round *r, const struct vhd_information *sou
     };
     TEXT(refusal, NAME_MAX);
     vhd_posix_opener_init(&opener, 0);
-    int result = ftruncate(r->file, 0) == 0
+    int result = empty_partial(r)
                      ? opener.opener.open(&opener.opener, NULL, r->partial, true, &file)
                      : -errno;
     if (result == 0) {
@@ -133,7 +168,7 @@ static bool make_target(const struct round *r, const struct vhd_information *sou
     if (refusal.length == 0)
         return check(r, r->mirror->target, result);
     text_fail(r->mirror->why, CODE_IMAGE, "%s: %s", r->mirror->target, refusal.bytes);
-    mirror_clear(r->mirror);
+    remove_files(r);
     return false;
 }
 
@@ -205,7 +240,7 @@ static bool open_and_copy(struct round *r)
     struct image_changes *changes = &r->changes;
     struct vhd_information source, target;
     uint64_t round = le64_get(r->mark.round);
-    if (!open_source(r, round))
+    if (!open_source(r, round) || !check_partial_name(r))
         return false;
     vhd_image_information(changes->after, &source);
     if ((round == 1 && le64_get(r->mark.offset) == 0 && !make_target(r, &source)) ||
@@ -217,7 +252,7 @@ static bool open_and_copy(struct round *r)
         return copy(r, source.size_bytes);
     text_fail(r->mirror->why, CODE_IMAGE,
               "%s would differ from the guest's disk in size or sector size", r->mirror->target);
-    mirror_clear(r->mirror); // it may have been resized
+    remove_files(r); // it may have been resized
     return false;
 }
 
@@ -345,7 +380,7 @@ static int open_partial(const char *path)
 }
 
 // The supervisor completes the mirror of a command that was killed, so a repeat can find the target
-// in use. The partial file that it has opened is then a new one, or even the target itself.
+// in use. No later command would find the files of another round.
 static bool check_unpublished(const struct round *r)
 {
     struct stat found;
@@ -371,7 +406,7 @@ static bool run(struct mirror *mirror, bool publishes)
     CLEANUP_CLOSE int file = r.file = open_partial(r.partial);
     if (file < 0 || flock(file, LOCK_EX | LOCK_NB) != 0)
         return check(&r, mirror->target, errno == EAGAIN ? -EALREADY : -errno);
-    if (!check_unpublished(&r))
+    if (!check_partial_name(&r) || !check_unpublished(&r))
         return false;
     if (mirror->changes != NULL &&
         !check(&r, mirror->changes, change_map_open(&r.map, mirror->changes)))
@@ -380,7 +415,7 @@ static bool run(struct mirror *mirror, bool publishes)
     change_map_close(&r.map);
     if (mirror->changes != NULL) // else its guest waits for that, when the export ends
         fdatasync(source);
-    return is_copied && (!publishes || publish(&r));
+    return is_copied && (!publishes || (check_partial_name(&r) && publish(&r)));
 }
 
 bool mirror_catch_up(struct mirror *mirror)
@@ -423,17 +458,44 @@ void mirror_discard(const char *source, const char *kept)
     CLEANUP_CLOSE int file = r.file = path_named_open(r.partial, O_RDONLY, 0);
     if (file >= 0 && flock(file, LOCK_EX | LOCK_NB) != 0) // a command is copying
         return;
-    if (file >= 0 && is_copy_of_clones(&r))
-        path_named_unlink(r.partial);
-    path_named_unlink(r.clones[0]);
-    path_named_unlink(r.clones[1]);
+    if (file >= 0 && !is_copy_of_clones(&r))
+        r.file = -1;
+    remove_files(&r);
+}
+
+// False: a round has the partial file, and nothing was removed.
+static bool clear_unless_locked(struct round *r)
+{
+    CLEANUP_CLOSE int file = path_named_open(r->partial, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, 0);
+    r->file = -1;
+    if (file >= 0 && flock(file, LOCK_EX | LOCK_NB) != 0)
+        return false;
+    r->file = file;
+    remove_files(r);
+    if (file < 0 && file != -ENOENT) // such as a symbolic link
+        path_named_unlink(r->partial);
+    return true;
 }
 
 void mirror_clear(const struct mirror *mirror)
 {
     struct round r;
     name_files(&r, mirror);
-    path_named_unlink(r.partial);
-    path_named_unlink(r.clones[0]);
-    path_named_unlink(r.clones[1]);
+    if (!clear_unless_locked(&r))
+        remove_files(&r);
+}
+
+bool mirror_abandon(const struct mirror *mirror)
+{
+    struct round r;
+    name_files(&r, mirror);
+    for (unsigned rests = 0; rests < ABANDON_RESTS; rests++) {
+        if (clear_unless_locked(&r))
+            return true;
+        usleep(REST_US);
+    }
+    text_fail(mirror->why, CODE_BUSY,
+              "%s: another command is copying a disk to this file; stop it, or wait for it",
+              mirror->target);
+    return false;
 }

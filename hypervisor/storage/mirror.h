@@ -11,6 +11,9 @@
 // clones. While it is served its change map says what a round copies, and all begins anew with
 // another map; else it takes one round, which begins anew if its time of change is another.
 //
+// Most VMs have a disk0.raw, so moves of several can have the same partial file. Only the holder of
+// its lock writes, renames or removes it, and a mark names the source that it is a copy of.
+//
 // On a volume that is too full for a clone, the last round reads the source itself, which is at
 // rest by then. If that round is interrupted, all begins anew.
 //
@@ -41,5 +44,7 @@ bool mirror_complete(struct mirror *mirror);
 bool mirror_is_unfinished(const char *source, char target[PATH_MAX]);
 // Removes such a copy and the clones, unless its target is `kept`, which may be NULL.
 void mirror_discard(const char *source, const char *kept);
-// Removes all that stands beside source and target.
+// Removes all that stands beside source and target, except a partial file that is being written.
 void mirror_clear(const struct mirror *mirror);
+// The same, but waits some seconds for such a round to end. If it does not, nothing is removed.
+bool mirror_abandon(const struct mirror *mirror);

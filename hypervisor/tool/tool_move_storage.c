@@ -190,7 +190,9 @@ static bool has_lost_disk(const struct vm *vm, const char *file)
     TEXT(ignored, 1);
     if (!vm_load(&now, vm->directory, &ignored))
         return false;
-    bool has_lost = vm_find_disk(&now, file) < 0;
+    bool has_lost = true;
+    for (unsigned i = 0; i < now.disk_count; i++)
+        has_lost = has_lost && strcmp(now.disks[i], file) != 0;
     vm_unload(&now);
     return has_lost;
 }
@@ -274,10 +276,8 @@ static int move_disk(struct moving *moving, unsigned index)
     if (vm_access_check(moving->vm, source.bytes, &why) == VM_ACCESS_DENIED)
         return tool_fail_why(CODE_STORAGE, &why);
     mirror_discard(source.bytes, target.bytes);
-    if (tool_is_given(moving->options, "abandon")) {
-        mirror_clear(&mirror);
-        return TOOL_EXIT_OK;
-    }
+    if (tool_is_given(moving->options, "abandon"))
+        return mirror_abandon(&mirror) ? TOOL_EXIT_OK : tool_fail_why(CODE_STORAGE, &why);
     if (!disk_serials_inherit(moving->vm, source.bytes, target.bytes, &why))
         return tool_fail_why(CODE_STORAGE, &why);
     if (mount_type_is_foreign(source.bytes) && !prepare_foreign(moving, &mirror))

@@ -10,7 +10,7 @@
 
 #include "base/host/clock.h"
 #include "base/host/descriptors.h"
-#include "base/host/path_beneath.h"
+#include "base/host/lock_file.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/trees/tool_tree_lock.h"
@@ -34,10 +34,7 @@ void revert_locks_release(struct revert_locks *locks)
 static bool share(const struct walk *walk, const struct tool_directory *directory)
 {
     struct revert_locks *locks = walk->locks;
-    const char *path = TOOL_SNAPSHOTS "/" TOOL_SNAPSHOT_LOCK;
-    int file = path_beneath_open(directory->fd, path, O_RDONLY, 0);
-    if (file == -ENOENT)
-        file = path_beneath_open(directory->fd, path, O_RDONLY | O_CREAT, 0644);
+    int file = lock_file_open(directory->fd, TOOL_SNAPSHOTS, TOOL_SNAPSHOT_LOCK, O_RDONLY);
     if (file < 0)
         return true;
     locks->files = memory_resize(locks->files, locks->count + 1, sizeof(*locks->files));

@@ -9,11 +9,11 @@
 
 #include "base/cleanup.h"
 #include "base/cli/value.h"
+#include "base/host/lock_file.h"
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/client/tool.h"
-#include "fs/trees/tool_path.h"
 
 #define SHARED_PATH TOOL_SNAPSHOTS "/" TOOL_SNAPSHOT_LOCK
 
@@ -106,30 +106,13 @@ static bool fail(const struct tool_locks *locks, const struct tool_directory *di
 
 // --- exclusive -----------------------------------------------------------------------------------
 
-// Whoever may write the directory may take the lock exclusively, also if root has created the file.
-// It gets its name last, so that nobody finds it with other permissions.
-static int create_lock_file(const struct tool_directory *directory, const char *name)
-{
-    const struct stat *status = &directory->status;
-    CLEANUP_CLOSE int file = openat(directory->fd, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-    if (file < 0)
-        return -errno;
-    if (fchown(file, status->st_uid, status->st_gid) != 0 && errno != EPERM)
-        return -errno;
-    if (fchmod(file, 0644 | (status->st_mode & 0022)) != 0)
-        return -errno;
-    int result =
-        linkat(AT_FDCWD, tool_path_of_fd(file).bytes, directory->fd, name, AT_SYMLINK_FOLLOW);
-    return result == 0 || errno == EEXIST ? 0 : -errno;
-}
-
 // A descriptor, or -errno.
 static int lock_exclusively(const struct tool_directory *directory, const char *name,
                             unsigned timeout_s)
 {
     int lock;
     while ((lock = lock_named(directory->fd, name, F_WRLCK, timeout_s)) == -ENOENT) {
-        lock = create_lock_file(directory, name);
+        lock = lock_file_create(directory->fd, name);
         if (lock != 0)
             break;
     }

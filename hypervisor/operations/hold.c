@@ -131,6 +131,7 @@ static bool run_held(const struct vm *vm, const struct snapshot_order *order, st
 {
     struct hold hold = {.is_of_disks = false};
     TEXT(ignored, 1);
+    snapshot_wait_for_lock(vm); // a relocation that has it is about to ask for the hold
     if (!hold_check_supervisor(vm, why) || !hold_begin(&hold, vm, why))
         return false;
     bool is_made = snapshot_order_run(vm, order, why);

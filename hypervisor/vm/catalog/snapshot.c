@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/host/child.h"
+#include "base/host/lock_file.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
 #include "base/memory.h"
@@ -285,11 +286,15 @@ void snapshot_discard(const struct vm *vm, const char *name)
 int snapshot_lock(const struct vm *vm, struct text *why)
 {
     CLEANUP_CLOSE int directory = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
+    if (directory < 0) {
+        fail(vm, why);
+        return -1;
+    }
     for (mkdirat(directory, MACHINE_SNAPSHOTS, 0755);;) {
         struct flock whole = {.l_type = F_WRLCK};
         struct stat status;
-        CLEANUP_CLOSE int file = vm_open(vm, MACHINE_SNAPSHOTS "/.lock", O_RDWR | O_CREAT, 0644);
-        if (directory >= 0 && file < 0 && (file == -ENOENT || full_volume_is_cause(file)))
+        CLEANUP_CLOSE int file = lock_file_open(directory, MACHINE_SNAPSHOTS, ".lock", O_RDWR);
+        if (file < 0 && (file == -ENOENT || full_volume_is_cause(file)))
             return dup(directory);
         if (file < 0 || TEMP_FAILURE_RETRY(fcntl(file, F_OFD_SETLKW, &whole)) != 0 ||
             fstat(file, &status) != 0) {
@@ -306,13 +311,20 @@ int snapshot_lock(const struct vm *vm, struct text *why)
     }
 }
 
+void snapshot_wait_for_lock(const struct vm *vm)
+{
+    struct flock whole = {.l_type = F_WRLCK};
+    CLEANUP_CLOSE int file = vm_open(vm, MACHINE_SNAPSHOTS "/.lock", O_RDWR, 0);
+    if (file >= 0)
+        (void)TEMP_FAILURE_RETRY(fcntl(file, F_OFD_SETLKW, &whole));
+}
+
 // lunfs locks the same file with fcntl, which is independent of this. Snapshots that were copied
 // here, as by a relocation, come without the file.
 int snapshot_lock_state(const struct vm *vm, bool is_exclusive)
 {
-    int file = vm_open(vm, MACHINE_SNAPSHOTS "/.lock", O_RDONLY, 0);
-    if (file == -ENOENT)
-        file = vm_open(vm, MACHINE_SNAPSHOTS "/.lock", O_RDONLY | O_CREAT, 0644);
+    CLEANUP_CLOSE int directory = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
+    int file = lock_file_open(directory, MACHINE_SNAPSHOTS, ".lock", O_RDONLY);
     if (file >= 0 && TEMP_FAILURE_RETRY(flock(file, is_exclusive ? LOCK_EX : LOCK_SH)) != 0)
         cleanup_close_descriptor(&file);
     return file;

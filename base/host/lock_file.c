@@ -18,7 +18,9 @@ int lock_file_create(int directory, const char *name)
     CLEANUP_CLOSE int file = openat(directory, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
     if (file < 0 || fstat(directory, &status) != 0)
         return -errno;
-    if (fchown(file, status.st_uid, status.st_gid) != 0 && errno != EPERM)
+    // Only root can give it away, but a member can still give it the group.
+    if (fchown(file, status.st_uid, status.st_gid) != 0 &&
+        (errno != EPERM || fchown(file, (uid_t)-1, status.st_gid) != 0) && errno != EPERM)
         return -errno;
     if (fchmod(file, 0644 | (status.st_mode & 0022)) != 0)
         return -errno;

@@ -131,8 +131,9 @@ static bool run_held(const struct vm *vm, const struct snapshot_order *order, st
 {
     struct hold hold = {.is_of_disks = false};
     TEXT(ignored, 1);
-    snapshot_wait_for_lock(vm); // a relocation that has it is about to ask for the hold
-    if (!hold_check_supervisor(vm, why) || !hold_begin(&hold, vm, why))
+    // A relocation that has the lock is about to ask for the hold.
+    if (!snapshot_wait_for_lock(vm, why) || !hold_check_supervisor(vm, why) ||
+        !hold_begin(&hold, vm, why))
         return false;
     bool is_made = snapshot_order_run(vm, order, why);
     if (hold_end(&hold, vm, NULL, is_made ? why : &ignored))

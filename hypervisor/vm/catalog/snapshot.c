@@ -311,12 +311,27 @@ int snapshot_lock(const struct vm *vm, struct text *why)
     }
 }
 
-void snapshot_wait_for_lock(const struct vm *vm)
+bool snapshot_wait_for_lock(const struct vm *vm, struct text *why)
 {
+    enum { WAIT_S = 600, RESTS_PER_S = 20 }; // as long as lunfs waits
     struct flock whole = {.l_type = F_WRLCK};
     CLEANUP_CLOSE int file = vm_open(vm, MACHINE_SNAPSHOTS "/.lock", O_RDWR, 0);
-    if (file >= 0)
-        (void)TEMP_FAILURE_RETRY(fcntl(file, F_OFD_SETLKW, &whole));
+    for (int rests = 0; file >= 0 && fcntl(file, F_OFD_SETLK, &whole) != 0 && errno == EAGAIN;
+         rests++) {
+        if (rests == WAIT_S * RESTS_PER_S) {
+            text_fail(
+                why, CODE_BUSY,
+                "%s: another command has kept its snapshots locked for %d s (see `lunfs locks`)",
+                vm->name, WAIT_S);
+            return false;
+        }
+        usleep(1000000 / RESTS_PER_S);
+    }
+    if (!vm_id_has_left(vm))
+        return true;
+    text_fail(why, CODE_BUSY, "%s: another command has moved or replaced this VM; try again",
+              vm->directory);
+    return false;
 }
 
 // lunfs locks the same file with fcntl, which is independent of this. Snapshots that were copied

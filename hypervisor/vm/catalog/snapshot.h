@@ -51,8 +51,9 @@ bool snapshot_create(const struct vm *vm, const char *name, struct text *why);
 void snapshot_discard(const struct vm *vm, const char *name);
 // Keeps all hosts from taking, deleting and reverting to snapshots: a descriptor to close, or -1.
 int snapshot_lock(const struct vm *vm, struct text *why);
-// Before a guest is held: returns when that lock was free for a moment, or cannot be opened.
-void snapshot_wait_for_lock(const struct vm *vm);
+// Before a guest is held: waits until that lock is free for a moment, if it can be opened. Fails
+// after ten minutes, or if the VM has left its directory.
+bool snapshot_wait_for_lock(const struct vm *vm, struct text *why);
 // A revert has several steps, and a snapshot or clone between them would get a mixture of two
 // states. The revert holds this lock exclusively, and they share it. Waits. A descriptor to close;
 // negative if the VM has no snapshot to revert to, or the caller cannot open the lock.

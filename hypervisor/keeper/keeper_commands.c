@@ -286,7 +286,7 @@ bool keeper_leave_direct_path(const struct keeper *keeper, struct text *why)
     return true;
 }
 
-// {"device": its file, "target": the one to which that has been mirrored}
+// {"device": its file, "target": the one to which that has been mirrored, "needs_copy": optional}
 static int switch_disk(struct keeper *keeper, struct json_object *arguments, const char **why)
 {
     const char *device = json_text_or(arguments, "device", NULL);
@@ -308,9 +308,12 @@ static int switch_disk(struct keeper *keeper, struct json_object *arguments, con
     text_copy(folder, sizeof(folder), target);
     if (!disk_exports_can_serve(dirname(folder), &text))
         return -code_or(&text, CODE_NO_VOLUME);
+    const struct disk_switch_wish wish = {.index = (unsigned)index,
+                                          .target = target,
+                                          .needs_copy = json_flag(arguments, "needs_copy")};
     keeper_order(keeper, ORDER_EXPECT_LOSS, true);
     bool is_done = keeper_leave_direct_path(keeper, &text) &&
-                   disk_switch(keeper->vm, &keeper->exports, (unsigned)index, target, NULL, &text);
+                   disk_switch(keeper->vm, &keeper->exports, &wish, &text);
     keeper_order(keeper, ORDER_EXPECT_LOSS, false);
     return is_done ? 0 : -code_or(&text, CODE_STORAGE);
 }

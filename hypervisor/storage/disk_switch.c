@@ -29,11 +29,16 @@ static bool is_described(const struct vm *vm, unsigned index)
 }
 
 // If it is not certain which of both vm.json names, neither is served: they stay the same.
-bool disk_switch(struct vm *vm, struct disk_exports *exports, unsigned index, const char *target,
-                 struct vhd_progress *progress, struct text *why)
+bool disk_switch(struct vm *vm, struct disk_exports *exports, const struct disk_switch_wish *wish,
+                 struct text *why)
 {
-    struct mirror mirror = {
-        .source = vm->disks[index], .target = target, .progress = progress, .why = why};
+    unsigned index = wish->index;
+    const char *target = wish->target;
+    struct mirror mirror = {.source = vm->disks[index],
+                            .target = target,
+                            .progress = wish->progress,
+                            .why = why,
+                            .needs_copy = wish->needs_copy};
     struct foreign_disk foreign;
     if (vm_access_check(vm, mirror.source, why) == VM_ACCESS_DENIED ||
         !disk_serials_inherit(vm, mirror.source, target, why) || !vm_access_grant(vm, target, why))

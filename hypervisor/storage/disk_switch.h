@@ -8,8 +8,14 @@
 struct vhd_progress;
 
 // For whoever holds the machine's lock. The disk, which has been mirrored (mirror.h), becomes
-// `target`, and the mirror's files are removed. `exports`: of a machine that runs, whose requests
+// the target, and the mirror's files are removed. `exports`: of a machine that runs, whose requests
 // wait meanwhile; else NULL. False with one sentence in `why`, and vm->disks says which of both it
-// is. `progress` may be NULL.
-bool disk_switch(struct vm *vm, struct disk_exports *exports, unsigned index, const char *target,
-                 struct vhd_progress *progress, struct text *why);
+// is.
+struct disk_switch_wish {
+    unsigned index;
+    const char *target;
+    struct vhd_progress *progress; // may be NULL
+    bool needs_copy;               // as in struct mirror
+};
+bool disk_switch(struct vm *vm, struct disk_exports *exports, const struct disk_switch_wish *wish,
+                 struct text *why);

@@ -88,15 +88,17 @@ static bool has_partial_name(const struct round *r)
            held.st_ino == named.st_ino;
 }
 
+static bool fail_without_partial(const struct round *r)
+{
+    text_fail(r->mirror->why, CODE_BUSY,
+              "%s: another command has removed or completed the partial copy", r->mirror->target);
+    return false;
+}
+
 // Before the locked file is used by its name. A user or an earlier release removes it regardless.
 static bool check_partial_name(const struct round *r)
 {
-    bool has_name = has_partial_name(r);
-    if (!has_name)
-        text_fail(r->mirror->why, CODE_BUSY,
-                  "%s: another command has removed or completed the partial copy",
-                  r->mirror->target);
-    return has_name;
+    return has_partial_name(r) || fail_without_partial(r);
 }
 
 // The partial file only if it is open, and then the caller has locked it.
@@ -391,6 +393,14 @@ static bool check_unpublished(const struct round *r)
     return check(r, r->mirror->target, -EEXIST);
 }
 
+static bool check_copy_exists(const struct round *r)
+{
+    if (!r->mirror->needs_copy || fgetxattr(r->file, MARK, NULL, 0) >= 0 || errno != ENODATA)
+        return true;
+    remove_files(r);
+    return fail_without_partial(r);
+}
+
 // Nobody else clones this source, or moves to this target, meanwhile.
 static bool run(struct mirror *mirror, bool publishes)
 {
@@ -406,7 +416,7 @@ static bool run(struct mirror *mirror, bool publishes)
     CLEANUP_CLOSE int file = r.file = open_partial(r.partial);
     if (file < 0 || flock(file, LOCK_EX | LOCK_NB) != 0)
         return check(&r, mirror->target, errno == EAGAIN ? -EALREADY : -errno);
-    if (!check_partial_name(&r) || !check_unpublished(&r))
+    if (!check_partial_name(&r) || !check_unpublished(&r) || !check_copy_exists(&r))
         return false;
     if (mirror->changes != NULL &&
         !check(&r, mirror->changes, change_map_open(&r.map, mirror->changes)))

@@ -31,6 +31,7 @@ struct mirror {
     uint64_t copied_bytes; // in the last round
     bool lacks_space;      // the last call has failed because the source could not be cloned
     bool is_foreign;       // the source
+    bool needs_copy;       // a guest waits: fail if the copy of the earlier rounds was removed
     const char *changes;   // its change map; NULL: nobody serves it
 };
 

@@ -91,11 +91,12 @@ static bool converge(struct moving *moving, struct mirror *mirror)
 // The last round is long only if it is the first too.
 static bool switch_stopped(struct moving *moving, unsigned index, const struct mirror *mirror)
 {
+    struct disk_switch_wish wish = {.index = index, .target = mirror->target};
     if (!mirror->lacks_space)
-        return disk_switch(moving->vm, NULL, index, mirror->target, NULL, mirror->why);
+        return disk_switch(moving->vm, NULL, &wish, mirror->why);
+    wish.progress = &moving->progress;
     progress_begin(&moving->bar, strrchr(mirror->source, '/') + 1, "B");
-    bool is_done =
-        disk_switch(moving->vm, NULL, index, mirror->target, &moving->progress, mirror->why);
+    bool is_done = disk_switch(moving->vm, NULL, &wish, mirror->why);
     progress_clear(&moving->bar);
     return is_done;
 }
@@ -108,6 +109,7 @@ static bool switch_over(struct moving *moving, unsigned index, const struct mirr
     struct json_object *arguments = json_object_new_object();
     json_add_text(arguments, "device", mirror->source);
     json_add_text(arguments, "target", mirror->target);
+    json_add_flag(arguments, "needs_copy", !mirror->lacks_space);
     int socket = vm_connect(vm, "control", mirror->why);
     bool is_done =
         socket >= 0 && control_call(socket, "block-switch", arguments, NULL, mirror->why);

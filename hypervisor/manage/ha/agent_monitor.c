@@ -25,6 +25,11 @@ static bool set_mark(const struct agent *agent, const char *host, const char *sc
     return cib_set_transient(host, name.bytes, score, &ignored);
 }
 
+void agent_unmark(const struct agent *agent)
+{
+    set_mark(agent, NULL, NULL);
+}
+
 // --- the VM is not on this host ------------------------------------------------------------------
 
 // If Pacemaker does not follow the mark, its recovery takes the VM back by live migration.
@@ -37,6 +42,7 @@ static int follow(const struct agent *agent, const struct sighting *seen)
     if (index == NODES_MAX)
         return agent_fail(OCF_NOT_RUNNING, "the VM runs on %s, which is no node", node);
     bool is_early = agent_note_age_ms(agent, NOTE_MOVED) < FOLLOW_MS;
+    agent_unmark(agent); // it may have left before the first monitor here
     agent_record_host(agent, seen, false);
     if (set_mark(agent, nodes.each[index].name, is_early ? RESOURCE_AT_SCORE : NULL) && is_early)
         return OCF_SUCCESS;

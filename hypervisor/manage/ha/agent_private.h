@@ -72,6 +72,8 @@ bool agent_leave_off(const struct agent *agent, const char *cause);
 // agent_monitor.c
 int agent_monitor(struct agent *agent);
 int agent_probe(struct agent *agent);
+// Removes the mark that draws the VM to this host (rule 122).
+void agent_unmark(const struct agent *agent);
 
 // agent_instance.c
 // A parameter that Pacemaker has passed, or "".

@@ -433,10 +433,8 @@ static int migrate_to(struct agent *agent)
         if (!seen.is_running)
             return agent_fail(OCF_ERROR, seen.is_known ? "the VM is not running"
                                                        : "the VM's directory cannot be read");
-        if (is_on(&seen, target) || agent_migrate(agent, target, &end, &why)) {
-            agent_unmark(agent);
+        if (is_on(&seen, target) || agent_migrate(agent, target, &end, &why))
             return OCF_SUCCESS;
-        }
         if (!code_set_has(&end.codes, CODE_MOVE_IN_PROGRESS))
             return agent_fail(OCF_ERROR, "%s", why.bytes);
     }

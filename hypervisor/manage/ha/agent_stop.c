@@ -173,5 +173,8 @@ int agent_stop(struct agent *agent)
     // The instance may have been an incoming migration. Then the stop on its source is yet to come.
     if (intent == ASKED && (!seen.is_running || (is_here && seen.is_here)))
         ha_update(mark_off, agent, &ignored);
+    // Not in migrate_to: the change would make Pacemaker plan anew in the middle of a migration.
+    if (*agent_parameter("CRM_meta_on_node") != '\0')
+        agent_unmark(agent);
     return OCF_SUCCESS;
 }

@@ -340,17 +340,16 @@ static bool mark_host(const char *id, const char *host, const char *score, struc
 }
 
 // A mark that was set just after the monitor that removes it stays (rule 122).
-static bool unmark_others(const struct cib *cib, const char *id, const char *host, struct text *why)
+static void unmark_others(const struct cib *cib, const char *id, const char *host)
 {
+    TEXT(ignored, 1); // the monitor or the stop on that host tries again
     TEXT(name, NAME_BYTES);
     text_add(&name, RESOURCE_AT "%s", id);
     for (const struct xml *node = cib->nodes->first; node != NULL; node = node->next) {
         const char *other = xml_get(node, "uname");
-        if (strcmp(other, host) != 0 && cib_get_transient(cib, other, name.bytes) != NULL &&
-            !mark_host(id, other, NULL, why))
-            return false;
+        if (strcmp(other, host) != 0 && cib_get_transient(cib, other, name.bytes) != NULL)
+            mark_host(id, other, NULL, &ignored);
     }
-    return true;
 }
 
 // Where Pacemaker has a resource.
@@ -430,8 +429,8 @@ bool protection_tell_running(struct cib *cib, struct xml *resource, const char *
     resources_attach_vm(cib, resource, &no_volumes);
     bool marks = needs_mark(cib, resource, host);
     resources_set_running(cib, resource, host);
-    if (!unmark_others(cib, id, host, why) ||
-        (marks && !mark_host(id, host, RESOURCE_AT_SCORE, why)) ||
+    unmark_others(cib, id, host);
+    if ((marks && !mark_host(id, host, RESOURCE_AT_SCORE, why)) ||
         (ticket != NULL && !protection_grant_ticket(ticket, why)))
         return false;
     // Again afterwards: the agent may have changed what this copy has right.

@@ -10,6 +10,8 @@ declare -A RELEASE_PROGRAMS=(
                 lunvm-import lunvm-web tests/mock-kvm/lunvm"
     [5ac02559]="lunfs lunfsd mount.lunfs umount.fuse.lunfs mkfs.lunfs fsck.lunfs lunvhd lunvm lunvm-plan lunvm-vnc
                 lunvm-import lunvm-web lunvm-monitor lunvm-backup tests/mock-kvm/lunvm"
+    [601c1955]="lunfs lunfsd mount.lunfs umount.fuse.lunfs mkfs.lunfs fsck.lunfs lunvhd lunvm lunvm-plan lunvm-vnc
+                lunvm-import lunvm-web lunvm-monitor lunvm-backup tests/mock-kvm/lunvm"
 )
 FIRST_RELEASE=559a5fa
 

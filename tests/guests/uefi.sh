@@ -3,7 +3,7 @@
 # Guests that boot with OVMF: source this file. They need the KVM of an emulated host; a KVM that
 # interprets guest code takes too long to unpack the firmware.
 
-UEFI_LOADERS=/usr/lib/debian-installer/images/12/amd64/text/debian-installer/amd64
+UEFI_LOADERS=/usr/lib/debian-installer/images/$(cut -d . -f 1 /etc/debian_version)/amd64/text/debian-installer/amd64
 
 # uefi_in_machine COMMAND...: runs it in an emulated host that can run OVMF (tests/vm/in-machine).
 # The command loads kvm_amd itself. Give Linux 512 MiB, because its EFI stub cannot allocate in 256.

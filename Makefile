@@ -21,7 +21,8 @@
 comma    := ,
 SAN      ?=
 SABOTAGE ?=
-BUILD    ?= build$(if $(SAN),/sanitised-$(subst $(comma),-,$(SAN)))
+COVERAGE ?=
+BUILD    ?= build$(if $(SAN),/sanitised-$(subst $(comma),-,$(SAN)))$(if $(COVERAGE),/coverage)
 CC       ?= gcc
 WERROR   ?= -Werror
 # The processor that the programs are for, as `uname -m` names it.

@@ -34,6 +34,8 @@ class Settings:
         self.allowed_skips = results.read_allowed_skips(SKIPS)
         self.is_sanitized = bool(os.environ.get("SAN"))
         self.launcher = ["tests/lib/with-sanitizers", os.environ["SAN"]] if self.is_sanitized else []
+        if os.environ.get("COVERAGE"):
+            self.launcher.append("tests/coverage/record")
         slack = os.environ.get("SLACK") or "6"
         if not slack.isdecimal():
             raise table.UsageError(f"invalid SLACK '{slack}' (example: 20)")

@@ -97,10 +97,6 @@ struct cli_program {
     int usage_exit_code;
     const char *usage_suffix; // ends the line of each usage error, as its error code; or NULL
     const char *version_note; // printed after the version number, or NULL
-    // Long options that scripts may abbreviate as before: an abbreviation that fits only one of
-    // these in a command means that one, whatever options were added later. Ends with NULL, or is
-    // NULL. An empty name begins those of the next release, which count if no earlier one fits.
-    const char *const *released_options;
 };
 
 // For initialisers at file scope.

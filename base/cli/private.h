@@ -86,9 +86,7 @@ struct cli_token {
 struct cli_scanner {
     const struct cli_program *program;
     struct cli_option_list options;
-    struct option long_options[2 * CLI_OPTIONS_MAX + 2];
-    unsigned long_count; // of the names; an abbreviation may follow them
-    char abbreviation[CLI_NAME_BYTES_MAX];
+    struct option long_options[2 * CLI_OPTIONS_MAX + 1];
     char letters[4 * CLI_OPTIONS_MAX];
     int argc;
     char **argv;

@@ -2,7 +2,6 @@
 // Splits the arguments into options and operands with getopt_long(3), and finds the subcommand.
 // Which words are values of options depends on the subcommand, and options may precede it. So each
 // command is tried with its own options.
-#include <limits.h>
 #include <string.h>
 #include <strings.h>
 
@@ -40,7 +39,6 @@ void cli_scanner_init(struct cli_scanner *scanner, const struct cli_program *pro
             text_add(&letters, "%c%s", *letter, option->value != NULL ? ":" : "");
     }
     CHECK(!letters.truncated);
-    scanner->long_count = (unsigned)(next - scanner->long_options);
     optind = 0; // glibc starts again
     opterr = 0;
 }
@@ -84,43 +82,6 @@ static struct cli_token option_token(const struct cli_scanner *scanner, int code
     return token;
 }
 
-// 0 for the first release; UINT_MAX if none has the option.
-static unsigned find_release(const struct cli_program *program, const char *name)
-{
-    unsigned release = 0;
-    for (const char *const *at = program->released_options; at != NULL && *at != NULL; at++) {
-        if (strcmp(*at, name) == 0)
-            return release;
-        release += **at == '\0';
-    }
-    return UINT_MAX;
-}
-
-// If `word` abbreviates exactly one option of the earliest release that it fits, it becomes another
-// name of that option.
-// getopt_long() takes the first exact match, so an option that has this very name still wins.
-static void admit_abbreviation(struct cli_scanner *scanner, const char *word)
-{
-    struct option *extra = &scanner->long_options[scanner->long_count];
-    const struct option *match = NULL;
-    unsigned earliest = UINT_MAX;
-    *extra = (struct option){0};
-    size_t length = strncmp(word, "--", 2) == 0 ? strcspn(word + 2, "=") : 0;
-    for (const struct option *known = scanner->long_options; known < extra && length > 0; known++) {
-        if (strncmp(known->name, word + 2, length) != 0)
-            continue;
-        unsigned release = find_release(scanner->program, known->name);
-        if (release <= earliest)
-            match = release < earliest ? known : NULL;
-        earliest = release < earliest ? release : earliest;
-    }
-    if (match == NULL)
-        return;
-    snprintf(scanner->abbreviation, sizeof(scanner->abbreviation), "%.*s", (int)length, word + 2);
-    *extra = *match;
-    extra->name = scanner->abbreviation;
-}
-
 // `choices` is "a|b|c".
 static bool is_choice(const char *choices, const char *word)
 {
@@ -161,7 +122,6 @@ struct cli_token cli_scanner_next(struct cli_scanner *scanner)
         scanner->next++;
         return (struct cli_token){.kind = CLI_TOKEN_OPERAND, .word = word};
     }
-    admit_abbreviation(scanner, word);
     int code =
         getopt_long(scanner->argc, scanner->argv, scanner->letters, scanner->long_options, NULL);
     scanner->next = optind;

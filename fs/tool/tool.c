@@ -124,7 +124,6 @@ static const struct cli_program program = {
             .subcommands = subcommands,
         },
     .usage_exit_code = TOOL_EXIT_USAGE,
-    .released_options = (const char *const[]){"ticket", "ignore-vms", NULL},
 };
 
 int main(int argc, char **argv)

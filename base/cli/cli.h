@@ -85,7 +85,7 @@ struct cli_command {
     int (*run)(const struct cli_call *call); // returns the exit code
     int id;                                  // for the caller, if commands share `run`
     bool is_hidden;
-    // Not NULL: this entry only gives that command a `name` here, or hides it. See CLI_RENAMED.
+    // Not NULL: this entry only gives that command a `name` here, which is hidden. See CLI_FORMER.
     const struct cli_command *same_as;
     // For a command that was released with operands and got subcommands later; else NULL. Whether
     // these operands are its own, although the first is also the name of a subcommand.
@@ -106,10 +106,9 @@ struct cli_program {
 // Among subcommands: the title under which --help lists those that follow.
 #define CLI_HEADING(title) CLI_COMMAND(.summary = (title))
 
-// Among subcommands: a command under a new name, and under its own, which still works but is
-// hidden.
-#define CLI_RENAMED(word, command) CLI_COMMAND(.name = (word), .same_as = (command))
-#define CLI_FORMER(command)        CLI_COMMAND(.same_as = (command), .is_hidden = true)
+// Among subcommands: another name of a command, which works but is hidden.
+#define CLI_FORMER(word, command)                                                                  \
+    CLI_COMMAND(.name = (word), .same_as = (command), .is_hidden = true)
 
 // The set that holds --json, with the id CLI_ID_JSON.
 extern const struct cli_option cli_json_options[];

@@ -27,12 +27,6 @@ const struct cli_command *cli_command_resolve(const struct cli_command *entry)
     return entry->same_as != NULL ? entry->same_as : entry;
 }
 
-// NULL for a heading.
-static const char *name_of(const struct cli_command *entry)
-{
-    return entry->name != NULL ? entry->name : cli_command_resolve(entry)->name;
-}
-
 static void walk_from(struct cli_path path, cli_visitor *visit, void *context)
 {
     const struct cli_command *const *child = cli_path_command(&path)->subcommands;
@@ -41,7 +35,7 @@ static void walk_from(struct cli_path path, cli_visitor *visit, void *context)
     for (; child != NULL && *child != NULL; child++) {
         CHECK(path.depth < CLI_DEPTH_MAX);
         path.commands[path.depth] = *child;
-        if (name_of(*child) != NULL)
+        if ((*child)->name != NULL)
             walk_from(path, visit, context);
     }
 }
@@ -68,7 +62,7 @@ bool cli_path_is_hidden(const struct cli_path *path)
 void cli_path_to_text(const struct cli_path *path, struct text *text)
 {
     for (unsigned i = 0; i <= path->depth; i++)
-        text_add(text, "%s%s", i > 0 ? " " : "", name_of(path->commands[i]));
+        text_add(text, "%s%s", i > 0 ? " " : "", path->commands[i]->name);
 }
 
 static bool is_synonym(const char *name, const char *word)
@@ -83,7 +77,7 @@ static bool is_synonym(const char *name, const char *word)
 
 bool cli_command_is_named(const struct cli_command *command, const char *word)
 {
-    return is_synonym(name_of(command), word) || is_synonym(command->alias, word);
+    return is_synonym(command->name, word) || is_synonym(command->alias, word);
 }
 
 bool cli_command_is_group(const struct cli_command *command)

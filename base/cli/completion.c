@@ -131,7 +131,7 @@ static void print_subcommands(const struct cli_command *const *commands)
     puts("words");
     for (; *commands != NULL; commands++) {
         if (cli_command_is_listed(*commands))
-            printf("%s\t%s\n", (*commands)->name, cli_command_resolve(*commands)->summary);
+            printf("%s\t%s\n", (*commands)->name, (*commands)->summary);
     }
 }
 

@@ -62,7 +62,7 @@ static void print_subcommand(FILE *out, const struct cli_command *command, size_
     const struct cli_command *const *child = cli_command_resolve(command)->subcommands;
     unsigned count = 0;
     TEXT(description, DESCRIPTION_BYTES_MAX);
-    text_add(&description, "%s", cli_command_resolve(command)->summary);
+    text_add(&description, "%s", command->summary);
     for (; child != NULL && *child != NULL; child++) {
         if (cli_command_is_listed(*child))
             text_add(&description, "%s%s", count++ == 0 ? " (" : ", ", (*child)->name);
@@ -82,7 +82,7 @@ static void print_subcommands(FILE *out, const struct cli_command *const *comman
             width = MAX(width, strlen(commands[i]->name));
     }
     for (size_t i = 0; commands[i] != NULL; i++) {
-        bool is_heading = cli_command_resolve(commands[i])->name == NULL;
+        bool is_heading = commands[i]->name == NULL;
         if (is_heading || i == 0)
             fprintf(out, "\n%s:\n", is_heading ? commands[i]->summary : "Subcommands");
         if (cli_command_is_listed(commands[i]))

@@ -378,7 +378,7 @@ static void on_no_answer(int none, short what, void *context)
     text_add(&why,
              "the guest did not release the device within 30 seconds, so it is still attached; "
              "try again when the guest has booted, or %s",
-             can_force(keeper, NULL) ? "use `lunvm detach --force`" : "stop the VM first");
+             can_force(keeper, NULL) ? "repeat the command with --force" : "stop the VM first");
     engine_order(&keeper->life, ORDER_KEEP, keeper->change.slot, 0);
     end_change(keeper, CODE_GUEST_SILENT, why.bytes);
 }
@@ -418,8 +418,8 @@ int keeper_device_del(struct keeper *keeper, struct json_object *arguments, cons
         hardware_is_ahci_disk(&keeper->vm->machine.hardware, (unsigned)find_in_slot(keeper, slot)))
         return -CODE_VM_RUNNING;
     *why = can_force(keeper, NULL)
-               ? "the VM is paused and cannot release the device; run `lunvm resume` first, or use "
-                 "`lunvm detach --force`"
+               ? "the VM is paused and cannot release the device; run `lunvm resume` first, or add "
+                 "--force"
                : "the VM is paused and cannot release the device; run `lunvm resume` first";
     if (keeper->state == KEEPER_PAUSED && !is_forced)
         return -CODE_VM_PAUSED;

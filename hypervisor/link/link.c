@@ -36,7 +36,7 @@ static void tune(int socket)
 static void explain(const struct node *node, int error, bool listens, struct text *why)
 {
     text_fail(why, listens ? CODE_HOST_STEP : CODE_HOST_SILENT,
-              "%s, port " LINK_PORT ": %s (check whether `lunvm listen` is%s running there)",
+              "%s, port " LINK_PORT ": %s (check whether `lunvm host listen` is%s running there)",
               node->name, strerror(error), listens ? " already" : "");
 }
 

@@ -121,7 +121,7 @@ bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *
         return false;
     if (disk->index >= 0 || (keeps_file && disk->place == VM_DISK_INSIDE)) {
         text_fail(why, CODE_FILE_IN_USE,
-                  disk->index >= 0 ? "%s is attached; run `lunvm detach` first"
+                  disk->index >= 0 ? "%s is attached; run `lunvm disk detach` first"
                                    : "%s is in the VM's directory; move the file elsewhere instead",
                   disk->path);
         return false;

@@ -83,7 +83,7 @@ static bool check_nothing_left(const struct vm *vm, const char *mount, struct te
     if (disk != NULL)
         text_fail(why, CODE_DISK_OUTSIDE,
                   "its disk %s is missing, or is not a file of the volume; detach it, or use "
-                  "`lunvm move-storage`",
+                  "`lunvm disk move`",
                   disk);
     else if (empty_has_annex_on(vm, mount))
         text_fail(why, CODE_STORAGE,

@@ -142,7 +142,7 @@ static bool check_own(const struct moving *moving)
                   disks->lent.each[0]);
     else if (!vm_uses_list(vm, is_parent_inside, (void *)vm))
         text_fail(moving->why, CODE_DISK_OUTSIDE,
-                  "%s: a disk has its parent in another directory; `lunvm move-storage --format` "
+                  "%s: a disk has its parent in another directory; `lunvm disk move --format` "
                   "gives it a disk without one",
                   vm->name);
     else if (vm_is_saved(vm))

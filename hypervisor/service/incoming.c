@@ -29,7 +29,7 @@ static bool is_open(struct text *why)
     if (!host_shutdown_has_begun())
         return true;
     text_fail(why, CODE_HOST_CLOSED,
-              "the destination is shutting down; if it is not, run `lunvm host-start` there");
+              "the destination is shutting down; if it is not, run `lunvm host start` there");
     return false;
 }
 

@@ -77,7 +77,7 @@ static bool has_parents(const struct vm *vm, const char *snapshot, const char *n
     if (result == 0 || !opener.has_looked_for_parent)
         return true;
     text_fail(why, CODE_DISK_OUTSIDE,
-              "the backup would lack a parent of the differencing image %s: `lunvm move-storage "
+              "the backup would lack a parent of the differencing image %s: `lunvm disk move "
               "--format` converts it to an image without parents",
               name);
     return false;

@@ -20,15 +20,13 @@ extern const struct cli_command tool_declare_command;
 static const struct cli_command host_command = {
     .name = "host",
     .summary = "List, empty and remove hosts, and run their services",
-    .subcommands =
-        CLI_COMMANDS(CLI_HEADING("Hosts of the cluster"), CLI_RENAMED("list", &tool_hosts_command),
-                     &tool_maintenance_command, &tool_drain_command, &tool_cpu_command,
-                     CLI_RENAMED("remove", &tool_host_remove_command),
+    .subcommands = CLI_COMMANDS(
+        CLI_HEADING("Hosts of the cluster"), &tool_hosts_command, &tool_maintenance_command,
+        &tool_drain_command, &tool_cpu_command, &tool_host_remove_command,
 
-                     CLI_HEADING("This host"), &tool_passthrough_command,
-                     CLI_RENAMED("shutdown", &tool_host_shutdown_command),
-                     CLI_RENAMED("start", &tool_host_start_command), &tool_service_command,
-                     &tool_listen_command, &tool_monitor_command, &tool_balance_command),
+        CLI_HEADING("This host"), &tool_passthrough_command, &tool_host_shutdown_command,
+        &tool_host_start_command, &tool_service_command, &tool_listen_command,
+        &tool_monitor_command, &tool_balance_command),
 };
 
 static const struct cli_command *const subcommands[] = {
@@ -114,23 +112,24 @@ static const struct cli_command *const subcommands[] = {
     &tool_replicate_command,
     &tool_plan_command,
 
-    CLI_FORMER(&tool_hosts_command),
-    CLI_FORMER(&tool_host_remove_command),
-    CLI_FORMER(&tool_drain_command),
-    CLI_FORMER(&tool_maintenance_command),
-    CLI_FORMER(&tool_cpu_command),
-    CLI_FORMER(&tool_passthrough_command),
-    CLI_FORMER(&tool_balance_command),
-    CLI_FORMER(&tool_service_command),
-    CLI_FORMER(&tool_listen_command),
-    CLI_FORMER(&tool_monitor_command),
-    CLI_FORMER(&tool_host_shutdown_command),
-    CLI_FORMER(&tool_host_start_command),
-    CLI_FORMER(&tool_attach_command),
-    CLI_FORMER(&tool_detach_command),
-    CLI_FORMER(&tool_resize_command),
-    CLI_FORMER(&tool_move_storage_command),
-    CLI_FORMER(&tool_link_command),
+    // What the pages of 0.4.0 tell a reader to type.
+    CLI_FORMER("hosts", &tool_hosts_command),
+    CLI_FORMER("maintenance", &tool_maintenance_command),
+    CLI_FORMER("cpu", &tool_cpu_command),
+    CLI_FORMER("passthrough", &tool_passthrough_command),
+    CLI_FORMER("listen", &tool_listen_command),
+    CLI_FORMER("attach", &tool_attach_command),
+    CLI_FORMER("move-storage", &tool_move_storage_command),
+    // What its units run during a rolling upgrade.
+    CLI_FORMER("balance", &tool_balance_command),
+    CLI_FORMER("service", &tool_service_command),
+    CLI_FORMER("host-shutdown", &tool_host_shutdown_command),
+    CLI_FORMER("host-start", &tool_host_start_command),
+    // What its lunvm-web runs until it is restarted.
+    CLI_FORMER("drain", &tool_drain_command),
+    CLI_FORMER("detach", &tool_detach_command),
+    CLI_FORMER("resize", &tool_resize_command),
+    CLI_FORMER("link", &tool_link_command),
     NULL,
 };
 
@@ -140,8 +139,7 @@ static const struct cli_program program = {
              .notes =
                  "NAME and NEW are VMs: the name or the path of a directory on a volume. A new "
                  "name is created in vms/.\n"
-                 "'add' and 'create' are the same everywhere, and so are 'remove' and 'delete'. "
-                 "Earlier names, such as 'hosts' and 'attach', still work: see lunvm(8).\n"
+                 "'add' and 'create' are the same everywhere, and so are 'remove' and 'delete'.\n"
                  "Exit status: 0 success, 1 failure, 2 usage error.",
              .subcommands = subcommands},
     .usage_exit_code = TOOL_EXIT_USAGE,

@@ -270,10 +270,9 @@ static void warn_of_foreign(struct vm *vm)
     TEXT(ignored, 1);
     const char *foreign = vm_reload(vm, &ignored) ? vm_disks_find_foreign(vm) : NULL;
     if (foreign != NULL)
-        tool_say_warning(
-            "warning: %s is not a file on a volume. Until `lunvm move-storage` has moved "
-            "it to one, %s gets no snapshots or backups, and is not replicated.",
-            foreign, vm->name);
+        tool_say_warning("warning: %s is not a file on a volume. Until `lunvm disk move` has moved "
+                         "it to one, %s gets no snapshots or backups, and is not replicated.",
+                         foreign, vm->name);
 }
 
 // A file that cannot be opened is refused later, with the reason.
@@ -456,8 +455,6 @@ const struct cli_command tool_attach_command = {
     .operands = "NAME",
     .summary = "Add disks and NICs to a VM, also while it runs",
     .notes = "A VM can have up to 16 disks and 8 NICs.",
-    .examples = "lunvm attach web --disk 100G\n"
-                "lunvm attach web --net bridge=br0,vlan=20\n",
     .options = {tool_new_disk_options, attach_options, tool_nic_options, replace_options,
                 tool_outcome_options},
     .run = run_attach,
@@ -488,7 +485,6 @@ const struct cli_command tool_detach_command = {
     .summary = "Remove disks and NICs from a VM, also while it runs",
     .notes = "A running guest has 30 seconds to release the devices. Unmount its file systems on "
              "them first, or it loses unwritten data.",
-    .examples = "lunvm detach web --disk disk1.raw\n",
     .options = {detach_options, force_options, tool_outcome_options},
     .run = run_detach,
 };

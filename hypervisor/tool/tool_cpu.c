@@ -231,7 +231,7 @@ static void note_unrecorded(const struct cpu_nodes *recorded)
         if (!is_recorded[i])
             escape_fprintf(stderr,
                            "lunvm: node %s has not recorded its CPU and does not count for a "
-                           "baseline; if it runs VMs, run `lunvm cpu` there\n",
+                           "baseline; if it runs VMs, run `lunvm host cpu` there\n",
                            cluster.each[i].name);
     }
 }
@@ -284,7 +284,7 @@ static bool find_reference(const struct survey *survey, struct cpu_features *hos
         text_fail(
             why, CODE_KVM,
             "a default baseline is made from the CPUs of nodes with KVM, and none has a record; "
-            "run `lunvm cpu` on one, or give each emulated VM its own with `lunvm set --cpu`");
+            "run `lunvm host cpu` on one, or give each emulated VM its own with `lunvm set --cpu`");
         return false;
     }
     *host = survey->nodes.each[0].features;

@@ -22,7 +22,7 @@ const struct cli_option tool_setting_options[] = {
     {.name = "cpu",
      .value = "BASELINE",
      .help = "CPU features of the guest: host, x86-64-v2, x86-64-v3, x86-64-v4, common (what all "
-             "nodes have) or default (default: that of the volume; see 'lunvm cpu')"},
+             "nodes have) or default (default: that of the volume; see 'lunvm host cpu')"},
     {.name = "sockets", .value = "N", .help = "Processor sockets (default: 1)"},
     {.name = "cores", .value = "N", .help = "Cores in each socket (default: from --vcpus)"},
     {.name = "threads", .value = "1|2", .help = "Threads in each core (default: 1)"},
@@ -38,7 +38,7 @@ const struct cli_option tool_setting_options[] = {
 
     {.name = "passthrough",
      .value = "NAME[,...]|none",
-     .help = "PCI and USB devices of the host, with --engine qemu; see 'lunvm passthrough' "
+     .help = "PCI and USB devices of the host, with --engine qemu; see 'lunvm host passthrough' "
              "(default: none)"},
 
     // Board

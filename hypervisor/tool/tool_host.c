@@ -242,10 +242,10 @@ static int run_host_start(const struct cli_call *call)
 // --- command line --------------------------------------------------------------------------------
 
 const struct cli_command tool_host_shutdown_command = {
-    .name = "host-shutdown",
+    .name = "shutdown",
     .summary = "Migrate, save or shut down all VMs of this node",
     .notes = "Each VM follows its --on-host-shutdown. The node then refuses incoming migrations "
-             "until 'lunvm host-start' or the next boot. lunvm-guests.service runs this when the "
+             "until 'lunvm host start' or the next boot. lunvm-guests.service runs this when the "
              "host shuts down.",
     .examples = "lunvm host shutdown --timeout 5min\n"
                 "lunvm host shutdown --all-hosts\n",
@@ -263,7 +263,7 @@ const struct cli_command tool_host_shutdown_command = {
 };
 
 const struct cli_command tool_host_start_command = {
-    .name = "host-start",
+    .name = "start",
     .summary = "Restore the VMs that host-shutdown saved on this node",
     .notes = "lunvm-guests.service runs this when the host boots.",
     .examples = "lunvm host start\n",
@@ -273,7 +273,7 @@ const struct cli_command tool_host_start_command = {
               .value = "TIME",
               .help = "How long to wait for their volumes and for Pacemaker (default: 10min)"},
              {.name = "all-hosts",
-              .help = "On all hosts, to undo 'lunvm host-shutdown --all-hosts'"},
+              .help = "On all hosts, to undo 'lunvm host shutdown --all-hosts'"},
              {.name = "on-boot",
               .help = "Also start the VMs of 'lunvm autostart', once for each boot of this host",
               .details = "The command then watches for further volumes until the timeout."}),

@@ -35,9 +35,10 @@ const struct cli_command tool_service_command = {
     .name = "service",
     .id = SERVICE,
     .summary = "Run this host's service: listen, watch, and run the jobs that are due",
-    .notes = "lunvm-listen.service runs this. It does all that 'lunvm listen' does, and starts "
-             "snapshot schedules, replication and backup jobs. It opens its port only while "
-             "this host is in a cluster with a key. VMs and jobs keep running without it.",
+    .notes =
+        "lunvm-listen.service runs this. It does all that 'lunvm host listen' does, and starts "
+        "snapshot schedules, replication and backup jobs. It opens its port only while "
+        "this host is in a cluster with a key. VMs and jobs keep running without it.",
     .examples = "systemctl enable --now lunvm-listen\n",
     .run = run_service,
 };
@@ -46,10 +47,11 @@ const struct cli_command tool_listen_command = {
     .name = "listen",
     .id = LISTEN,
     .summary = "Accept incoming live migrations, as the service does, but run no jobs",
-    .notes = "Also lets other nodes see this node's screens and load, and start VMs here, keeps "
-             "the restart plan of high availability current, makes standbys for fault-tolerant "
-             "VMs, and runs 'lunvm monitor'. Runs until it is stopped. Migrated VMs keep running "
-             "without it.",
+    .notes =
+        "Also lets other nodes see this node's screens and load, and start VMs here, keeps "
+        "the restart plan of high availability current, makes standbys for fault-tolerant "
+        "VMs, and runs 'lunvm host monitor'. Runs until it is stopped. Migrated VMs keep running "
+        "without it.",
     .examples = "lunvm host listen\n",
     .run = run_service,
 };

@@ -257,11 +257,11 @@ static int run_move(const struct cli_call *call)
 
 const struct cli_command tool_migrate_command = {
     .name = "migrate",
-    .alias = "move",
     .operands = "NAME NODE",
     .summary = "Live-migrate a VM to another node",
-    .notes = "'lunvm listen' must be running on NODE. Ctrl-C cancels the migration, and the VM "
-             "continues where it was.",
+    .notes =
+        "'lunvm host listen' must be running on NODE. Ctrl-C cancels the migration, and the VM "
+        "continues where it was.",
     .examples = "lunvm migrate web n2\n"
                 "lunvm migrate web n2 --bandwidth 5Gbit --downtime 100ms\n",
     .options = {tool_copy_options, tool_migration_options, tool_no_ha_options, tool_event_options},

@@ -366,7 +366,7 @@ static const struct cli_option move_storage_options[] = {
 };
 
 const struct cli_command tool_move_storage_command = {
-    .name = "move-storage",
+    .name = "move",
     .operands = "NAME TARGET",
     .summary = "Move the disks of a VM to a directory, also while it runs",
     .examples = "lunvm disk move web /fast/web\n"

@@ -51,8 +51,9 @@ const struct cli_option tool_policy_options[] = {
     {.name = "limit",
      .value = "SIZE",
      .id = TOOL_OPTION_LIMIT,
-     .help = "Most memory that 'lunvm balance' lets the VM keep; 0 or none for no limit (default: "
-             "none)"},
+     .help =
+         "Most memory that 'lunvm host balance' lets the VM keep; 0 or none for no limit (default: "
+         "none)"},
     {.name = "shares",
      .value = "N",
      .id = TOOL_OPTION_SHARES,

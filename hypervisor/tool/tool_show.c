@@ -188,7 +188,7 @@ static int show(struct vm *vm, const struct tool_options *options)
             char target[PATH_MAX];
             if (mirror_is_unfinished(vm->disks[i], target))
                 escape_printf("warning  the move of %s%s%s is unfinished and holds space; repeat "
-                              "`lunvm move-storage`, or add --abandon\n",
+                              "`lunvm disk move`, or add --abandon\n",
                               vm->disks[i], *target != '\0' ? " to " : "", target);
         }
         if (*notes.text != '\0')

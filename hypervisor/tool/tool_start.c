@@ -257,7 +257,7 @@ static const struct cli_option host_options[] = {
      .value = "HOST",
      .help = "Run it on this host (default: the local one)",
      .details =
-         "Another host must run 'lunvm listen'. Placement rules and admission control apply."},
+         "Another host must run 'lunvm host listen'. Placement rules and admission control apply."},
     {0},
 };
 

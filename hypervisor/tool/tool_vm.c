@@ -176,7 +176,7 @@ void tool_execute_helper(char **arguments)
     execvp(arguments[0], arguments);
 }
 
-// The options are spelled out, so the helper need not know which abbreviations were released.
+// The options are spelled out, because the helper may have others that an abbreviation fits.
 int tool_become_helper(const char *helper, const struct cli_call *call)
 {
     CLEANUP_PATHS struct paths words = {.count = 0};

@@ -241,7 +241,7 @@ static enum vm_access check_users_path(const struct vm *vm, const char *path, st
     if (file == -EXDEV)
         text_fail(why, CODE_ACCESS,
                   "%s: refused: it is outside the VM's directory, and a user other than root can "
-                  "change this VM; to allow it, name its absolute path with `lunvm attach` or "
+                  "change this VM; to allow it, name its absolute path with `lunvm disk add` or "
                   "`lunvm define`",
                   path);
     else
@@ -266,7 +266,7 @@ bool vm_access_check_bridge(const struct vm *vm, const struct card_options *card
         return true;
     text_fail(why, CODE_ACCESS,
               "%s: refused: a user other than root can change this VM; to allow this network, name "
-              "it with `lunvm attach` or `lunvm define`",
+              "it with `lunvm nic add` or `lunvm define`",
               network_of(card).name);
     return false;
 }

@@ -21,7 +21,7 @@ cp /run/certificate.pem /etc/ssl/certs/ca-certificates.crt
 truncate --size 512M lun
 mkfs.lunfs -q -N 2 -J 8M lun
 mount.lunfs lun "$VOLUME" -o "local,log=$RUN_DIR/lunfs.log"
-LUNVM_ALERT_SPEED=100 lunvm monitor > monitor.log 2>&1 &
+LUNVM_ALERT_SPEED=100 lunvm host monitor > monitor.log 2>&1 &
 
 listens() { ss -Hltn sport = "$1" | matches .; }
 refuses() { { not "${@:2}"; } 2>&1 | grep -E "$1"; } # pattern, command

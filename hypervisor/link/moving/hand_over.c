@@ -36,16 +36,15 @@ bool hand_over_prepare(const struct disk_exports *exports, uint64_t *generations
         json_object_put(row);
         if (generations[i] != 0 && !waits && !exports->is_foreign[i])
             continue;
-        text_fail(
-            why,
-            exports->is_foreign[i] ? CODE_NO_VOLUME
-            : waits                ? CODE_VOLUME_FULL
-                                   : CODE_EXPORT,
-            "%s: %s", exports->vm->disks[i],
-            exports->is_foreign[i]
-                ? "the disk is not on a lunfs volume; move it to one with `lunvm move-storage`"
-            : waits ? "the guest is waiting for space on this disk; free some space first"
-                    : "the disk is not currently exported");
+        text_fail(why,
+                  exports->is_foreign[i] ? CODE_NO_VOLUME
+                  : waits                ? CODE_VOLUME_FULL
+                                         : CODE_EXPORT,
+                  "%s: %s", exports->vm->disks[i],
+                  exports->is_foreign[i]
+                      ? "the disk is not on a lunfs volume; move it to one with `lunvm disk move`"
+                  : waits ? "the guest is waiting for space on this disk; free some space first"
+                          : "the disk is not currently exported");
         return false;
     }
     return true;

@@ -326,7 +326,7 @@ struct autostart *autostart_begin(uint64_t timeout_ms)
     int lock = autostart_progress_lock();
     if (lock < 0) {
         vm_log("no VM is started at boot: %s",
-               errno == EAGAIN ? "another `lunvm host-start --on-boot` is running"
+               errno == EAGAIN ? "another `lunvm host start --on-boot` is running"
                                : strerror(errno));
         return NULL;
     }

@@ -86,7 +86,8 @@ struct json_object *host_request_record(const char *host, struct json_object *re
     bool is_reached;
     struct json_object *answer = ask(host, json_object_get(request), &is_reached, why);
     if (answer == NULL && is_reached)
-        text_fail(why, CODE_OTHER_RELEASE, "; its `lunvm listen` may be of an earlier release");
+        text_fail(why, CODE_OTHER_RELEASE,
+                  "; its `lunvm host listen` may be of an earlier release");
     return answer;
 }
 
@@ -108,7 +109,8 @@ bool host_request_start(const char *host, const struct host_start *wish, struct 
     if (json_object_object_get_ex(result, "error", &error))
         text_fail(why, host_request_code_of(result), "%s: %s", host, json_object_get_string(error));
     else if (result == NULL && is_reached && wish->snapshot != NULL)
-        text_fail(why, CODE_OTHER_RELEASE, "; its `lunvm listen` may be of an earlier release");
+        text_fail(why, CODE_OTHER_RELEASE,
+                  "; its `lunvm host listen` may be of an earlier release");
     bool has_started = result != NULL && error == NULL;
     if (has_started)
         command_event_note_host(host);
@@ -131,7 +133,8 @@ bool host_request_step(const char *host, const char *step, const char *argument,
     if (json_object_object_get_ex(result, "error", &error))
         text_fail(why, host_request_code_of(result), "%s", json_object_get_string(error));
     else if (result == NULL && is_reached)
-        text_fail(why, CODE_OTHER_RELEASE, "; its `lunvm listen` may be of an earlier release");
+        text_fail(why, CODE_OTHER_RELEASE,
+                  "; its `lunvm host listen` may be of an earlier release");
     bool is_done = result != NULL && error == NULL;
     json_object_put(result);
     return is_done;

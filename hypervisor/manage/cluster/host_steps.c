@@ -42,14 +42,14 @@ static bool close_host(const char *argument, struct text *why)
 static bool shut_down(const char *timeout, struct text *why)
 {
     const char *option = strcmp(timeout, HOST_SHUTDOWN_DEFAULT_TIME) != 0 ? "--timeout" : NULL;
-    return command_run((const char *[]){CHILD_SELF, "host-shutdown", option, timeout, NULL}, NULL,
-                       NULL, why);
+    return command_run((const char *[]){CHILD_SELF, "host", "shutdown", option, timeout, NULL},
+                       NULL, NULL, why);
 }
 
 static bool resume(const char *timeout, struct text *why)
 {
-    return command_run((const char *[]){CHILD_SELF, "host-start", "--timeout", timeout, NULL}, NULL,
-                       NULL, why);
+    return command_run((const char *[]){CHILD_SELF, "host", "start", "--timeout", timeout, NULL},
+                       NULL, NULL, why);
 }
 
 static enum mount_state state_of(const char *volume)

@@ -91,8 +91,9 @@ bool maintenance_admits(const struct vm *vm, struct text *why)
     const char *host = nodes.each[nodes.own].name;
     if (faccessat(folder, host, F_OK, AT_SYMLINK_NOFOLLOW) != 0)
         return true;
-    text_fail(why, CODE_HOST_CLOSED,
-              "%s is in maintenance mode; use another host, or run `lunvm maintenance leave %s`",
-              host, host);
+    text_fail(
+        why, CODE_HOST_CLOSED,
+        "%s is in maintenance mode; use another host, or run `lunvm host maintenance leave %s`",
+        host, host);
     return false;
 }

@@ -155,7 +155,7 @@ struct json_object *ha_warnings_find(const struct cib *cib)
     if (resources_are_enabled(cib) && !resources_are_planned(cib))
         warn(&search, "configuration", NULL,
              "Pacemaker still places the VMs, and may stop one for another. That ends when all "
-             "hosts run `lunvm listen` of this release");
+             "hosts run `lunvm host listen` of this release");
     if (!resources_are_planned(cib))
         return search.found;
     TEXT(agents, TEXT_BYTES);

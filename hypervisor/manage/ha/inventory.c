@@ -185,7 +185,7 @@ static void take_report(struct inventory *inventory, int index, struct json_obje
 {
     struct model_host *host = &inventory->model.hosts[index];
     if (report == NULL)
-        host->unusable = "does not run `lunvm listen`";
+        host->unusable = "does not run `lunvm host listen`";
     if (json_flag(report, "shutting_down"))
         host->unusable = "is shutting down";
     if (json_number(report, "memory_bytes") != 0) {

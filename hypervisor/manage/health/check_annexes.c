@@ -140,7 +140,7 @@ static void check_disks(struct search *search, const char *directory)
                                        .vm_id = vm.id,
                                        .is_of_vm = true,
                                        .remedy = "Mount its volume. If the disk is lost, remove it "
-                                                 "with lunvm detach, or restore the VM."},
+                                                 "with lunvm disk detach, or restore the VM."},
                    "the VM %s cannot reach its disk %s", directory, vm.disks[i]);
     }
     vm_unload(&vm);

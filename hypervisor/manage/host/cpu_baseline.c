@@ -128,8 +128,8 @@ bool cpu_volume_forget(const char *volume, const char *node, struct text *why)
         return true;
     if (is_name && errno != ENOENT)
         return fail(place, why);
-    text_fail(why, CODE_NO_HOST, "%s has no record of a node '%.80s'; `lunvm cpu` lists the nodes",
-              volume, node);
+    text_fail(why, CODE_NO_HOST,
+              "%s has no record of a node '%.80s'; `lunvm host cpu` lists the nodes", volume, node);
     return false;
 }
 

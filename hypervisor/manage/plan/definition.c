@@ -29,7 +29,7 @@ static bool check_vm(const struct site *site, const struct plan_member *member, 
     if (outside != NULL)
         text_fail(why, CODE_DISK_OUTSIDE,
                   "%s: its disk %s is not a file on a volume and would not be replicated; bring it "
-                  "to one with `lunvm move-storage`",
+                  "to one with `lunvm disk move`",
                   member->name, outside);
     bool is_fit = outside == NULL && (!is_new || networks_adopt(site, &vm, why)) &&
                   networks_check_mapped(site->plan, &vm, member->name, why);

@@ -67,7 +67,7 @@ static size_t prepare_model(struct inventory *inventory, const struct vm *vm)
         if (model->hosts[host].unusable == NULL &&
             (inventory->tolerant & model_host_bit(host)) == 0)
             *model_objection_slot(model, index, host) =
-                "its `lunvm listen` is of an earlier release";
+                "its `lunvm host listen` is of an earlier release";
     }
     return index;
 }

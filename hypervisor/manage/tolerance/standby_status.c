@@ -27,10 +27,11 @@ static void explain(const struct vm *vm, const struct vm_runner *runner, struct 
         node != NODES_MAX ? background_run(ask_host, nodes.each[node].name, HOST_MS) : NULL;
     CLEANUP_JSON struct json_object *answer = vm_survey_find(survey, vm, runner->node);
     if (survey == NULL)
-        text_add(reason,
-                 "`lunvm listen` on %s makes its standbys, but does not answer or is of an earlier "
-                 "release",
-                 runner->node);
+        text_add(
+            reason,
+            "`lunvm host listen` on %s makes its standbys, but does not answer or is of an earlier "
+            "release",
+            runner->node);
     else if (answer == NULL)
         text_add(reason, "%s does not know that it is fault tolerant; repeat `lunvm ft enable`",
                  runner->node);

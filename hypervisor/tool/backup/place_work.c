@@ -214,7 +214,7 @@ static bool add_target(const struct place *site, const struct vm *vm, struct tex
     } else if (outside != NULL) {
         text_fail(why, CODE_DISK_OUTSIDE,
                   "the copy would lack %s; move it into the VM's directory with `lunvm "
-                  "move-storage`",
+                  "disk move`",
                   outside);
     } else {
         place_add_address(site, target);

@@ -26,7 +26,7 @@ static bool check_volumes(struct text *why)
 {
     TEXT(ignored, 1); // without a cluster, no other host has a volume
     CLEANUP_JSON struct json_object *hosts =
-        ask(CHILD_ARGUMENTS(CHILD_SELF, "hosts", "--json", "--no-vms"), &ignored);
+        ask(CHILD_ARGUMENTS(CHILD_SELF, "host", "list", "--json", "--no-vms"), &ignored);
     for (size_t i = 0; i < json_length(hosts); i++) {
         struct json_object *missing = json_element(json_at(hosts, i), "missing_volumes", 0);
         if (missing == NULL || !json_flag(json_at(hosts, i), "local"))

@@ -38,7 +38,7 @@ bool ha_check_located(const struct inventory *inventory, struct text *why)
     if (name != NULL)
         text_fail(why, CODE_HOST_SILENT,
                   "%s runs on a host that is no node of corosync, or does not run `lunvm "
-                  "listen`; see `lunvm list`",
+                  "host listen`; see `lunvm list`",
                   name);
     return name == NULL;
 }
@@ -117,7 +117,7 @@ static bool check_hosts(const struct inventory *inventory, const struct cib *cib
                       host->name);
         else if ((inventory->planning & model_host_bit(i)) == 0)
             text_fail(why, CODE_HOST_SILENT,
-                      "`lunvm listen` is not running on %s, or is of an earlier release; run "
+                      "`lunvm host listen` is not running on %s, or is of an earlier release; run "
                       "`systemctl enable --now lunvm-listen` on all hosts",
                       host->name);
         if (why->length > 0)
@@ -403,9 +403,10 @@ static int run_agent(const struct cli_call *call)
 static const struct cli_command enable_command = {
     .name = "enable",
     .summary = "Let Pacemaker restart the VMs of a failed host",
-    .notes = "Run it once, on any host. Pacemaker and 'lunvm listen' must be running on all. It "
-             "protects the running VMs, and all others from their next start on. Run it again "
-             "after adding a host or a volume.",
+    .notes =
+        "Run it once, on any host. Pacemaker and 'lunvm host listen' must be running on all. It "
+        "protects the running VMs, and all others from their next start on. Run it again "
+        "after adding a host or a volume.",
     .examples = "lunvm ha enable --tolerate 1\n",
     .options = {CLI_OPTIONS({.name = "tolerate",
                              .value = "N",

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// lunvm host-remove: deletes what Pacemaker and the volumes remember of a host that has left.
+// lunvm host remove: deletes what Pacemaker and the volumes remember of a host that has left.
 #include <string.h>
 
 #include "base/text.h"
@@ -65,11 +65,12 @@ static int run_host_remove(const struct cli_call *call)
     if (!nodes_read(&nodes, &why))
         return tool_fail_why(CODE_HOST_STEP, &why);
     if (nodes_find_host(&nodes, name) != NODES_MAX)
-        return tool_fail(CODE_HOST_STEP,
-                         "%s is still in corosync's node list. Empty it with `lunvm maintenance "
-                         "enter`, power it off, delete it from corosync.conf on all hosts, and run "
-                         "`corosync-cfgtool -R`",
-                         name);
+        return tool_fail(
+            CODE_HOST_STEP,
+            "%s is still in corosync's node list. Empty it with `lunvm host maintenance "
+            "enter`, power it off, delete it from corosync.conf on all hosts, and run "
+            "`corosync-cfgtool -R`",
+            name);
     if (*name == '\0' || *name == '.' || strchr(name, '/') != NULL)
         return tool_refuse("invalid host name '%s'", name);
     bool is_in_pacemaker = cib_read(&cib, &ignored) && cib_find_node(&cib, name) != NULL;
@@ -85,7 +86,7 @@ static int run_host_remove(const struct cli_call *call)
 }
 
 const struct cli_command tool_host_remove_command = {
-    .name = "host-remove",
+    .name = "remove",
     .operands = "HOST",
     .summary = "Forget a host that has been deleted from corosync.conf",
     .notes =

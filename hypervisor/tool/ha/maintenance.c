@@ -164,12 +164,12 @@ static int enter(struct maintenance *work)
         found = empty_host(work, &staying);
     }
     if (found > 0)
-        return tool_fail(CODE_HOST_NOT_EMPTY,
-                         "%s takes no new VMs, but %zu VM%s still running there. Remove the cause "
-                         "or stop %s and repeat this command, or run `lunvm maintenance leave %s`",
-                         host_name(work), staying > 0 ? staying : found,
-                         plural(staying, " is", "s are"), plural(staying, "it", "them"),
-                         host_name(work));
+        return tool_fail(
+            CODE_HOST_NOT_EMPTY,
+            "%s takes no new VMs, but %zu VM%s still running there. Remove the cause "
+            "or stop %s and repeat this command, or run `lunvm host maintenance leave %s`",
+            host_name(work), staying > 0 ? staying : found, plural(staying, " is", "s are"),
+            plural(staying, "it", "them"), host_name(work));
     if (!ha_check_located(work->inventory, &why))
         return tool_fail(CODE_HOST_NOT_EMPTY, "%s takes no new VMs, but may not be empty: %s",
                          host_name(work), why.bytes);

@@ -117,6 +117,6 @@ const struct cli_command tool_disk_command = {
     .name = "disk",
     .summary = "Manage the disks of a VM",
     .subcommands = CLI_COMMANDS(&list_command, &tool_disk_add_command, &tool_resize_command,
-                                CLI_RENAMED("move", &tool_move_storage_command),
-                                &tool_disk_detach_command, &delete_command, &release_command),
+                                &tool_move_storage_command, &tool_disk_detach_command,
+                                &delete_command, &release_command),
 };

@@ -252,10 +252,10 @@ static int run_hosts(const struct cli_call *call)
 }
 
 const struct cli_command tool_hosts_command = {
-    .name = "hosts",
+    .name = "list",
     .summary = "List the hosts of the cluster with their state, size and running VMs",
     .notes = "The CPUs and the memory pool of another host are known only while it runs 'lunvm "
-             "listen'.",
+             "host listen'.",
     .examples = "lunvm host list\n",
     .options = {CLI_OPTIONS(
                     {.name = "no-vms", .help = "Do not count the VMs, which reads all of them"}),

@@ -82,7 +82,7 @@ static int set_template(struct vm *vm, const struct tool_options *options)
     if (outside != NULL)
         return tool_fail(CODE_DISK_OUTSIDE,
                          "a template must hold all its disks; move %s into the VM's directory with "
-                         "`lunvm move-storage`",
+                         "`lunvm disk move`",
                          outside);
     labels.is_template = is_on;
     return vm_labels_write(vm, &labels, &why) ? TOOL_EXIT_OK : tool_fail_why(CODE_CHANGE, &why);

@@ -110,7 +110,7 @@ static bool is_vm(const char *name, const char *nic)
     return fits;
 }
 
-// In release 0.3.0, `lunvm nic add br0 user` changes the NIC br0 of a VM that is called "add".
+// In the short form, `lunvm nic add br0 user` changes the NIC br0 of a VM that is called "add".
 static bool is_short_form(int count, char *const *operands)
 {
     return count == 3 && is_vm(operands[0], NULL) &&

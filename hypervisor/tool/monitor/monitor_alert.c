@@ -220,7 +220,7 @@ static void print_list(struct json_object *list)
     cli_table_finish(&table, stdout);
     if (json_count(list, "destinations") == 0)
         return;
-    escape_printf("\nsender: %s\n", json_text_or(list, "sender", "no host; see `lunvm hosts`"));
+    escape_printf("\nsender: %s\n", json_text_or(list, "sender", "no host; see `lunvm host list`"));
     for (unsigned i = 0; i < json_count(list, "conditions"); i++) {
         struct json_object *condition = json_element(list, "conditions", i);
         escape_printf("%s: %s\n", json_text(condition, "level"), json_text(condition, "message"));

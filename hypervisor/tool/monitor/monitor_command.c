@@ -20,8 +20,8 @@ const struct cli_command tool_monitor_command = {
     .name = "monitor",
     .id = MONITOR_RUN,
     .summary = "Record the load of this host and its VMs, and send alerts",
-    .notes = "Runs until it is stopped. 'lunvm service' and 'lunvm listen' start it.",
-    .examples = "systemd-run lunvm monitor\n",
+    .notes = "Runs until it is stopped. 'lunvm host service' and 'lunvm host listen' start it.",
+    .examples = "systemd-run lunvm host monitor\n",
     .run = hand_over,
 };
 

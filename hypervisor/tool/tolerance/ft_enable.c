@@ -35,7 +35,8 @@ static bool tell_host(const struct vm *vm, bool is_enabled, struct text *why)
     vm_survey_name_folder(survey, vm, runner.node, folder);
     if (host_request_step(host, is_enabled ? "ft-on" : "ft-off", folder, &problem))
         return true;
-    text_fail(why, problem.code, "the VM's host needs `lunvm listen` to replace a lost standby: %s",
+    text_fail(why, problem.code,
+              "the VM's host needs `lunvm host listen` to replace a lost standby: %s",
               problem.bytes);
     return false;
 }
@@ -274,11 +275,12 @@ const struct cli_command ft_enable_command = {
     .name = "enable",
     .operands = "NAME",
     .summary = "Give a VM a standby on another host",
-    .notes = "Returns when the standby is ready; Ctrl-C only stops waiting. A stopped VM gets one "
-             "when it starts. "
-             "'lunvm listen' must run on all hosts, and replaces a standby that is lost. Repeat "
-             "the command to change the options; "
-             "those that are not given return to their defaults.",
+    .notes =
+        "Returns when the standby is ready; Ctrl-C only stops waiting. A stopped VM gets one "
+        "when it starts. "
+        "'lunvm host listen' must run on all hosts, and replaces a standby that is lost. Repeat "
+        "the command to change the options; "
+        "those that are not given return to their defaults.",
     .examples = "lunvm ft enable db\n"
                 "lunvm ft enable db --standby n2 --timeout 2s\n",
     .options = {enable_options, tool_outcome_options},

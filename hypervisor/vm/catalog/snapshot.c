@@ -170,7 +170,7 @@ bool snapshot_prepare(const struct vm *vm, const char *name, struct text *why)
     else if (outside != NULL)
         text_fail(why, CODE_DISK_OUTSIDE,
                   "cannot include %s in the snapshot: it is not a file on a volume; move it to one "
-                  "with `lunvm move-storage`",
+                  "with `lunvm disk move`",
                   outside);
     else
         return vm_access_check_all(vm, why) && disk_serials_record(vm, why) &&

@@ -288,8 +288,8 @@ static bool refuse(void *context, const struct vm_use *use)
 {
     static const char *const advice[] = {
         [VM_USE_DESCRIPTION] = "its description; move or delete that VM first",
-        [VM_USE_DISK] = "a disk; detach it, or move it with `lunvm move-storage`",
-        [VM_USE_PARENT] = "the parent of a disk; `lunvm move-storage` gives it a disk without one",
+        [VM_USE_DISK] = "a disk; detach it, or move it with `lunvm disk move`",
+        [VM_USE_PARENT] = "the parent of a disk; `lunvm disk move` gives it a disk without one",
         [VM_USE_BOOT_FILE] = "a boot file; give it a copy first",
         [VM_USE_CD] = "its CD; eject it first",
     };

@@ -115,7 +115,7 @@ const struct command_event_row lunvm_command_rows[] = {
     {"settings adopt", "host.settings", "adopt", "adopted", "the copy %1", HOST, NULL},
     {"settings reset", "host.settings", "reset", "reset", "the settings on %1", HOST, NULL},
     {"settings network", "host.settings", "set", "set", "the migration network to %1", HOST, "1"},
-    {"host remove|host-remove", "host.remove", "remove", "removed", "the host %1", HOST, NULL},
+    {"host remove", "host.remove", "remove", "removed", "the host %1", HOST, NULL},
     {"host cpu|cpu", "host.cpu", "change", "changed", "the CPU baselines[ of %1]", HOST,
      "default forget"},
     {"engines", "host.engines", "change", "changed", "the default engine[ of %1]", HOST, "default"},

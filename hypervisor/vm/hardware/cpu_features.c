@@ -223,7 +223,7 @@ bool cpu_features_meet(const struct cpu_features *offered, const struct cpu_feat
     else
         return true;
     text_add(why, "; use another node, or choose the baseline again with `lunvm set --cpu` or "
-                  "`lunvm cpu --default`");
+                  "`lunvm host cpu --default`");
     return false;
 }
 

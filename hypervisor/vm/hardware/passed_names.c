@@ -32,7 +32,8 @@ static bool add_name(struct hardware *hardware, const char *text, struct text *w
     }
     char *name = hardware->passed[hardware->passed_count];
     if (!passed_name_parse(name, text)) {
-        text_add(why, "use names that `lunvm passthrough` lists (" PASSED_NAME_RULE "), or none");
+        text_add(why,
+                 "use names that `lunvm host passthrough` lists (" PASSED_NAME_RULE "), or none");
         return false;
     }
     for (unsigned i = 0; i < hardware->passed_count; i++) {

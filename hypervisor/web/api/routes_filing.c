@@ -47,7 +47,7 @@ const struct route routes_filing[] = {
          {FIELD("description", TEXT, "Up to 1,000 bytes"), .is_required = true})}},
     {ROUTE("POST", "/vms/{vm}/nic", "connectNic", OPERATOR, TASK),
      .summary = "Connect a NIC to another network, with the same MAC address and PCI slot",
-     .command = "lunvm nic --json {vm} {nic} {network}",
+     .command = "lunvm nic set --json {vm} {nic} {network}",
      .title = "Connect a NIC of {vm} to {network}",
      .fields = {ROUTE_FIELDS({FIELD("nic", TEXT, "Its MAC address"), .is_required = true},
                              {FIELD("network", TEXT, "bridge=NAME[,vlan=N], user, or a tap device"),

@@ -40,7 +40,7 @@ const struct route routes_storage[] = {
      .fields = {ROUTE_FIELDS({FIELD("history", FLAG, "Show the rates of the last hour")})}},
     {ROUTE("GET", "/volumes/{volume}/cpus", "listCpus", VIEWER, QUERY),
      .summary = "Show the nodes' CPUs and the baselines that they meet",
-     .command = "lunvm cpu --json {volume}", .schema = "Cpus"},
+     .command = "lunvm host cpu --json {volume}", .schema = "Cpus"},
     {ROUTE("GET", "/volumes/{volume}/quotas", "listQuotas", VIEWER, QUERY),
      .summary = "List quotas and their use", .command = "lunfs quota report --json {volume}",
      .schema = "Quotas"},
@@ -49,7 +49,7 @@ const struct route routes_storage[] = {
      .schema = "QuotaState"},
 
     {ROUTE("PUT", "/volumes/{volume}/cpus", "setCpuBaseline", ADMINISTRATOR, TASK),
-     .summary = "Set the default CPU baseline", .command = "lunvm cpu --json {volume}",
+     .summary = "Set the default CPU baseline", .command = "lunvm host cpu --json {volume}",
      .title = "Set the CPU baseline of {volume}",
      .fields = {ROUTE_FIELDS({FIELD("default", TEXT, "host, common, or x86-64-v2 to x86-64-v4"),
                               .is_required = true})}},

@@ -11,9 +11,10 @@ declare -A RELEASE_PROGRAMS=(
     [5ac02559]="lunfs lunfsd mount.lunfs umount.fuse.lunfs mkfs.lunfs fsck.lunfs lunvhd lunvm lunvm-plan lunvm-vnc
                 lunvm-import lunvm-web lunvm-monitor lunvm-backup tests/mock-kvm/lunvm"
     [601c1955]="lunfs lunfsd mount.lunfs umount.fuse.lunfs mkfs.lunfs fsck.lunfs lunvhd lunvm lunvm-plan lunvm-vnc
-                lunvm-import lunvm-web lunvm-monitor lunvm-backup tests/mock-kvm/lunvm"
+                lunvm-import lunvm-web lunvm-monitor lunvm-backup lunfs-csi tests/mock-kvm/lunvm"
 )
 FIRST_RELEASE=559a5fa
+LAST_RELEASE=601c1955 # the only one that a cluster may mix with
 
 # release_select COMMIT: sets RELEASE, RELEASE_SOURCE (its tree) and OLD (its programs).
 # RELEASE_BUILD names a build folder of it that exists. A benchmark sets RELEASE_OPTIMISE=-O2.
@@ -31,6 +32,9 @@ is_first_release() { [ "$RELEASE" = "$FIRST_RELEASE" ]; }
 
 # Releases up to 8e960478 have no second engine, kernel module, standby, users or jobs.
 is_before_0_3() { is_first_release || [ "$RELEASE" = 8e960478 ]; }
+
+# Those up to 5ac02559 have no shared maps, IDs or store.
+is_before_0_4() { is_before_0_3 || [ "$RELEASE" = 5ac02559 ]; }
 
 has_release() {
     git -C "$REPOSITORY" cat-file -e "$RELEASE^{commit}" 2> /dev/null

@@ -24,7 +24,8 @@ SABOTAGE ?=
 COVERAGE ?=
 BUILD    ?= build$(if $(SAN),/sanitised-$(subst $(comma),-,$(SAN)))$(if $(COVERAGE),/coverage)
 CC       ?= gcc
-WERROR   ?= -Werror
+# Lint and CI pass WERROR=-Werror. A newer compiler must not stop a user's build with a new warning.
+export WERROR ?=
 # The processor that the programs are for, as `uname -m` names it.
 TARGET_CPU := $(or $(firstword $(subst -, ,$(shell $(CC) -dumpmachine 2> /dev/null))),$(shell uname -m))
 

@@ -12,7 +12,7 @@ csi_objects  := $(patsubst %.c,$(BUILD)/%.o,$(wildcard fs/csi/*.c fs/csi/*/*.c))
 # The tests' client reads the descriptors.
 $(csi_messages).pb-c.c $(csi_messages).pb-c.h &: fs/csi/rpc/messages.proto
 	@mkdir -p $(@D)
-	@protoc-c --c_out=$(BUILD)/generated --descriptor_set_out=$(csi_messages).descriptors $<
+	@protoc --c_out=$(BUILD)/generated --descriptor_set_out=$(csi_messages).descriptors $<
 
 $(csi_messages).o: $(csi_messages).pb-c.c
 	@$(CC) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<

@@ -113,6 +113,7 @@ static uint64_t adjust(uint64_t sum, uint64_t part, bool adds)
 
 static void account(struct layout *layout, int index, const struct model_vm *vm, bool adds)
 {
+    CHECK(index >= 0);
     struct layout_host *host = &layout->hosts[index];
     for (int resource = 0; resource < MODEL_RESOURCES; resource++)
         host->load[resource] = adjust(host->load[resource], vm->load[resource], adds);

@@ -80,7 +80,7 @@ static void port_init(struct port *port)
     port_say(port, VIRTIO_CONSOLE_DEVICE_READY, 1);
     port_hear(port, VIRTIO_CONSOLE_PORT_ADD, 1);
     port_say(port, VIRTIO_CONSOLE_PORT_READY, 1);
-    assert_string_equal(port_hear(port, VIRTIO_CONSOLE_PORT_NAME, 1), "agent");
+    assert_string_equal((const char *)port_hear(port, VIRTIO_CONSOLE_PORT_NAME, 1), "agent");
     port_hear(port, VIRTIO_CONSOLE_PORT_OPEN, 0);
 }
 

@@ -69,7 +69,8 @@ static void tables_lead_to_each_other(void **state)
     // Name (ADDR, Package (2) {lower half, higher half})
     const uint8_t *address = memmem(tables.bytes, tables.length, "ADDR", 4);
     assert_non_null(address);
-    assert_string_equal(tables.bytes + (le32_at(address + 10) - ACPI_ADDRESS), "the only one");
+    assert_string_equal((const char *)tables.bytes + (le32_at(address + 10) - ACPI_ADDRESS),
+                        "the only one");
 }
 
 static void apic_ids_have_a_field_for_the_socket(void **state)

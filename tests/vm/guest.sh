@@ -47,3 +47,14 @@ guest_said() {
 guest_acknowledged() {
     [ "$(guest_number "$1" ACK)" -ge "$2" ]
 }
+
+_GUEST_FAILURE='GUEST FAILED|Kernel panic'
+_guest_has_settled() { "${@:2}" || grep -aqE "$_GUEST_FAILURE" "$1"; }
+
+# guest_wait SERIAL SECONDS WHAT COMMAND...: as wait_until, but it ends as soon as the guest has failed, and says how.
+guest_wait() {
+    wait_until "$2" "$3" _guest_has_settled "$1" "${@:4}" || return
+    "${@:4}" && return
+    echo "waited in vain: $3: $(grep -a -m 1 -oE "($_GUEST_FAILURE).*" "$1" | tr -d '\r')" >&2
+    return 1
+}

@@ -15,11 +15,14 @@ module_files() {
 }
 
 # put_modules TREE FOLDER NAME...: copies them, and writes into FOLDER/order in which order they are loaded.
+# Debian 13 compresses them. Not every guest can undo that, and it takes an emulated CPU seconds.
 put_modules() {
     local tree=$1 folder=$2 file name
     shift 2
+    mkdir -p "$folder"
     for name in "$@"; do module_files "$tree" "$name"; done | awk '!seen[$0]++' | while read -r file; do
-        cp "$file" "$folder/" && basename "$file"
+        name=$(basename "$file" .xz)
+        xz --decompress --stdout --force "$file" > "$folder/$name" && echo "$name"
     done > "$folder/order.new"
     mv "$folder/order.new" "$folder/order"
 }

@@ -60,5 +60,19 @@ struct json_parsed {
 };
 
 // The first value in the bytes, in strict syntax and nested less than `depth` deep. `flags` are
-// further JSON_TOKENER_ flags.
+// further JSON_TOKENER_ flags. With every version of json-c, a string may hold any byte but zero,
+// as a file's name does, and an integer beyond 64 bits reads as the nearest one that fits.
 struct json_parsed json_parse(const char *bytes, size_t length, int depth, int flags);
+
+// --- records: the objects that are stored --------------------------------------------------------
+
+// The text to store, in a `style` of JSON_C_TO_STRING_ flags. It belongs to the record, and
+// `length` may be NULL. Every writer uses this: it gives NULL, with errno EBADMSG, unless the text
+// parses as json_record_decode parses it.
+const char *json_record_encode(struct json_object *record, int style, size_t *length);
+// The caller's. NULL with errno EBADMSG unless the bytes are one object in strict syntax.
+struct json_object *json_record_decode(const char *bytes, size_t length);
+// Reads a file that was just opened; `file` may be the -errno of that, which is then returned. A
+// person may have edited it, so comments and surplus commas are allowed. Returns 0 and sets
+// `*record`, which is the caller's, or -errno: -EBADMSG if it is too large or holds no object.
+int json_record_read(int file, size_t bytes_max, struct json_object **record);

@@ -45,8 +45,7 @@ static bool store(const struct cached_result *cache, struct json_object *result)
     json_object_object_add(record, "result", result);
     struct draft_content content = {
         .mode = cache->mode, .temporary = partial.bytes, .is_volatile = true};
-    content.bytes =
-        json_object_to_json_string_length(record, JSON_C_TO_STRING_PLAIN, &content.length);
+    content.bytes = json_record_encode(record, JSON_C_TO_STRING_PLAIN, &content.length);
     return draft_replace(AT_FDCWD, cache->path, &content) == 0;
 }
 

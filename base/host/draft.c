@@ -186,6 +186,10 @@ int draft_write(int file, const void *bytes, size_t length)
 int draft_replace(int folder, const char *name, const struct draft_content *content)
 {
     struct draft draft;
+    if (content->bytes == NULL && content->length > 0) {
+        errno = EBADMSG;
+        return -errno;
+    }
     CLEANUP_CLOSE int file = draft_open_named(&draft, folder, content->temporary, content->mode);
     int result = file >= 0 ? draft_write(file, content->bytes, content->length) : file;
     if (result == 0 && content->is_volatile)

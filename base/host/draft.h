@@ -38,6 +38,7 @@ void draft_discard(struct draft *draft);
 int draft_write(int file, const void *bytes, size_t length);
 
 struct draft_content {
+    // NULL with a length, as from json_record_encode when it refuses, fails with -EBADMSG.
     const void *bytes;
     size_t length;
     mode_t mode;           // less the umask

@@ -152,9 +152,8 @@ static int replace(struct replacement *r, struct json_object *record)
 {
     if (fstatat(r->folder, r->name, &r->old, AT_SYMLINK_NOFOLLOW) != 0 || !S_ISREG(r->old.st_mode))
         return -ENOSPC;
-    r->bytes =
-        json_object_to_json_string_length(record, JSON_C_TO_STRING_NOSLASHESCAPE, &r->length);
-    int result = overwrite_inline(r);
+    r->bytes = json_record_encode(record, JSON_C_TO_STRING_NOSLASHESCAPE, &r->length);
+    int result = r->bytes != NULL ? overwrite_inline(r) : -EBADMSG;
     if (full_volume_is_cause(result))
         result = replace_with_new(r);
     return full_volume_is_cause(result) ? replace_with_spare(r) : result;

@@ -101,8 +101,8 @@ int export_state_save(const uint8_t run_id[16], const struct export_options *opt
         json_add_number(state, "own_key", options->own_key);
     if (options->parents.count > 0)
         add_parents(state, &options->parents);
-    const char *text = json_object_to_json_string_ext(state, JSON_C_TO_STRING_PLAIN);
-    int result = overwrite(path, text);
+    const char *text = json_record_encode(state, JSON_C_TO_STRING_PLAIN, NULL);
+    int result = text != NULL ? overwrite(path, text) : -EBADMSG;
     json_object_put(state);
     if (result != 0)
         unlink(path);

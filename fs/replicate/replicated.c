@@ -420,8 +420,8 @@ bool replicated_save(struct replicated *replicated)
     if (!replicated_holds_lock(replicated))
         return false;
     struct draft_content content = {.mode = 0600, .temporary = RECORD_NEW};
-    content.bytes = json_object_to_json_string_length(replicated->record, JSON_C_TO_STRING_PRETTY,
-                                                      &content.length);
+    content.bytes =
+        json_record_encode(replicated->record, JSON_C_TO_STRING_PRETTY, &content.length);
     if (draft_replace(control->fd, RECORD, &content) != 0)
         return tool_tree_fail(replicated->why, control, RECORD, "cannot write it");
     if (replicated->directory.fd >= 0)

@@ -144,8 +144,7 @@ bool schedule_save(const struct schedule *schedule, struct text *why)
     const struct tool_directory *folder = &schedule->store->folder;
     struct file_name name = name_of(schedule, "json"), next = name_of(schedule, "next");
     struct draft_content content = {.mode = 0600, .temporary = next.bytes};
-    content.bytes = json_object_to_json_string_length(schedule->record, JSON_C_TO_STRING_PRETTY,
-                                                      &content.length);
+    content.bytes = json_record_encode(schedule->record, JSON_C_TO_STRING_PRETTY, &content.length);
     if (!tool_lock_check(schedule->lock, folder, name_of(schedule, "lock").bytes, why))
         return false;
     int result = draft_replace(folder->fd, name.bytes, &content);

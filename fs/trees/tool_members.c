@@ -217,8 +217,11 @@ bool tool_members_fill(const struct cli_call *call, struct tool_clone *clone,
         is_done = is_option(given, "without")   ? leave_out(members, given->value)
                   : is_option(given, "replace") ? replace(members, given->value)
                                                 : true;
-    return is_done && (!(cli_has(call, "with") || cli_has(call, "replace")) ||
-                       write_text(members, TOOL_CLONE_MEMBERS, json_object_to_json_string(record)));
+    if (!is_done || !(cli_has(call, "with") || cli_has(call, "replace")))
+        return is_done;
+    const char *text = json_record_encode(record, JSON_C_TO_STRING_SPACED, NULL);
+    return text != NULL ? write_text(members, TOOL_CLONE_MEMBERS, text)
+                        : tool_tree_fail(clone->why, staged, TOOL_CLONE_MEMBERS, "cannot write it");
 }
 
 struct json_object *tool_members_read(const struct tool_directory *snapshot)

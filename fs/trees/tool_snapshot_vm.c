@@ -92,13 +92,11 @@ bool tool_snapshot_vm_check(const struct tool_directory *directory,
     return is_complete;
 }
 
-static struct json_object *read_record(const struct tool_directory *directory, const char *name)
+static int read_record(const struct tool_directory *directory, const char *name,
+                       struct json_object **record)
 {
-    struct stat status;
     CLEANUP_CLOSE int file = path_beneath_open(directory->fd, name, O_RDONLY, 0);
-    return file >= 0 && fstat(file, &status) == 0 && status.st_size <= DESCRIPTION_BYTES_MAX
-               ? json_object_from_fd(file)
-               : NULL;
+    return json_record_read(file, DESCRIPTION_BYTES_MAX, record);
 }
 
 static bool is_not_own_disk(void *disks, const struct tool_directory *directory, const char *name,
@@ -113,11 +111,15 @@ static bool is_not_own_disk(void *disks, const struct tool_directory *directory,
 
 bool tool_snapshot_vm_is_plain(const struct tool_directory *directory)
 {
-    CLEANUP_JSON struct json_object *description = read_record(directory, DESCRIPTION);
-    CLEANUP_JSON struct json_object *list = read_record(directory, DISK_LIST);
+    CLEANUP_JSON struct json_object *description = NULL;
+    CLEANUP_JSON struct json_object *list = NULL;
     TEXT(ignored, 1);
-    if (description == NULL)
-        return true;
+    int result = read_record(directory, DESCRIPTION, &description);
+    if (result != 0) // tool_snapshot_vm_check refuses a damaged one
+        return result != -EIO;
+    result = read_record(directory, DISK_LIST, &list);
+    if (result == -EIO || result == -EBADMSG)
+        return false;
     for (unsigned i = 0; i < json_count(list, "disks"); i++) {
         if (*json_text(json_element(list, "disks", i), "file") == '/')
             return false;
@@ -143,7 +145,8 @@ bool tool_snapshot_vm_keep_present(const struct tool_directory *directory,
 
 bool tool_snapshot_vm_has_nic(const struct tool_directory *directory)
 {
-    struct json_object *description = read_record(directory, DESCRIPTION);
+    struct json_object *description;
+    read_record(directory, DESCRIPTION, &description); // a copy that cannot be read cannot start
     struct json_object *nics = json_object_object_get(description, "cards");
     bool has_nic = json_object_is_type(nics, json_type_array) && json_object_array_length(nics) > 0;
     json_object_put(description);

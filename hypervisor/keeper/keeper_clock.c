@@ -38,8 +38,11 @@ void keeper_clock_begin(struct keeper *keeper)
         return;
     if (machine->clock == NULL)
         machine->clock = machine_clock_new();
-    atomic_store(&machine->clock->offset,
-                 machine_clock_zone(&machine->hardware) + vm_clock_load(keeper->vm));
+    int64_t offset;
+    TEXT(why, PATH_MAX + 200);
+    if (!vm_clock_load(keeper->vm, &offset, &why)) // as a board whose battery is flat, it boots
+        vm_log("the guest starts with the host's time: %s", why.bytes);
+    atomic_store(&machine->clock->offset, machine_clock_zone(&machine->hardware) + offset);
     atomic_store(&machine->clock->is_reported, false);
     keeper->clock_pause = evtimer_new(keeper->base, on_pause_over, keeper);
     CHECK(keeper->clock_pause != NULL);

@@ -296,7 +296,8 @@ static bool write_records(const struct moving *moving, int snapshots)
     if (!vm_find(staged, moving->transfer.stage, moving->why))
         return false;
     staged->origin = moving->vm->origin;
-    vm_disks_gather(moving->vm, &moving->disks, &gathered);
+    if (!vm_disks_gather(moving->vm, &moving->disks, &gathered, moving->why))
+        return false;
     // A snapshot of the moved VM copies this list.
     for (unsigned i = 0; i < json_count(gathered.list, "disks"); i++)
         json_object_object_del(json_element(gathered.list, "disks", i), "outside");

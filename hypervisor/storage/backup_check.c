@@ -209,8 +209,8 @@ bool backup_drop_devices(struct vm *vm, const struct paths *names, struct paths 
 static bool rewrite(const struct vm *vm, const char *name, struct text *why)
 {
     CLEANUP_JSON struct json_object *description = vm_describe(vm);
-    const char *text = json_object_to_json_string_ext(description, BACKUP_JSON_STYLE);
-    CLEANUP_CLOSE int file = vm_open(vm, name, O_WRONLY, 0);
+    const char *text = json_record_encode(description, BACKUP_JSON_STYLE, NULL);
+    CLEANUP_CLOSE int file = text != NULL ? vm_open(vm, name, O_WRONLY, 0) : -1;
     if (file >= 0 && ftruncate(file, 0) == 0 && draft_write(file, text, strlen(text)) == 0 &&
         fsync(file) == 0)
         return true;

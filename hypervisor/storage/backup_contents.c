@@ -42,8 +42,9 @@ static bool find_excluded(const struct backup_contents *contents, const char *sn
     CLEANUP_CLOSE int file = snapshot_open(contents->vm, snapshot, VM_DISK_LIST, O_RDONLY);
     if (file < 0 && file != -ENOENT)
         return fail(contents, VM_DISK_LIST, why);
-    CLEANUP_JSON struct json_object *list = file >= 0 ? json_object_from_fd(file) : NULL;
-    if (!vm_id_read(contents->vm, &vm_id, why))
+    CLEANUP_JSON struct json_object *list = NULL;
+    if (!vm_disks_parse_list(contents->vm, file, &list, why) ||
+        !vm_id_read(contents->vm, &vm_id, why))
         return false;
     text_copy(owner.vm_id, sizeof(owner.vm_id), vm_id.text);
     for (size_t i = 0; i < names->count; i++) {
@@ -89,7 +90,9 @@ static struct backup_member *add(struct backup_contents *contents, const char *n
 static bool add_generated(struct backup_contents *contents, const char *name,
                           struct json_object *value, struct text *why)
 {
-    const char *text = json_object_to_json_string_ext(value, BACKUP_JSON_STYLE);
+    const char *text = json_record_encode(value, BACKUP_JSON_STYLE, NULL);
+    if (text == NULL)
+        return fail(contents, name, why);
     struct backup_member *member = add(contents, name, memfd_create(name, MFD_CLOEXEC));
     member->is_generated = true;
     member->size = strlen(text);
@@ -134,8 +137,8 @@ static int by_size(const void *one, const void *other)
 // A snapshot can be older than the VM's record of serial numbers.
 static bool add_present_serials(struct backup_contents *contents, struct text *why)
 {
-    CLEANUP_JSON struct json_object *serials = disk_serials_collect(contents->vm);
-    return add_generated(contents, VM_SERIALS, serials, why);
+    CLEANUP_JSON struct json_object *serials = disk_serials_collect(contents->vm, why);
+    return serials != NULL && add_generated(contents, VM_SERIALS, serials, why);
 }
 
 bool backup_contents_open(struct backup_contents *contents, struct text *why)

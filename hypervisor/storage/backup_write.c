@@ -143,7 +143,9 @@ static bool put_file(struct writing *w, const struct backup_contents *contents,
 static bool put_end(struct writing *w)
 {
     size_t length;
-    const char *index = json_object_to_json_string_length(w->index, 0, &length);
+    const char *index = json_record_encode(w->index, 0, &length);
+    if (index == NULL)
+        return section_stream_fail(w->to, "its index cannot be encoded");
     if (length + sizeof(le32_t) > SECTION_BYTES_MAX)
         return section_say(w->to, "end");
     const le32_t all = le32_make((uint32_t)(length + sizeof(all)));

@@ -188,7 +188,7 @@ static bool write_archive(struct archive *archive, const char *store_id, int fol
 {
     struct draft_content content = {.mode = S_IRUSR | S_IWUSR};
     CLEANUP_JSON struct json_object *value = encode(archive, store_id);
-    content.bytes = json_object_to_json_string_length(
+    content.bytes = json_record_encode(
         value, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE, &content.length);
     return draft_replace(folder, name, &content) == 0;
 }

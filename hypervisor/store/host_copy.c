@@ -104,7 +104,6 @@ bool host_copy_keep(const struct record_kind *kind, const struct host_copy *copy
         return true;
     CLEANUP_CLOSE int folder = open_folder(kind, true);
     struct draft_content content = {.mode = S_IRUSR | S_IWUSR};
-    content.bytes =
-        json_object_to_json_string_length(packed, JSON_C_TO_STRING_NOSLASHESCAPE, &content.length);
+    content.bytes = json_record_encode(packed, JSON_C_TO_STRING_NOSLASHESCAPE, &content.length);
     return folder >= 0 && draft_replace(folder, name_of(kind), &content) == 0;
 }

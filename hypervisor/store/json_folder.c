@@ -104,7 +104,7 @@ bool json_folder_load(const struct json_folder *folder, const char *name,
 static struct draft_content content_of(struct json_object *value)
 {
     struct draft_content content = {.mode = 0600};
-    content.bytes = json_object_to_json_string_length(
+    content.bytes = json_record_encode(
         value, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE, &content.length);
     return content;
 }

@@ -13,7 +13,7 @@
 #include "base/text.h"
 #include "hypervisor/store/spared_file.h"
 
-enum { FILE_BYTES_MAX = 32 << 20, DEPTH_MAX = 12 };
+enum { FILE_BYTES_MAX = 32 << 20 };
 
 enum keeping { DURABLE, SPARED, VOLATILE };
 
@@ -48,10 +48,9 @@ static struct json_object *read_as(int folder, const char *name, bool needs_vers
         return NULL;
     }
     CLEANUP_FREE char *bytes = child_read(file, (size_t)size, &length);
-    struct json_object *record = json_parse(bytes, length, DEPTH_MAX, 0).value;
+    struct json_object *record = json_record_decode(bytes, length);
     uint64_t version = json_number(record, "version");
-    if (version == RECORD_VERSION ||
-        (version == 0 && !needs_version && json_object_is_type(record, json_type_object)))
+    if (version == RECORD_VERSION || (version == 0 && !needs_version && record != NULL))
         return record;
     json_object_put(record);
     errno = length != (size_t)size ? EIO : version > RECORD_VERSION ? EPROTO : EBADMSG;
@@ -75,8 +74,11 @@ static bool write_as(int folder, const char *name, struct json_object *record, e
     text_add(&temporary, ".%s", name);
     content.temporary = temporary.bytes;
     json_add_number(record, "version", RECORD_VERSION);
-    content.bytes =
-        json_object_to_json_string_length(record, JSON_C_TO_STRING_NOSLASHESCAPE, &content.length);
+    content.bytes = json_record_encode(record, JSON_C_TO_STRING_NOSLASHESCAPE, &content.length);
+    if (content.bytes == NULL || content.length > FILE_BYTES_MAX) {
+        errno = content.bytes == NULL ? EBADMSG : EFBIG;
+        return false;
+    }
     int result = (how == SPARED ? spared_file_replace : draft_replace)(folder, name, &content);
     return (how == DURABLE ? full_volume_settle(folder, name, record, result) : result) == 0;
 }

@@ -168,9 +168,11 @@ static int show(struct vm *vm, const struct tool_options *options)
     static struct vm_notes notes;
     TEXT(reason, 400);
     TEXT(ignored, 1);
+    TEXT(why, PATH_MAX + 300);
     struct vm_labels labels;
     vm_notes_read(vm, &notes, &ignored);
-    vm_labels_read(vm, &labels, &ignored);
+    if (!vm_labels_read(vm, &labels, &why))
+        return tool_fail_why(CODE_FILE, &why);
     vm_state_find(NULL, vm, &runner, &state, &reason);
     const char *status = vm_status_find(&source, vm, state.bytes, &reason);
     bool is_emulated = runner.is_running && tool_engine_is_emulated(vm);

@@ -203,7 +203,11 @@ static int list(struct vm *vm, const struct tool_options *options)
         const char *name = json_text_or(row, "name", NULL);
         json_add_flag(row, "memory", snapshot_has(vm, name, SNAPSHOT_STATE));
     }
-    snapshot_tree_annotate(vm, rows);
+    TEXT(why, PATH_MAX + 300);
+    if (!snapshot_tree_annotate(vm, rows, &why)) {
+        json_object_put(rows);
+        return tool_fail_why(CODE_FILE, &why);
+    }
     if (options->json)
         cli_json_print(rows);
     else if (tool_is_given(options, "tree"))

@@ -142,7 +142,7 @@ int tool_power_off(struct vm *vm, const struct tool_options *options)
     char folder[VM_RUN_PATH_BYTES];
     TEXT(ignored, 1);
     CLEANUP_JSON struct json_object *tolerance =
-        vm_tolerance_is_enabled(vm) ? standby_query(vm, &ignored) : NULL;
+        vm_tolerance_may_be_enabled(vm) ? standby_query(vm, &ignored) : NULL;
     bool lacks_lock = vm_presence_follow(vm, &runner);
     if (!ask(vm, "quit", &why) && !(runner.is_running && wait_until_off(&waiting, &runner)))
         return tool_fail_why(CODE_FAILED, &why);

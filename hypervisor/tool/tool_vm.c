@@ -99,9 +99,11 @@ void tool_warn_of_labels(const char *directory)
     static struct vm vm;
     struct vm_labels labels;
     TEXT(list, VM_FOLDER_BYTES + VM_TAGS_MAX * (VM_TAG_BYTES + 8));
-    TEXT(ignored, 1);
-    if (!vm_find(&vm, directory, &ignored) || !vm_labels_read(&vm, &labels, &ignored))
+    TEXT(why, PATH_MAX + 300);
+    if (!vm_find(&vm, directory, &why))
         return;
+    if (!vm_labels_read(&vm, &labels, &why))
+        tool_say_warning("warning: %s", why.bytes);
     if (labels.folder[0] != '\0')
         text_add(&list, "folder %s", labels.folder);
     for (unsigned i = 0; i < labels.tag_count; i++)

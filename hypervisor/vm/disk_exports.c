@@ -228,9 +228,8 @@ bool disk_exports_resume(struct disk_exports *exports, unsigned index, struct te
     struct disk_export_options options;
     disk_exports_choose_options(&exports->vm->machine.hardware, index, &options);
     enum vm_access access = vm_access_check(exports->vm, disk, why);
-    if (access == VM_ACCESS_DENIED)
+    if (access == VM_ACCESS_DENIED || !disk_serials_find(exports->vm, disk, serial, why))
         return false;
-    disk_serials_find(exports->vm, disk, serial);
     const char *const arguments[] = {"lunfs",
                                      "export",
                                      "create",

@@ -20,8 +20,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/program.h"
-
-enum { RECORD_BYTES_MAX = 1 << 20 };
+#include "hypervisor/vm/vm_labels.h"
 
 static uint64_t random_number(void)
 {
@@ -32,19 +31,13 @@ static uint64_t random_number(void)
 
 // --- the file ------------------------------------------------------------------------------------
 
-// Never NULL: a record that is missing or damaged is empty.
-static struct json_object *load(const struct vm *vm)
+// Empty if there is none, and NULL after a failure.
+static struct json_object *load(const struct vm *vm, struct text *why)
 {
-    CLEANUP_FREE char *bytes =
-        memory_resize(NULL, RECORD_BYTES_MAX, 1); // zeroing would touch 1 MiB
-    CLEANUP_CLOSE int file = vm_open(vm, VM_SERIALS, O_RDONLY, 0);
-    ssize_t count = file >= 0 ? read(file, bytes, RECORD_BYTES_MAX - 1) : 0;
-    bytes[count > 0 ? count : 0] = '\0';
-    struct json_object *record = json_tokener_parse(bytes);
-    if (json_object_is_type(record, json_type_object))
-        return record;
-    json_object_put(record);
-    return json_object_new_object();
+    struct json_object *record;
+    if (!vm_read_record(vm, VM_SERIALS, &record, why))
+        return NULL;
+    return record != NULL ? record : json_object_new_object();
 }
 
 // The temporary name is random: a snapshot of a running VM records without the VM's lock.
@@ -53,12 +46,9 @@ static bool store(const struct vm *vm, struct json_object *record, struct text *
     TEXT(next, 48);
     text_add(&next, "." VM_SERIALS ".%016" PRIx64, random_number());
     CLEANUP_CLOSE int folder = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
-    CLEANUP_FREE char *text = NULL;
-    int length = asprintf(&text, "%s\n",
-                          json_object_to_json_string_ext(
-                              record, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE));
-    CHECK(length >= 0);
-    const struct draft_content content = {text, (size_t)length, 0644, .temporary = next.bytes};
+    struct draft_content content = {.mode = 0644, .temporary = next.bytes};
+    content.bytes = json_record_encode(
+        record, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE, &content.length);
     if (folder >= 0 && full_volume_settle(folder, VM_SERIALS, record,
                                           draft_replace(folder, VM_SERIALS, &content)) == 0)
         return true;
@@ -67,12 +57,12 @@ static bool store(const struct vm *vm, struct json_object *record, struct text *
     return false;
 }
 
-// Takes the record.
+// Takes the record, which is NULL after a failure.
 static bool store_if_changed(const struct vm *vm, struct json_object *record, struct text *why)
 {
-    struct json_object *stored = load(vm);
-    bool is_done = json_object_equal(stored, record) != 0 || store(vm, record, why);
-    json_object_put(stored);
+    CLEANUP_JSON struct json_object *stored = record != NULL ? load(vm, why) : NULL;
+    bool is_done =
+        stored != NULL && (json_object_equal(stored, record) != 0 || store(vm, record, why));
     json_object_put(record);
     return is_done;
 }
@@ -132,10 +122,10 @@ static void add_present(const struct vm *vm, const char *disk, struct text *seri
         text_add(serial, "%016" PRIx64, random_number());
 }
 
-struct json_object *disk_serials_collect(const struct vm *vm)
+struct json_object *disk_serials_collect(const struct vm *vm, struct text *why)
 {
-    struct json_object *record = load(vm);
-    if (mount_type_is_foreign(vm->directory))
+    struct json_object *record = load(vm, why);
+    if (record == NULL || mount_type_is_foreign(vm->directory))
         return record;
     for (unsigned i = 0; i < vm->disk_count; i++) {
         const char *key = key_of(vm, vm->disks[i]);
@@ -152,21 +142,24 @@ struct json_object *disk_serials_collect(const struct vm *vm)
     return record;
 }
 
-void disk_serials_find(const struct vm *vm, const char *disk, char serial[DISK_SERIAL_BYTES])
+bool disk_serials_find(const struct vm *vm, const char *disk, char serial[DISK_SERIAL_BYTES],
+                       struct text *why)
 {
-    struct json_object *record = load(vm);
+    CLEANUP_JSON struct json_object *record = load(vm, why);
     text_copy(serial, DISK_SERIAL_BYTES, get(record, key_of(vm, disk)));
-    json_object_put(record);
+    return record != NULL;
 }
 
 bool disk_serials_record(const struct vm *vm, struct text *why)
 {
-    return store_if_changed(vm, disk_serials_collect(vm), why);
+    return store_if_changed(vm, disk_serials_collect(vm, why), why);
 }
 
 bool disk_serials_merge(const struct vm *vm, struct json_object *collected, struct text *why)
 {
-    struct json_object *record = load(vm);
+    struct json_object *record = load(vm, why);
+    if (record == NULL)
+        return false;
     json_object_object_foreach(collected, key, value)
     {
         if (*get(record, key) == '\0')
@@ -179,7 +172,9 @@ bool disk_serials_merge(const struct vm *vm, struct json_object *collected, stru
 bool disk_serials_inherit(const struct vm *vm, const char *source, const char *target,
                           struct text *why)
 {
-    struct json_object *record = disk_serials_collect(vm);
+    struct json_object *record = disk_serials_collect(vm, why);
+    if (record == NULL)
+        return false;
     json_add_text(record, key_of(vm, target), get(record, key_of(vm, source)));
     return store_if_changed(vm, record, why);
 }
@@ -187,7 +182,9 @@ bool disk_serials_inherit(const struct vm *vm, const char *source, const char *t
 void disk_serials_forget(const struct vm *vm, const char *disk)
 {
     TEXT(ignored, 1);
-    struct json_object *record = load(vm);
+    struct json_object *record = load(vm, &ignored);
+    if (record == NULL) // no VM starts with it
+        return;
     json_object_object_del(record, key_of(vm, disk));
     store_if_changed(vm, record, &ignored);
 }

@@ -13,9 +13,10 @@
 enum { DISK_SERIAL_BYTES = 21 }; // virtio-blk has 20
 
 // The recorded number of the disk with this path; "": none, so the export's default applies.
-void disk_serials_find(const struct vm *vm, const char *disk, char serial[DISK_SERIAL_BYTES]);
-// The record, completed with the present numbers of the disks that it lacks; the caller's.
-struct json_object *disk_serials_collect(const struct vm *vm);
+bool disk_serials_find(const struct vm *vm, const char *disk, char serial[DISK_SERIAL_BYTES],
+                       struct text *why);
+// The record, completed with the present numbers of the disks that it lacks; the caller's, or NULL.
+struct json_object *disk_serials_collect(const struct vm *vm, struct text *why);
 // Saves that, unless the record was complete.
 bool disk_serials_record(const struct vm *vm, struct text *why);
 // Adds the entries of a collection that the record lacks.

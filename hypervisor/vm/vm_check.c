@@ -129,8 +129,11 @@ static bool check_not_of_template(const char *path, struct text *why)
     struct vm_labels labels;
     char real[PATH_MAX];
     TEXT(ignored, 1);
-    if (path_named_resolve(path, R_OK, real) != 0 || !vm_find(&owner, dirname(real), &ignored) ||
-        !vm_labels_read(&owner, &labels, &ignored) || !labels.is_template)
+    if (path_named_resolve(path, R_OK, real) != 0 || !vm_find(&owner, dirname(real), &ignored))
+        return true;
+    if (!vm_labels_read(&owner, &labels, why))
+        return false;
+    if (!labels.is_template)
         return true;
     text_fail(why, CODE_TEMPLATE, "%s belongs to the template %s; use a clone of it", path,
               owner.name);

@@ -19,7 +19,7 @@
 
 #define SPACES " \t\r\n"
 
-enum { VERSION = 2, FILE_BYTES = 8192, JSON_DEPTH = 8 };
+enum { VERSION = 2, FILE_BYTES = 8192 };
 
 // --- names ---------------------------------------------------------------------------------------
 
@@ -144,11 +144,13 @@ static void decode_autostart(const struct vm *vm, struct json_object *record,
     text_copy(autostart->host, sizeof(autostart->host), json_text(record, "host"));
 }
 
-static void decode(const struct vm *vm, const char *bytes, size_t length, struct vm_labels *labels)
+static bool decode(const struct vm *vm, const char *bytes, size_t length, struct vm_labels *labels,
+                   struct text *why)
 {
     TEXT(ignored, 1);
-    CLEANUP_JSON struct json_object *record =
-        length > 0 ? json_parse(bytes, length, JSON_DEPTH, 0).value : NULL;
+    CLEANUP_JSON struct json_object *record = json_record_decode(bytes, length);
+    if (record == NULL)
+        return vm_record_fail(vm, VM_LABELS, -EBADMSG, why);
     const char *folder = json_string(record, "folder");
     if (folder != NULL)
         vm_labels_parse_folder(folder, labels->folder, &ignored);
@@ -164,6 +166,7 @@ static void decode(const struct vm *vm, const char *bytes, size_t length, struct
     decode_autostart(vm, json_object_object_get(record, "autostart"), &labels->autostart);
     labels->renamed_ms = json_signed(record, "renamed_ms");
     labels->is_newer = json_number(record, "version") > VERSION;
+    return true;
 }
 
 static bool fail(const struct vm *vm, const char *name, struct text *why)
@@ -178,18 +181,15 @@ bool vm_labels_read(const struct vm *vm, struct vm_labels *labels, struct text *
     char bytes[FILE_BYTES];
     const struct peek_answer *seen = vm_glance_find(vm, PEEK_CONTENT, VM_LABELS, "");
     *labels = (struct vm_labels){.tag_count = 0};
-    if (seen != NULL) {
-        decode(vm, seen->bytes, seen->length, labels);
-        return true;
-    }
+    if (seen != NULL)
+        return seen->error == ENOENT || decode(vm, seen->bytes, seen->length, labels, why);
     CLEANUP_CLOSE int file = vm_open(vm, VM_LABELS, O_RDONLY, 0);
     if (file == -ENOENT)
         return true;
     ssize_t count = file >= 0 ? read(file, bytes, sizeof(bytes)) : -1;
     if (count < 0)
         return fail(vm, VM_LABELS, why);
-    decode(vm, bytes, (size_t)count, labels);
-    return true;
+    return decode(vm, bytes, (size_t)count, labels, why);
 }
 
 // 0 or -errno.
@@ -199,7 +199,9 @@ static int replace_record(const struct vm *vm, int folder, const char *name,
     struct draft draft = {.has_name = false};
     TEXT(temporary, NAME_MAX + 1);
     text_add(&temporary, ".%s", name);
-    const char *text = json_object_to_json_string_ext(record, JSON_C_TO_STRING_NOSLASHESCAPE);
+    const char *text = json_record_encode(record, JSON_C_TO_STRING_NOSLASHESCAPE, NULL);
+    if (text == NULL)
+        return -errno;
     CLEANUP_CLOSE int file = draft_open_named(&draft, folder, temporary.bytes, 0600);
     bool is_stored = file >= 0 && draft_write(file, text, strlen(text)) == 0 &&
                      draft_write(file, "\n", 1) == 0 &&
@@ -208,6 +210,26 @@ static int replace_record(const struct vm *vm, int folder, const char *name,
                      draft_publish(&draft, file, name, true) == 0;
     draft_discard(&draft);
     return is_stored ? 0 : -errno;
+}
+
+bool vm_record_fail(const struct vm *vm, const char *name, int error, struct text *why)
+{
+    if (error == -EBADMSG)
+        text_fail(why, CODE_FILE,
+                  "%s/%s is damaged; repair it, or remove it to give up what it held",
+                  vm->directory, name);
+    else
+        text_fail(why, code_of_errno(-error), "%s: cannot read %s: %s", vm->directory, name,
+                  path_beneath_error_text(error));
+    return false;
+}
+
+bool vm_read_record(const struct vm *vm, const char *name, struct json_object **record,
+                    struct text *why)
+{
+    CLEANUP_CLOSE int file = vm_open(vm, name, O_RDONLY, 0);
+    int result = json_record_read(file, VM_RECORD_BYTES_MAX, record);
+    return result == 0 || result == -ENOENT || vm_record_fail(vm, name, result, why);
 }
 
 bool vm_write_record(const struct vm *vm, const char *name, struct json_object *record,

@@ -17,6 +17,8 @@
 
 enum { VM_TAGS_MAX = 32, VM_TAG_BYTES = 65, VM_FOLDER_BYTES = 256, VM_FOLDER_DEPTH = 8 };
 
+enum { VM_RECORD_BYTES_MAX = 16 << 20 };
+
 enum { VM_AUTOSTART_ORDER_MAX = 9999, VM_AUTOSTART_DELAY_MS_MAX = 3600000 };
 
 // hypervisor/manage/cluster/autostart.h
@@ -49,14 +51,20 @@ void vm_labels_remove_tag(struct vm_labels *labels, const char *tag);
 // Sets the members "folder", "tags" and "template", and the others that the VM has.
 void vm_labels_describe(const struct vm_labels *labels, struct json_object *object);
 
-// A VM without the file has no labels, and what is invalid in it is left out. After a failure they
-// are empty too. `vm` need only have been found (vm_find).
+// A VM without the file has no labels, and an invalid name in it is left out. A file that cannot be
+// read or parsed is a failure, which leaves them empty. `vm` need only have been found (vm_find).
 bool vm_labels_read(const struct vm *vm, struct vm_labels *labels, struct text *why);
 // Replaces the file atomically. To change it, hold vm_labels_lock from before the read.
 bool vm_labels_write(const struct vm *vm, const struct vm_labels *labels, struct text *why);
 // Waits for others on any host that change the labels or the snapshots' records. It also works
 // while the VM runs. Returns the descriptor that holds the lock, or -1.
 int vm_labels_lock(const struct vm *vm, struct text *why);
+// Sets `*record`, which is the caller's, to the file `name` of its directory; NULL if there is
+// none.
+bool vm_read_record(const struct vm *vm, const char *name, struct json_object **record,
+                    struct text *why);
+// Reports the -errno of json_record_read for such a file. Returns false.
+bool vm_record_fail(const struct vm *vm, const char *name, int error, struct text *why);
 // Replaces the file `name` of its directory atomically, with the owner and mode of vm.json.
 bool vm_write_record(const struct vm *vm, const char *name, struct json_object *record,
                      struct text *why);

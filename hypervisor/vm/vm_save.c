@@ -181,8 +181,10 @@ static bool write_to(int folder, const struct vm *vm)
 {
     struct draft draft;
     CLEANUP_JSON struct json_object *json = vm_describe(vm);
-    const char *text = json_object_to_json_string_ext(json, JSON_C_TO_STRING_PRETTY |
-                                                                JSON_C_TO_STRING_NOSLASHESCAPE);
+    const char *text =
+        json_record_encode(json, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE, NULL);
+    if (text == NULL)
+        return false;
     CLEANUP_CLOSE int file = draft_open_named(&draft, folder, "." VM_DESCRIPTION, 0644);
     bool is_written =
         file >= 0 && keep_origin(file, &vm->origin) && draft_write(file, text, strlen(text)) == 0 &&

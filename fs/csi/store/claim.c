@@ -95,7 +95,7 @@ bool csi_record_read(int directory, struct csi_record *record)
     ssize_t length = file >= 0 ? read(file, bytes, sizeof(bytes)) : -1;
     if (length < 0)
         return false;
-    struct json_object *stored = json_parse(bytes, (size_t)length, 4, 0).value;
+    struct json_object *stored = json_record_decode(bytes, (size_t)length);
     *record = (struct csi_record){.size_bytes = json_number(stored, "size_bytes"),
                                   .created_ns = json_number(stored, "created_ns"),
                                   .project = (uint32_t)json_number(stored, "project"),
@@ -117,9 +117,8 @@ bool csi_claim_write(const struct csi_claim *claim, struct text *why)
     json_add_number(stored, "created_ns", claim->record.created_ns);
     json_add_number(stored, "project", claim->record.project);
     json_add_text(stored, "source", claim->record.source);
-    const char *text =
-        csi_text("%s\n", json_object_to_json_string_ext(stored, JSON_C_TO_STRING_NOSLASHESCAPE));
-    const struct draft_content content = {text, strlen(text), 0600, .temporary = RECORD ".new"};
+    struct draft_content content = {.mode = 0600, .temporary = RECORD ".new"};
+    content.bytes = json_record_encode(stored, JSON_C_TO_STRING_NOSLASHESCAPE, &content.length);
     int result = draft_replace(claim->directory, RECORD, &content);
     return full_volume_settle(claim->directory, RECORD, stored, result) == 0 ||
            csi_fail_errno(why, "cannot write %s/" RECORD, claim->path);

@@ -61,7 +61,11 @@ void hand_over_init(struct hand_over *hand_over, const struct disk_exports *expo
         struct disk_export_options options;
         TEXT(generation, 24);
         disk_exports_choose_options(&exports->vm->machine.hardware, i, &options);
-        disk_serials_find(exports->vm, exports->vm->disks[i], serial);
+        TEXT(why, PATH_MAX + 200);
+        if (!disk_serials_find(exports->vm, exports->vm->disks[i], serial, &why)) {
+            vm_log("%s", why.bytes);
+            continue;
+        }
         text_add(&generation, "%" PRIu64, generations[i]);
         hand_over->disks[i] = program_ask((const char *const[]){
             "lunfs", "export", "resolve", exports->vm->disks[i], "--socket", exports->used[i],

@@ -73,8 +73,9 @@ bool manifest_put(const struct manifest *manifest, const struct vm *vm, struct s
     json_object_object_add(p.object, "description", vm_describe(vm));
     if (manifest->facts != NULL)
         json_object_object_add(p.object, "facts", json_object_get(manifest->facts));
-    const char *text = json_object_to_json_string_ext(p.object, JSON_C_TO_STRING_NOSLASHESCAPE);
-    bool is_put = section_put(to, "machine", text, strlen(text));
+    const char *text = json_record_encode(p.object, JSON_C_TO_STRING_NOSLASHESCAPE, NULL);
+    bool is_put = text != NULL ? section_put(to, "machine", text, strlen(text))
+                               : section_stream_fail(to, "the VM's description cannot be encoded");
     json_object_put(p.object);
     return is_put;
 }

@@ -64,14 +64,17 @@ static bool is_of_user(const char *directory)
     return is;
 }
 
-static void add_vm(struct autostart_list *list, const char *directory)
+static bool add_vm(struct autostart_list *list, const char *directory, struct text *why)
 {
     static struct vm vm;
     struct vm_labels labels;
-    TEXT(ignored, 1); // it has no labels then, as in any list
-    if (!vm_find(&vm, directory, &ignored) || !vm_labels_read(&vm, &labels, &ignored) ||
-        !labels.autostart.is_on || labels.is_template || is_of_user(directory))
-        return;
+    TEXT(ignored, 1); // it has been deleted since the search
+    if (!vm_find(&vm, directory, &ignored))
+        return true;
+    if (!vm_labels_read(&vm, &labels, why))
+        return is_of_user(directory);
+    if (!labels.autostart.is_on || labels.is_template || is_of_user(directory))
+        return true;
     list->each = memory_resize(list->each, list->count + 1, sizeof(*list->each));
     struct autostart_vm *entry = &list->each[list->count++];
     *entry = (struct autostart_vm){.directory = strdup(vm.directory),
@@ -79,14 +82,20 @@ static void add_vm(struct autostart_list *list, const char *directory)
                                    .is_protected = run_record_is_protected(&vm)};
     CHECK(entry->directory != NULL);
     autostart_find_host(&vm, &labels.autostart, entry->host);
+    return true;
 }
 
 bool autostart_list_add(struct autostart_list *list, const char *volume, struct text *why)
 {
     CLEANUP_PATHS struct paths vms = {.count = 0};
     bool is_whole = vm_search(volume, &vms, why);
-    for (size_t i = 0; i < vms.count; i++)
-        add_vm(list, vms.each[i]);
+    for (size_t i = 0; i < vms.count; i++) {
+        TEXT(problem, PATH_MAX + 100);
+        if (!add_vm(list, vms.each[i], &problem) && is_whole) {
+            text_fail(why, problem.code, "%s", problem.bytes);
+            is_whole = false;
+        }
+    }
     if (list->count > 0)
         qsort(list->each, list->count, sizeof(*list->each), compare);
     return is_whole;

@@ -95,8 +95,8 @@ static void check_vm(struct census *census, const char *directory, struct json_o
     if (!is_loaded)
         report_add(census->report, &about, "the description of the VM %s cannot be read",
                    directory);
-    if (is_found)
-        vm_labels_read(&vm, &labels, &ignored);
+    if (is_found && !vm_labels_read(&vm, &labels, is_loaded ? &why : &ignored) && is_loaded)
+        report_add(census->report, &about, "the labels of the VM %s cannot be read", directory);
     json_add_text(row, "name", basename(directory));
     json_add_text(row, "directory", directory);
     json_add_text(row, "id", about.vm_id);

@@ -50,7 +50,7 @@ void local_vm_register(struct vm *vm)
     if (vm->id[0] != '\0')
         (void)!symlinkat(vm->id, vm->here, VM_RUN_ID);
     vm_run_path(vm, "", folder);
-    local_tolerance_mark(folder, vm_tolerance_is_enabled(vm));
+    local_tolerance_mark(folder, vm_tolerance_may_be_enabled(vm));
 }
 
 static bool read_link(const char *folder, const char *name, char *target, size_t capacity)

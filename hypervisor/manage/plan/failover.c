@@ -142,7 +142,8 @@ static bool check_file(const struct site *site, const char *file, struct text *w
 static bool check_bridges(const struct site *site, const struct vm *vm, struct text *why)
 {
     const struct plan_network *pairs[MACHINE_CARDS_MAX];
-    networks_find(site->plan, vm, pairs);
+    if (!networks_find(site->plan, vm, pairs, why))
+        return false;
     for (unsigned i = 0; i < vm->machine.card_count; i++) {
         struct card_options card = {.tap = NULL};
         struct bridge bridge;
@@ -232,7 +233,12 @@ static bool discard_saved_state(const struct site *site, const struct plan_membe
     site_path(site, member, path);
     if (!vm_load(&vm, path, why))
         return false;
-    bool is_stale = vm_is_saved(&vm) && !networks_are_at(&vm, site->side);
+    bool are_here = true;
+    if (vm_is_saved(&vm) && !networks_are_at(&vm, site->side, &are_here, why)) {
+        vm_unload(&vm);
+        return false;
+    }
+    bool is_stale = !are_here;
     bool is_done = !is_stale || vm_remove_file(&vm, VM_STATE);
     if (!is_done)
         text_fail(why, code_of_errno(errno), "%s/" VM_STATE ": %s", path, strerror(errno));

@@ -9,17 +9,11 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/vm/vm_access.h"
+#include "hypervisor/vm/vm_labels.h"
 
 #define RECORD "recovery.json"
 
 enum { MAC_TEXT_BYTES = 20 };
-
-// NULL if there is none.
-static struct json_object *read_record(const struct vm *vm)
-{
-    CLEANUP_CLOSE int file = vm_open(vm, RECORD, O_RDONLY, 0);
-    return file >= 0 ? json_object_from_fd(file) : NULL;
-}
 
 static enum plan_side side_of(struct json_object *record)
 {
@@ -79,18 +73,23 @@ static const struct plan_network *find_pair(const struct plan *plan, struct json
                : plan_find_network(plan, plan_other_side(side), network.bytes);
 }
 
-void networks_find(const struct plan *plan, const struct vm *vm, const struct plan_network **pairs)
+bool networks_find(const struct plan *plan, const struct vm *vm, const struct plan_network **pairs,
+                   struct text *why)
 {
-    CLEANUP_JSON struct json_object *record = read_record(vm);
+    CLEANUP_JSON struct json_object *record = NULL;
+    if (!vm_read_record(vm, RECORD, &record, why))
+        return false;
     for (unsigned i = 0; i < vm->machine.card_count; i++)
         pairs[i] = find_pair(plan, record, &vm->machine.cards[i]);
+    return true;
 }
 
 bool networks_check_mapped(const struct plan *plan, const struct vm *vm, const char *name,
                            struct text *why)
 {
     const struct plan_network *pairs[MACHINE_CARDS_MAX];
-    networks_find(plan, vm, pairs);
+    if (!networks_find(plan, vm, pairs, why))
+        return false;
     for (unsigned i = 0; i < vm->machine.card_count; i++) {
         TEXT(network, PLAN_NETWORK_BYTES);
         card_add_network(&network, &vm->machine.cards[i]);
@@ -104,10 +103,13 @@ bool networks_check_mapped(const struct plan *plan, const struct vm *vm, const c
     return true;
 }
 
-bool networks_are_at(const struct vm *vm, enum plan_side side)
+bool networks_are_at(const struct vm *vm, enum plan_side side, bool *are_at, struct text *why)
 {
-    CLEANUP_JSON struct json_object *record = read_record(vm);
-    return side_of(record) == side && is_applied(record);
+    CLEANUP_JSON struct json_object *record = NULL;
+    if (!vm_read_record(vm, RECORD, &record, why))
+        return false;
+    *are_at = side_of(record) == side && is_applied(record);
+    return true;
 }
 
 // A bridge that a user has written into vm.json must not become a granted one.
@@ -125,14 +127,17 @@ bool networks_apply(const struct site *site, struct vm *vm, struct text *why)
     const struct plan_network *pairs[MACHINE_CARDS_MAX] = {NULL};
     char networks[MACHINE_CARDS_MAX][PLAN_NETWORK_BYTES];
     TEXT(warning, PLAN_WHY_BYTES);
-    if (networks_are_at(vm, site->side))
+    bool are_here;
+    if (!networks_are_at(vm, site->side, &are_here, why))
+        return false;
+    if (are_here)
         return true;
     if (!vm_take_even_template(vm, why)) // its clones need this site's networks
         return false;
     if (!networks_check_mapped(site->plan, vm, vm->name, &warning))
         site_warn(site, "%s; that NIC is left as it is", warning.bytes);
-    networks_find(site->plan, vm, pairs);
-    bool is_done = write_record(site, vm, pairs, false, why);
+    bool is_done =
+        networks_find(site->plan, vm, pairs, why) && write_record(site, vm, pairs, false, why);
     for (unsigned i = 0; is_done && i < vm->machine.card_count; i++) {
         if (pairs[i] == NULL)
             continue;
@@ -147,5 +152,7 @@ bool networks_apply(const struct site *site, struct vm *vm, struct text *why)
 
 bool networks_adopt(const struct site *site, const struct vm *vm, struct text *why)
 {
-    return networks_are_at(vm, site->side) || write_record(site, vm, NULL, true, why);
+    bool are_here;
+    return networks_are_at(vm, site->side, &are_here, why) &&
+           (are_here || write_record(site, vm, NULL, true, why));
 }

@@ -16,12 +16,13 @@
 struct vm;
 
 // For each NIC of `vm`, its pair, or NULL if the plan does not map its network.
-void networks_find(const struct plan *plan, const struct vm *vm, const struct plan_network **pairs);
+bool networks_find(const struct plan *plan, const struct vm *vm, const struct plan_network **pairs,
+                   struct text *why);
 // Whether every NIC is mapped. A NIC with user-mode networking needs no mapping.
 bool networks_check_mapped(const struct plan *plan, const struct vm *vm, const char *name,
                            struct text *why);
-// Whether the VM's networks are those of that side.
-bool networks_are_at(const struct vm *vm, enum plan_side side);
+// Sets whether the VM's networks are those of that side.
+bool networks_are_at(const struct vm *vm, enum plan_side side, bool *are_at, struct text *why);
 // Takes the VM and changes it, unless that is done. An unmapped NIC stays, with a warning.
 bool networks_apply(const struct site *site, struct vm *vm, struct text *why);
 // Records that the VM's present networks are this site's.

@@ -175,9 +175,9 @@ static bool isolate(const struct site *site, struct vm *clone, struct text *why)
                   "its disk %s is outside its directory, and is not replicated", outside);
         return false;
     }
-    if (!networks_check_mapped(site->plan, clone, clone->name, why))
+    if (!networks_check_mapped(site->plan, clone, clone->name, why) ||
+        !networks_find(site->plan, clone, pairs, why))
         return false;
-    networks_find(site->plan, clone, pairs);
     for (unsigned i = 0; i < clone->machine.card_count; i++) {
         struct card_options *card = &clone->machine.cards[i];
         if (!choose_network(site, pairs[i], networks[i], why) ||

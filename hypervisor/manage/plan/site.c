@@ -308,10 +308,14 @@ void site_warn(const struct site *site, const char *format, ...)
 bool site_write_json(const char *path, struct json_object *value, struct text *why)
 {
     struct new_file file;
-    bool is_written = (new_file_open(&file, path) &&
-                       json_object_to_fd(file.descriptor, value, JSON_C_TO_STRING_PRETTY) == 0 &&
-                       new_file_publish(&file, true)) ||
-                      fail(path, why);
+    size_t length;
+    const char *text = json_record_encode(value, JSON_C_TO_STRING_PRETTY, &length);
+    if (text == NULL)
+        return fail(path, why);
+    bool is_written =
+        (new_file_open(&file, path) && draft_write(file.descriptor, text, length) == 0 &&
+         new_file_publish(&file, true)) ||
+        fail(path, why);
     new_file_close(&file);
     return is_written;
 }

@@ -23,7 +23,7 @@
 #define MEMBER "manifest.json"
 
 // Old ones are deleted several at a time, because that takes a start of restic.
-enum { KEPT_MIN = 5, KEPT_MAX = 10, MANIFEST_BYTES_MAX = 32 << 20, DEPTH_MAX = 20, DECIMAL = 10 };
+enum { KEPT_MIN = 5, KEPT_MAX = 10, MANIFEST_BYTES_MAX = 32 << 20, DECIMAL = 10 };
 
 void generations_release(struct generations *all)
 {
@@ -74,8 +74,7 @@ static struct json_object *load_snapshot(struct restic_reader *reader, const cha
     for (size_t offset = 0; offset < file.size; offset += BAND_BYTES)
         count += restic_reader_read(reader, &file, offset, bytes + offset,
                                     MIN(BAND_BYTES, file.size - offset));
-    struct json_object *manifest =
-        count == size ? json_parse(bytes, count, DEPTH_MAX, 0).value : NULL;
+    struct json_object *manifest = count == size ? json_record_decode(bytes, count) : NULL;
     reader->has_missed |= count < file.size;
     if (manifest == NULL)
         text_fail(why, CODE_FILE, "restic cannot read its snapshot %.8s", id);
@@ -217,9 +216,10 @@ static bool add_snapshot(struct repository *repository, struct json_object *abou
                          struct json_object *manifest, const struct paths *expired,
                          struct text *why)
 {
-    const char *text = json_object_to_json_string_ext(manifest, JSON_C_TO_STRING_NOSLASHESCAPE);
-    CLEANUP_CLOSE int file = memfd_create(MEMBER, MFD_CLOEXEC);
-    struct backup_member member = {MEMBER, file, strlen(text), .is_generated = true};
+    size_t length;
+    const char *text = json_record_encode(manifest, JSON_C_TO_STRING_NOSLASHESCAPE, &length);
+    CLEANUP_CLOSE int file = text != NULL ? memfd_create(MEMBER, MFD_CLOEXEC) : -1;
+    struct backup_member member = {MEMBER, file, length, .is_generated = true};
     const struct backup_contents contents = {.members = &member, .count = 1};
     CLEANUP_BANDS struct bands bands = {.count = 0};
     TEXT(ignored, 1); // the next generation tries again

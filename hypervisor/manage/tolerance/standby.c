@@ -126,7 +126,7 @@ bool standby_check_none(const struct vm *vm, const char *action, struct text *wh
 {
     TEXT(ignored, 1);
     CLEANUP_JSON struct json_object *answer =
-        vm_tolerance_is_enabled(vm) ? standby_query(vm, &ignored) : NULL;
+        vm_tolerance_may_be_enabled(vm) ? standby_query(vm, &ignored) : NULL;
     if (answer == NULL || standby_is_in_state(answer, "off"))
         return true;
     text_fail(why, CODE_HAS_STANDBY,

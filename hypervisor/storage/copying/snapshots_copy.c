@@ -241,8 +241,8 @@ static int by_birth(const void *one, const void *other)
     return (a > b) - (a < b);
 }
 
-// The oldest first, each with its parent.
-static int list_rows(const struct snapshots_copy *copy, int snapshots, struct json_object *rows)
+// The oldest first.
+static int list_rows(int snapshots, struct json_object *rows)
 {
     CLEANUP_PATHS struct paths names = {.count = 0};
     int result = snapshots_copy_list(snapshots, &names);
@@ -264,7 +264,6 @@ static int list_rows(const struct snapshots_copy *copy, int snapshots, struct js
                             (uint64_t)identity.born.tv_nsec);
     }
     json_object_array_sort(rows, by_birth);
-    snapshot_tree_annotate(copy->vm, rows);
     return result;
 }
 
@@ -302,7 +301,7 @@ bool snapshots_copy_run(struct snapshots_copy *copy)
     const struct copied_pair snapshots = {from, to};
     int result = to < 0 ? to : from < 0 && from != -ENOENT ? from : remove_outdated(&snapshots);
     if (result == 0 && from >= 0)
-        result = list_rows(copy, from, rows);
+        result = list_rows(from, rows);
     if (result == 0 && from >= 0)
         result = file_copy_attributes(from, to);
     if (result != 0) {
@@ -310,6 +309,8 @@ bool snapshots_copy_run(struct snapshots_copy *copy)
                   copy->vm->name, path_beneath_error_text(result));
         return false;
     }
+    if (!snapshot_tree_annotate(copy->vm, rows, copy->why))
+        return false;
     for (size_t i = 0; i < json_length(rows); i++) {
         const char *name = json_text(json_at(rows, i), "name");
         set_bases(copy, previous, json_text(json_at(rows, i), "parent"));

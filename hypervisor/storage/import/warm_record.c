@@ -12,7 +12,7 @@
 #include "base/memory.h"
 #include "hypervisor/errors/codes.h"
 
-enum { VERSION = 1, FILE_BYTES_MAX = 64 << 20, JSON_DEPTH = 4 };
+enum { VERSION = 1, FILE_BYTES_MAX = 64 << 20 };
 
 static bool fail(const char *name, int error, struct text *why)
 {
@@ -67,15 +67,16 @@ static bool load_json(int folder, const char *stem, struct json_object **json, s
         return false;
     if (bytes == NULL)
         return true;
-    *json = json_parse(bytes, length, JSON_DEPTH, 0).value;
+    *json = json_record_decode(bytes, length);
     return json_number(*json, "version") == VERSION || is_invalid(stem, why);
 }
 
 static bool save_json(int folder, const char *stem, struct json_object *json, struct text *why)
 {
     json_add_number(json, "version", VERSION);
-    const char *text = json_object_to_json_string(json);
-    return save(folder, stem, ".json", text, strlen(text), why);
+    size_t length;
+    const char *text = json_record_encode(json, JSON_C_TO_STRING_SPACED, &length);
+    return save(folder, stem, ".json", text, length, why);
 }
 
 // --- disks ---------------------------------------------------------------------------------------

@@ -221,7 +221,9 @@ static int serve(const struct bands *bands, int device)
     struct fuse_args arguments = {.argc = 1, .argv = (char *[]){program, NULL}};
     CLEANUP_JSON struct json_object *manifest = bands_describe(bands, BANDS_ALL);
     CLEANUP_FREE char *buffer = memory_new(BAND_BYTES);
-    struct server server = {bands, json_object_to_json_string_ext(manifest, 0), buffer};
+    struct server server = {bands, json_record_encode(manifest, 0, NULL), buffer};
+    if (server.manifest == NULL)
+        return 1;
     TEXT(mounted, SIZE_BYTES);
     text_add(&mounted, "/dev/fd/%d", device);
     struct fuse_session *session =

@@ -214,8 +214,11 @@ static bool write_description(struct backup_target *target, struct vm *vm)
     if (!backup_drop_devices(vm, &names, &target->warnings) && vm->disk_count == disk_count)
         return write_text(target, VM_DESCRIPTION, target->description);
     CLEANUP_JSON struct json_object *changed = vm_describe(vm);
-    return write_text(target, VM_DESCRIPTION,
-                      json_object_to_json_string_ext(changed, BACKUP_JSON_STYLE));
+    const char *text = json_record_encode(changed, BACKUP_JSON_STYLE, NULL);
+    if (text == NULL)
+        text_fail(target->why, CODE_DESCRIPTION,
+                  "the restored " VM_DESCRIPTION " cannot be encoded");
+    return text != NULL && write_text(target, VM_DESCRIPTION, text);
 }
 
 bool backup_target_finish(struct backup_target *target)

@@ -43,8 +43,9 @@ static void add_networks(struct json_object *row, const struct vm *vm)
 static void add_labels(struct json_object *row, const struct vm *vm)
 {
     struct vm_labels labels;
-    TEXT(ignored, 1);
-    vm_labels_read(vm, &labels, &ignored);
+    TEXT(why, PATH_MAX + 300);
+    if (!vm_labels_read(vm, &labels, &why) && json_string(row, "problem") == NULL)
+        json_add_text(row, "problem", why.bytes);
     vm_labels_describe(&labels, row);
 }
 

@@ -89,8 +89,9 @@ static struct json_object *describe_part(const void *context, size_t first, size
     for (size_t i = first; i < end; i++) {
         TEXT(ignored, 1);
         bool is_loaded = vm_glance_load(&glance, &vm, directories->each[i], &ignored);
-        json_object_array_add(
-            rows, is_loaded && vm_tolerance_is_enabled(&vm) ? standby_status_describe(&vm) : NULL);
+        json_object_array_add(rows, is_loaded && vm_tolerance_may_be_enabled(&vm)
+                                        ? standby_status_describe(&vm)
+                                        : NULL);
         if (is_loaded)
             vm_unload(&vm);
     }

@@ -197,16 +197,21 @@ static void add_option(struct snapshot_order *order, const char *option, const c
     paths_add(&order->arguments, word);
 }
 
-static void add_record(struct snapshot_order *order, const char *name, struct json_object *record)
+static bool add_record(struct snapshot_order *order, const char *name, struct json_object *record,
+                       struct text *why)
 {
-    add_option(order, "replace", name,
-               json_object_to_json_string_ext(record, JSON_C_TO_STRING_PRETTY |
-                                                          JSON_C_TO_STRING_NOSLASHESCAPE));
+    const char *text =
+        json_record_encode(record, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE, NULL);
+    if (text != NULL)
+        add_option(order, "replace", name, text);
+    else
+        text_fail(why, CODE_FILE, "the snapshot's %s cannot be encoded", name);
+    return text != NULL;
 }
 
 // The snapshot is a VM's directory that needs nothing else, so all that reads one needs no more.
-static void add_members(struct snapshot_order *order, const struct vm *vm,
-                        const struct vm_disks *disks)
+static bool add_members(struct snapshot_order *order, const struct vm *vm,
+                        const struct vm_disks *disks, struct text *why)
 {
     struct vm_gathered gathered;
     for (const struct vm_disk *disk = disks->each; disk < disks->each + disks->count; disk++) {
@@ -216,11 +221,12 @@ static void add_members(struct snapshot_order *order, const struct vm *vm,
     }
     for (size_t i = 0; i < disks->lent.count; i++)
         add_option(order, "without", disks->lent.each[i], NULL);
-    vm_disks_gather(vm, disks, &gathered);
-    add_record(order, VM_DESCRIPTION, gathered.description);
-    add_record(order, VM_SERIALS, gathered.serials);
-    add_record(order, VM_DISK_LIST, gathered.list);
+    bool is_done = vm_disks_gather(vm, disks, &gathered, why) &&
+                   add_record(order, VM_DESCRIPTION, gathered.description, why) &&
+                   add_record(order, VM_SERIALS, gathered.serials, why) &&
+                   add_record(order, VM_DISK_LIST, gathered.list, why);
     vm_gathered_deinit(&gathered);
+    return is_done;
 }
 
 bool snapshot_order_make(struct snapshot_order *order, const struct vm *vm, const char *name,
@@ -232,9 +238,7 @@ bool snapshot_order_make(struct snapshot_order *order, const struct vm *vm, cons
     *order = (struct snapshot_order){
         .name = name, .is_plain = vm_disks_are_plain(&disks) && !disks.is_list_stale};
     begin_command(&order->arguments, vm, vm->directory, "create", name);
-    if (!order->is_plain)
-        add_members(order, vm, &disks);
-    return true;
+    return order->is_plain || add_members(order, vm, &disks, why);
 }
 
 static bool has_same_disks(const struct vm *vm)
@@ -445,8 +449,9 @@ bool snapshot_revert(struct vm *vm, const char *name, struct text *why)
     vm_unload(&described);
     if (!disk_exports_prove_idle(vm, why))
         return false;
-    struct json_object *serials = disk_serials_collect(vm);
-    bool is_done = revert_files(vm, name, why) && disk_serials_merge(vm, serials, why);
+    struct json_object *serials = disk_serials_collect(vm, why);
+    bool is_done =
+        serials != NULL && revert_files(vm, name, why) && disk_serials_merge(vm, serials, why);
     json_object_put(serials);
     return is_done;
 }

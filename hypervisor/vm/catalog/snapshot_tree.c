@@ -18,14 +18,6 @@
 
 enum { VERSION = 1 };
 
-// Closes `file`, which may be an error. NULL unless it has a JSON object.
-static struct json_object *read_record(int file)
-{
-    CLEANUP_JSON struct json_object *record = file >= 0 ? json_object_from_fd(file) : NULL;
-    cleanup_close_descriptor(&file);
-    return json_object_is_type(record, json_type_object) ? json_object_get(record) : NULL;
-}
-
 // The names of the snapshots that exist, by ID. NULL with errno, also if a daemon of an earlier
 // release does not tell their times of birth: every ID would seem to be new.
 static struct json_object *find_names(const struct vm *vm)
@@ -68,32 +60,45 @@ static const char *find_existing(struct json_object *entries, struct json_object
     return NULL;
 }
 
-// A record with exactly the snapshots in `names`; the caller's. `stored` may be NULL.
+// The record as it was when the snapshot was taken. One that is damaged cannot be repaired there,
+// and only leaves the parent unknown.
+static bool read_own(const struct vm *vm, const char *snapshot, struct json_object **own,
+                     struct text *why)
+{
+    CLEANUP_CLOSE int file = snapshot_open(vm, snapshot, VM_SNAPSHOT_TREE, O_RDONLY);
+    int result = json_record_read(file, VM_RECORD_BYTES_MAX, own);
+    if (result == -EIO)
+        text_fail(why, code_of_errno(EIO),
+                  "%s: cannot read " VM_SNAPSHOT_TREE " of the snapshot %s: %s", vm->directory,
+                  snapshot, path_beneath_error_text(result));
+    return result != -EIO;
+}
+
+// A record with exactly the snapshots in `names`; the caller's, or NULL. `stored` may be NULL.
 static struct json_object *follow(const struct vm *vm, struct json_object *stored,
-                                  struct json_object *names)
+                                  struct json_object *names, struct text *why)
 {
     struct json_object *found = json_object_object_get(stored, "snapshots");
     CLEANUP_JSON struct json_object *known = json_object_is_type(found, json_type_object)
                                                  ? json_object_get(found)
                                                  : json_object_new_object();
-    struct json_object *record = json_object_new_object();
+    CLEANUP_JSON struct json_object *record = json_object_new_object();
     json_add_number(record, "version", VERSION);
     json_add_text(record, "current", find_existing(known, names, json_string(stored, "current")));
     struct json_object *entries = json_add_object(record, "snapshots");
     json_object_object_foreach(names, id, name)
     {
         struct json_object *before = json_object_object_get(known, id);
-        CLEANUP_JSON struct json_object *own =
-            before == NULL ? read_record(snapshot_open(vm, json_object_get_string(name),
-                                                       VM_SNAPSHOT_TREE, O_RDONLY))
-                           : NULL;
+        CLEANUP_JSON struct json_object *own = NULL;
+        if (before == NULL && !read_own(vm, json_object_get_string(name), &own, why))
+            return NULL;
         const char *parent =
             before != NULL ? json_string(before, "parent") : json_string(own, "current");
         struct json_object *entry = json_add_object(entries, id);
         json_add_text(entry, "parent", find_existing(known, names, parent));
         json_add_text(entry, "description", json_text(before, "description"));
     }
-    return record;
+    return json_object_get(record);
 }
 
 // NULL if there is no such snapshot.
@@ -113,12 +118,15 @@ static struct json_object *entry_of(struct json_object *record, const char *id)
                                   id != NULL ? id : "");
 }
 
-void snapshot_tree_annotate(const struct vm *vm, struct json_object *rows)
+bool snapshot_tree_annotate(const struct vm *vm, struct json_object *rows, struct text *why)
 {
-    CLEANUP_JSON struct json_object *stored =
-        read_record(vm_open(vm, VM_SNAPSHOT_TREE, O_RDONLY, 0));
+    CLEANUP_JSON struct json_object *stored = NULL;
+    if (!vm_read_record(vm, VM_SNAPSHOT_TREE, &stored, why))
+        return false;
     CLEANUP_JSON struct json_object *names = find_names(vm);
-    CLEANUP_JSON struct json_object *record = names != NULL ? follow(vm, stored, names) : NULL;
+    CLEANUP_JSON struct json_object *record = names != NULL ? follow(vm, stored, names, why) : NULL;
+    if (names != NULL && record == NULL)
+        return false;
     for (size_t i = 0; i < json_length(rows); i++) {
         struct json_object *row = json_at(rows, i);
         const char *id = names != NULL ? find_id(names, json_text(row, "name")) : NULL;
@@ -126,17 +134,17 @@ void snapshot_tree_annotate(const struct vm *vm, struct json_object *rows)
         json_add_text(row, "parent", json_string(names, json_text(entry_of(record, id), "parent")));
         json_add_flag(row, "current", id != NULL && strcmp(id, json_text(record, "current")) == 0);
     }
+    return true;
 }
 
 bool snapshot_tree_update(const struct vm *vm, const struct snapshot_note *note, struct text *why)
 {
     CLEANUP_CLOSE int lock = vm_labels_lock(vm, why);
-    if (lock < 0)
+    CLEANUP_JSON struct json_object *stored = NULL;
+    if (lock < 0 || !vm_read_record(vm, VM_SNAPSHOT_TREE, &stored, why))
         return false;
-    int file = vm_open(vm, VM_SNAPSHOT_TREE, O_RDONLY, 0);
-    CLEANUP_JSON struct json_object *names = file >= 0 || file == -ENOENT ? find_names(vm) : NULL;
+    CLEANUP_JSON struct json_object *names = find_names(vm);
     int error = errno;
-    CLEANUP_JSON struct json_object *stored = read_record(file);
     if (names == NULL || json_number(stored, "version") > VERSION) {
         text_fail(why, names == NULL ? code_of_errno(error) : CODE_OTHER_RELEASE,
                   "%s/" VM_SNAPSHOT_TREE ": %s", vm->directory,
@@ -144,7 +152,9 @@ bool snapshot_tree_update(const struct vm *vm, const struct snapshot_note *note,
                                 : "a later release has written it");
         return false;
     }
-    CLEANUP_JSON struct json_object *record = follow(vm, stored, names);
+    CLEANUP_JSON struct json_object *record = follow(vm, stored, names, why);
+    if (record == NULL)
+        return false;
     const char *id = note->name != NULL ? find_id(names, note->name) : NULL;
     if (note->name != NULL && id == NULL) {
         text_fail(why, CODE_NO_SNAPSHOT, "%s has no snapshot %s", vm->name, note->name);

@@ -15,7 +15,8 @@
 enum { SNAPSHOT_DESCRIPTION_BYTES_MAX = 1000 };
 
 // Adds "description", "parent" (a name or null) and "current" to the rows of `lunfs snapshot list`.
-void snapshot_tree_annotate(const struct vm *vm, struct json_object *rows);
+// False with one sentence in `why`.
+bool snapshot_tree_annotate(const struct vm *vm, struct json_object *rows, struct text *why);
 
 struct snapshot_note {
     const char *name;        // NULL: the file only follows the snapshots that exist

@@ -25,7 +25,7 @@
 #include "hypervisor/vm/vm_parts.h"
 #include "vhd/host/name.h"
 
-enum { VERSION = 1, LIST_BYTES_MAX = 1 << 20 };
+enum { VERSION = 1 };
 
 struct reading {
     const struct vm *vm;
@@ -45,23 +45,10 @@ void vm_disks_deinit(struct vm_disks *disks)
 
 bool vm_disks_parse_list(const struct vm *vm, int file, struct json_object **list, struct text *why)
 {
-    CLEANUP_FREE char *bytes = NULL;
-    struct stat status;
-    int result = file < 0 ? file : fstat(file, &status) == 0 ? 0 : -errno;
-    *list = NULL;
-    if (result == 0 && status.st_size <= LIST_BYTES_MAX) {
-        bytes = memory_new((size_t)status.st_size + 1);
-        ssize_t got = TEMP_FAILURE_RETRY(read(file, bytes, (size_t)status.st_size));
-        result = got == status.st_size ? 0 : got < 0 ? -errno : -EIO;
-        *list = result == 0 ? json_tokener_parse(bytes) : NULL;
-    }
+    int result = json_record_read(file, VM_RECORD_BYTES_MAX, list);
     // A link or a special file is no list, and whoever may not read it cannot change the VM.
-    if (result == 0 || result == -ENOENT || result == -ELOOP || result == -ENXIO ||
-        result == -EMLINK || result == -EACCES)
-        return true;
-    text_fail(why, code_of_errno(-result), "%s: cannot read " VM_DISK_LIST ": %s", vm->directory,
-              path_beneath_error_text(result));
-    return false;
+    return result == 0 || result == -ENOENT || result == -ELOOP || result == -ENXIO ||
+           result == -EMLINK || result == -EACCES || vm_record_fail(vm, VM_DISK_LIST, result, why);
 }
 
 static bool load(const struct vm *vm, struct json_object **list, struct text *why)
@@ -588,12 +575,14 @@ void vm_disks_name_inside(const struct vm *vm, const struct vm_disk *disk, char 
                                              : name_of(vm, is_resolved ? real : disk->path));
 }
 
-void vm_disks_gather(const struct vm *vm, const struct vm_disks *disks,
-                     struct vm_gathered *gathered)
+bool vm_disks_gather(const struct vm *vm, const struct vm_disks *disks,
+                     struct vm_gathered *gathered, struct text *why)
 {
     CLEANUP_FREE struct vm *copy = memory_new(sizeof(*copy));
     *copy = *vm;
-    gathered->serials = disk_serials_collect(vm);
+    *gathered = (struct vm_gathered){.serials = disk_serials_collect(vm, why)};
+    if (gathered->serials == NULL)
+        return false;
     gathered->list = new_list(disks);
     for (const struct vm_disk *disk = disks->each; disk < disks->each + disks->count; disk++) {
         char name[PATH_MAX];
@@ -608,6 +597,7 @@ void vm_disks_gather(const struct vm *vm, const struct vm_disks *disks,
             copy->disks[disk->index] = json_text(entry, "file");
     }
     gathered->description = vm_describe(copy);
+    return true;
 }
 
 void vm_gathered_deinit(struct vm_gathered *gathered)

@@ -86,8 +86,8 @@ struct vm_disks_change {
 // Stores the list, with the description that is on the volume now.
 bool vm_disks_record(const char *directory, const struct vm_disks_change *change, struct text *why);
 
-// Reads a list from `file`, which is -errno if it could not be opened. One that is missing or
-// damaged gives NULL. An I/O error fails, because the disks would then get the IDs of others.
+// Reads a list from `file`, which is -errno if it could not be opened. One that is missing gives
+// NULL. Damage or an I/O error fails, because the disks would then get the IDs of others.
 bool vm_disks_parse_list(const struct vm *vm, int file, struct json_object **list,
                          struct text *why);
 // The ID that the disk `name` has in a snapshot whose list is `list`, which may be NULL. False if
@@ -111,6 +111,6 @@ void vm_disks_name_inside(const struct vm *vm, const struct vm_disk *disk, char 
 struct vm_gathered {
     struct json_object *description, *serials, *list;
 };
-void vm_disks_gather(const struct vm *vm, const struct vm_disks *disks,
-                     struct vm_gathered *gathered);
+bool vm_disks_gather(const struct vm *vm, const struct vm_disks *disks,
+                     struct vm_gathered *gathered, struct text *why);
 void vm_gathered_deinit(struct vm_gathered *gathered);

@@ -92,8 +92,7 @@ bool vm_transfer_save(const struct vm_transfer *transfer, struct text *why)
     json_add_flag(record, "arrived", transfer->has_arrived);
     json_object_object_add(record, "names", json_object_get(transfer->names));
     json_object_object_add(record, "removed", json_object_get(transfer->removed));
-    content.bytes =
-        json_object_to_json_string_length(record, JSON_C_TO_STRING_NOSLASHESCAPE, &content.length);
+    content.bytes = json_record_encode(record, JSON_C_TO_STRING_NOSLASHESCAPE, &content.length);
     CLEANUP_CLOSE int folder = open_folder(transfer->volume, true);
     return (folder >= 0 && full_volume_settle(folder, name.bytes, record,
                                               draft_replace(folder, name.bytes, &content)) == 0) ||

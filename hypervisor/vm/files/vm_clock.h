@@ -8,7 +8,8 @@
 
 #include "hypervisor/vm/vm.h"
 
-// 0 if the file is missing or invalid, or was written for the other setting.
-int64_t vm_clock_load(const struct vm *vm);
+// The offset is 0 if the file is missing, or was written for the other setting, and after a failure
+// to read or parse it, which puts one sentence into `why`.
+bool vm_clock_load(const struct vm *vm, int64_t *offset, struct text *why);
 // Writes only what differs. False with one sentence in `why`.
 bool vm_clock_store(const struct vm *vm, int64_t offset, struct text *why);

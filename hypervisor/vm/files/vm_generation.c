@@ -130,9 +130,10 @@ static bool write_to(int file, const struct vm *vm, const char *volume, const ui
     json_add_text(json, "file", place.bytes);
     json_add_text(json, "disk", identify_disk(vm, &disk));
     json_add_text(json, "disk_file", disk.bytes);
-    const char *text = json_object_to_json_string_ext(json, JSON_C_TO_STRING_PRETTY |
-                                                                JSON_C_TO_STRING_NOSLASHESCAPE);
-    return draft_write(file, text, strlen(text)) == 0 && draft_write(file, "\n", 1) == 0;
+    const char *text =
+        json_record_encode(json, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_NOSLASHESCAPE, NULL);
+    return text != NULL && draft_write(file, text, strlen(text)) == 0 &&
+           draft_write(file, "\n", 1) == 0;
 }
 
 // False with errno. The mode is that of the other records, so that the same users can clone the VM.

@@ -14,12 +14,16 @@
 #include "hypervisor/vm/vm_glance.h"
 #include "hypervisor/vm/vm_labels.h"
 
-enum { VERSION = 1, FILE_BYTES = 4096, JSON_DEPTH = 8 };
+enum { VERSION = 1, FILE_BYTES = 4096 };
 
-static void decode(const char *bytes, size_t length, struct vm_tolerance *wish)
+static bool decode(const struct vm *vm, const char *bytes, size_t length, struct vm_tolerance *wish,
+                   struct text *why)
 {
-    CLEANUP_JSON struct json_object *record =
-        length > 0 ? json_parse(bytes, length, JSON_DEPTH, 0).value : NULL;
+    if (length == 0) // see clear
+        return true;
+    CLEANUP_JSON struct json_object *record = json_record_decode(bytes, length);
+    if (record == NULL)
+        return vm_record_fail(vm, VM_TOLERANCE, -EBADMSG, why);
     const char *host = json_string(record, "standby");
     uint64_t timeout_ms = json_number(record, "timeout_ms");
     wish->is_enabled = json_flag(record, "enabled");
@@ -28,6 +32,7 @@ static void decode(const char *bytes, size_t length, struct vm_tolerance *wish)
         wish->timeout_ms = timeout_ms;
     wish->compresses = json_flag(record, "compress");
     wish->is_newer = json_number(record, "version") > VERSION;
+    return true;
 }
 
 bool vm_tolerance_read(const struct vm *vm, struct vm_tolerance *wish, struct text *why)
@@ -35,10 +40,8 @@ bool vm_tolerance_read(const struct vm *vm, struct vm_tolerance *wish, struct te
     char bytes[FILE_BYTES];
     const struct peek_answer *seen = vm_glance_find(vm, PEEK_CONTENT, VM_TOLERANCE, "");
     *wish = (struct vm_tolerance){.timeout_ms = TOLERANCE_TIMEOUT_MS};
-    if (seen != NULL) {
-        decode(seen->bytes, seen->length, wish);
-        return true;
-    }
+    if (seen != NULL)
+        return decode(vm, seen->bytes, seen->length, wish, why);
     CLEANUP_CLOSE int file = vm_open(vm, VM_TOLERANCE, O_RDONLY, 0);
     if (file == -ENOENT)
         return true;
@@ -48,8 +51,7 @@ bool vm_tolerance_read(const struct vm *vm, struct vm_tolerance *wish, struct te
                   path_beneath_error_text(-errno));
         return false;
     }
-    decode(bytes, (size_t)count, wish);
-    return true;
+    return decode(vm, bytes, (size_t)count, wish, why);
 }
 
 bool vm_tolerance_is_enabled(const struct vm *vm)
@@ -57,6 +59,13 @@ bool vm_tolerance_is_enabled(const struct vm *vm)
     struct vm_tolerance wish;
     TEXT(ignored, 1);
     return vm_tolerance_read(vm, &wish, &ignored) && wish.is_enabled;
+}
+
+bool vm_tolerance_may_be_enabled(const struct vm *vm)
+{
+    struct vm_tolerance wish;
+    TEXT(ignored, 1);
+    return !vm_tolerance_read(vm, &wish, &ignored) || wish.is_enabled;
 }
 
 // On a full volume an empty file says the same, so fault tolerance can always be disabled.

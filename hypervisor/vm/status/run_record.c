@@ -68,8 +68,8 @@ static void store(const struct vm *vm, const char *name, struct json_object *obj
                                      object != NULL ? LOCK_MODE : 0);
     if (file >= 0 && object != NULL) {
         json_add_number(object, "inode", vm->inode);
-        const char *value = json_object_to_json_string_ext(object, JSON_C_TO_STRING_PLAIN);
-        if (fsetxattr(file, name, value, strlen(value), 0) == 0)
+        const char *value = json_record_encode(object, JSON_C_TO_STRING_PLAIN, NULL);
+        if (value != NULL && fsetxattr(file, name, value, strlen(value), 0) == 0)
             fsync(file);
     } else if (file >= 0 && fremovexattr(file, name) == 0) {
         fsync(file);

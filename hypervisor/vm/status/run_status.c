@@ -20,7 +20,9 @@ void run_status_write(int folder, struct json_object *status)
     char record[RECORD_BYTES + 1];
     json_object_object_del(status, "detaching"); // its paths may not fit the record
     json_add_number(status, "at_s", clock_now_s(CLOCK_MONOTONIC));
-    const char *text = json_object_to_json_string_ext(status, JSON_C_TO_STRING_PLAIN);
+    const char *text = json_record_encode(status, JSON_C_TO_STRING_PLAIN, NULL);
+    if (text == NULL)
+        return;
     CLEANUP_CLOSE int file = openat(folder, VM_RUN_STATUS, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (file < 0 || snprintf(record, sizeof(record), "%-*s", RECORD_BYTES, text) != RECORD_BYTES)
         return;

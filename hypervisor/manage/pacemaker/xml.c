@@ -229,8 +229,8 @@ struct xml *xml_parse(const char *document, struct text *why)
     XML_SetUserData(parser, &parsing);
     XML_SetElementHandler(parser, on_start, on_end);
     if (XML_Parse(parser, document, (int)strlen(document), true) != XML_STATUS_OK) {
-        text_fail(why, CODE_PACEMAKER_REFUSED, "invalid XML in line %lu: %s",
-                  XML_GetCurrentLineNumber(parser), XML_ErrorString(XML_GetErrorCode(parser)));
+        text_fail(why, CODE_PACEMAKER_REFUSED, "invalid XML: %s",
+                  XML_ErrorString(XML_GetErrorCode(parser)));
         xml_free(parsing.root);
         parsing.root = NULL;
     }

@@ -223,11 +223,6 @@ static bool shake_hands(struct section_stream *stream, int (*shake)(SSL *tls))
 
 // --- both ends -----------------------------------------------------------------------------------
 
-uint64_t link_protocol(void)
-{
-    return LINK_PROTOCOL_STRIPES;
-}
-
 unsigned link_listen(int sockets[NODE_LINKS_MAX], struct text *why)
 {
     struct nodes nodes;

@@ -11,10 +11,9 @@
 
 enum { LINK_PATIENCE_S = 20 };
 
-// Both ends speak the lower of their versions. 2 has further streams for the compact engine, and 3
-// for QEMU (hypervisor/link/moving/streams.h).
-enum { LINK_PROTOCOL_FIRST = 1, LINK_PROTOCOL_STREAMS = 2, LINK_PROTOCOL_STRIPES = 3 };
-uint64_t link_protocol(void);
+// The version of the protocol of a migration, which both ends tell. Release 0.4.0 was the first
+// with 3, and a lower one is refused.
+enum { LINK_PROTOCOL = 3 };
 
 // Sockets that listen at this node's addresses, and do not block. Returns their number. `why` gets
 // a sentence if one is missing; without the first there is none.

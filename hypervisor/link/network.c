@@ -194,8 +194,7 @@ static bool put_route(struct section_stream *stream, const char *first, const ch
     return section_put(stream, "route", stream->bytes, MAX(length, end));
 }
 
-// A release without networks takes the question for a broken migration, and the oldest send no
-// code. A probe, which has a `length`, goes only to a host that has answered.
+// A probe has a `length`.
 static bool ask(struct section_stream *stream, const struct network *network, size_t length,
                 char address[INET6_ADDRSTRLEN])
 {
@@ -206,12 +205,6 @@ static bool ask(struct section_stream *stream, const struct network *network, si
         return strcmp(name, stream->name) == 0 ||
                section_stream_refuse(stream, CODE_HOST_REFUSED, "%.100s answers at its address",
                                      name);
-    }
-    if (length == 0 && section_is(stream, "error") &&
-        (stream->why->code == CODE_STREAM || stream->why->code == CODE_NONE)) {
-        text_init(stream->why, stream->why->bytes, stream->why->capacity);
-        section_stream_refuse(stream, CODE_OTHER_RELEASE,
-                              "its lunvm is of an earlier release, without migration networks");
     }
     return false;
 }

@@ -5,8 +5,8 @@
 //   │ name, 16 │ version │ length │ checksum of the bytes │ of the 28 before │ bytes ...
 //
 // A head can be read, and trusted, before anything that it speaks of. Whoever cannot go on says a
-// section "error": one sentence, a 0, and its error code as le32. Release 8e960478 and earlier
-// ones send only the sentence, and read only up to the 0.
+// section "error": one sentence, a 0, and its error code as le32. A stored stream of release
+// 0.2.0 or older has only the sentence.
 #pragma once
 
 #include <stdbool.h>

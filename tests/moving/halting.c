@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Linked into a lunvm of the tests: whoever reaches a step for which there is a file /run/halt-STEP
 // takes that away, makes /run/halted a link that says his process's number, and stands still until
-// SIGCONT. While there is a file /run/first-protocol it speaks no other; while there is
-// /run/only-on-demand a lazy load reads nothing ahead.
+// SIGCONT. While there is a file /run/only-on-demand a lazy load reads nothing ahead.
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/step.h"
 
 void real_reach(enum move_step step) __asm__("__real_move_step_reach");
@@ -22,14 +20,6 @@ void halting_reach(enum move_step step)
     snprintf(process, sizeof(process), "%d", getpid());
     if (unlink(path) == 0 && symlink(process, "/run/halted") == 0)
         raise(SIGSTOP);
-}
-
-uint64_t real_protocol(void) __asm__("__real_link_protocol");
-uint64_t chosen_protocol(void) __asm__("__wrap_link_protocol");
-
-uint64_t chosen_protocol(void)
-{
-    return access("/run/first-protocol", F_OK) == 0 ? LINK_PROTOCOL_FIRST : real_protocol();
 }
 
 int real_poll(struct pollfd *files, nfds_t count, int patience_ms) __asm__("__real_poll");

@@ -3,4 +3,4 @@
 TEST_PROGRAMS += tests/halting/lunvm
 tests/halting/lunvm_SOURCES   := $(lunvm_SOURCES) tests/moving/halting.c
 tests/halting/lunvm_LIBRARIES := $(lunvm_LIBRARIES)
-tests/halting/lunvm_LDLIBS    := $(lunvm_LDLIBS) $(addprefix -Xlinker --wrap=,move_step_reach link_protocol poll)
+tests/halting/lunvm_LDLIBS    := $(lunvm_LDLIBS) $(addprefix -Xlinker --wrap=,move_step_reach poll)

@@ -35,11 +35,11 @@ static bool meet(struct mover *mover)
     return true;
 }
 
-static bool put_model(struct mover *mover, uint64_t protocol)
+static bool put_model(struct mover *mover)
 {
     struct carrier *carrier = mover->own;
     const struct departure_wish *wish = &mover->departure->wish;
-    if (protocol >= LINK_PROTOCOL_STRIPES && wish->bytes_per_s == 0)
+    if (wish->bytes_per_s == 0)
         carrier->stream_count = wish->stream_count;
     if (!section_say(&mover->to, "model"))
         return false;

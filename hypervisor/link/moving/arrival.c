@@ -8,6 +8,7 @@
 
 #include "base/host/clock.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/outdated.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/departure.h"
 #include "hypervisor/link/moving/standby_wire.h"
@@ -53,22 +54,21 @@ static bool take_wire(struct arrival *arrival)
 {
     struct standby_wire wire;
     memcpy(&wire, arrival->from.bytes, sizeof(wire));
-    if (arrival->from.length != sizeof(wire) || le64_get(wire.version) != STANDBY_WIRE_CACHES)
+    if (arrival->from.length != sizeof(wire) || le64_get(wire.version) != STANDBY_WIRE)
         return section_stream_refuse(&arrival->from, CODE_STREAM,
                                      "unknown version of the standby's protocol");
-    arrival->wire = STANDBY_WIRE_CACHES;
     arrival->lost_standby = le64_get(wire.lost_standby);
     return section_get(&arrival->from);
 }
 
+// A primary that sends no "wire" is refused for its manifest.
 static bool agree_to_stand_by(struct arrival *arrival)
 {
     uint64_t timeout_ms = section_number(&arrival->from);
     arrival->is_standby = true;
     arrival->timeout_ms =
         timeout_ms < DEPARTURE_TIMEOUT_MS_MAX ? timeout_ms : DEPARTURE_TIMEOUT_MS_MAX;
-    arrival->wire = STANDBY_WIRE_FIRST;
-    return section_put_number(&arrival->from, "standby", STANDBY_WIRE_CACHES) &&
+    return section_put_number(&arrival->from, "standby", STANDBY_WIRE) &&
            section_get(&arrival->from) &&
            (!section_is(&arrival->from, "wire") || take_wire(arrival));
 }
@@ -78,6 +78,11 @@ bool arrival_find_machine(struct arrival *arrival, struct vm *vm)
     if ((section_is(&arrival->from, "standby") && !agree_to_stand_by(arrival)) ||
         !manifest_take(&arrival->manifest, &arrival->from))
         return false;
+    if (arrival->manifest.protocol < LINK_PROTOCOL) {
+        text_fail(&arrival->why, CODE_OTHER_RELEASE, "%s: " OUTDATED_SUPERVISOR,
+                  arrival->manifest.directory);
+        return false;
+    }
     move_step_reach(MOVE_asked);
     if (!vm_load(vm, arrival->manifest.directory, &arrival->why)) {
         text_add(&arrival->why,
@@ -140,13 +145,9 @@ bool arrival_has_memory(struct arrival *arrival, const struct vm *vm)
 
 bool arrival_greet(struct arrival *arrival)
 {
-    uint64_t its = arrival->manifest.protocol,
-             protocol = its < link_protocol() ? its : link_protocol();
-    if (!arrival->is_live)
-        return true;
-    return (protocol <= LINK_PROTOCOL_FIRST ||
-            section_put_number(&arrival->from, "protocol", protocol)) &&
-           section_put_number(&arrival->from, "welcome", clock_now_ns(CLOCK_REALTIME));
+    return !arrival->is_live ||
+           (section_put_number(&arrival->from, "protocol", LINK_PROTOCOL) &&
+            section_put_number(&arrival->from, "welcome", clock_now_ns(CLOCK_REALTIME)));
 }
 
 bool arrival_await_offer(struct arrival *arrival)

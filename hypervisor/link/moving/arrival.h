@@ -16,11 +16,11 @@ struct arrival_wish {
 
 struct arrival {
     struct section_stream from;
-    bool is_live;                // from another node, which is answered
-    bool is_of_snapshot;         // its disks are new files, which nobody has claimed
-    bool is_standby;             // it is live, and the guest stays on its source
-    uint64_t timeout_ms;         // ... which waits so long for an answer
-    uint64_t wire, lost_standby; // of standby_wire.h
+    bool is_live;          // from another node, which is answered
+    bool is_of_snapshot;   // its disks are new files, which nobody has claimed
+    bool is_standby;       // it is live, and the guest stays on its source
+    uint64_t timeout_ms;   // ... which waits so long for an answer
+    uint64_t lost_standby; // of standby_wire.h
     struct manifest manifest;
     bool may_be_lazy;
     struct state_places places; // of a file

@@ -204,26 +204,6 @@ enum hand_over_outcome hand_over_succeed(struct hand_over *hand_over)
     return hand_over_decide(hand_over->count, ask, &question);
 }
 
-static bool daemon_can_succeed(struct json_object *disk, struct text *why)
-{
-    struct json_object *arguments = json_object_new_object(), *answer = NULL;
-    const char *file = json_text(json_object_object_get(disk, "arguments"), "file");
-    TEXT(problem, 512);
-    json_add_flag(arguments, "dry_run", true);
-    int result = control_client_call(json_text(disk, "daemon"), "export-renew", arguments, &answer,
-                                     &problem);
-    json_object_put(answer);
-    json_object_put(arguments);
-    if (result == -ENOSYS)
-        text_fail(why, CODE_UNSUPPORTED,
-                  "%s: this host's lunfsd is too old for fault tolerance; upgrade it, and run "
-                  "`lunfs restart`",
-                  file);
-    else if (result != 0)
-        text_fail(why, CODE_EXPORT, "%s: %s", file, problem.bytes);
-    return result == 0;
-}
-
 bool hand_over_can_succeed(const struct hand_over *hand_over, struct text *why)
 {
     for (unsigned i = 0; i < hand_over->count; i = find_batch_end(hand_over, i)) {
@@ -234,8 +214,6 @@ bool hand_over_can_succeed(const struct hand_over *hand_over, struct text *why)
                       i);
             return false;
         }
-        if (!daemon_can_succeed(hand_over->disks[i], why))
-            return false;
     }
     return true;
 }

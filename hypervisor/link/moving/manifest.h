@@ -9,7 +9,7 @@
 struct manifest {
     char directory[PATH_MAX];
     char group[VM_GROUP_BYTES]; // of the run that it comes from: vm_runner
-    uint64_t protocol;          // the latest that its writer speaks (link.h); 0: version 1
+    uint64_t protocol;          // its writer's LINK_PROTOCOL; a saved state may have any, or 0
     uint64_t id;                // of this move or state, random; 0: version 1 has none
     bool is_linked;             // a clone's: all with this `id` share their memory
     uint32_t lost_slots;        // ... whose cards it has left with the original, a bit each

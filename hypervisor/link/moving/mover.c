@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/host/clock.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/outdated.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/standby_wire.h"
 #include "hypervisor/link/moving/state_file.h"
@@ -40,7 +41,7 @@ static bool find_disks(struct mover *mover, uint64_t told[MACHINE_DISKS_MAX])
 static bool put_manifest(struct mover *mover)
 {
     struct manifest *manifest = &mover->departure->manifest;
-    manifest->protocol = link_protocol();
+    manifest->protocol = LINK_PROTOCOL;
     CHECK(getrandom(&manifest->id, sizeof(manifest->id), 0) == sizeof(manifest->id));
     return find_disks(mover, manifest->generations) &&
            manifest_put(manifest, mover->exports->vm, &mover->to);
@@ -73,24 +74,26 @@ static bool offer(struct mover *mover)
 
 // --- to another node -----------------------------------------------------------------------------
 
-// One that speaks only the first version does not say so.
-static bool hear_welcome(struct section_stream *to, uint64_t *protocol)
+static bool refuse_outdated(struct section_stream *to)
 {
-    *protocol = LINK_PROTOCOL_FIRST;
+    return section_stream_refuse(to, CODE_OTHER_RELEASE, OUTDATED_HOST);
+}
+
+static bool hear_welcome(struct section_stream *to)
+{
     if (!section_get(to))
         return false;
-    if (!section_is(to, "protocol"))
-        return section_require(to, "welcome");
-    *protocol = section_number(to);
-    return section_expect(to, "welcome");
+    return section_is(to, "protocol") && section_number(to) >= LINK_PROTOCOL
+               ? section_expect(to, "welcome")
+               : refuse_outdated(to);
 }
 
 // Its clock was read between two looks at ours, however long it took to answer.
 static bool knock(struct mover *mover)
 {
-    uint64_t protocol, asked_ns = clock_now_ns(CLOCK_REALTIME);
+    uint64_t asked_ns = clock_now_ns(CLOCK_REALTIME);
     move_step_reach(MOVE_connected);
-    if (!put_manifest(mover) || !hear_welcome(&mover->to, &protocol))
+    if (!put_manifest(mover) || !hear_welcome(&mover->to))
         return false;
     uint64_t its_ns = section_number(&mover->to), now_ns = clock_now_ns(CLOCK_REALTIME);
     if (its_ns + skew_ns_max < asked_ns || its_ns > now_ns + skew_ns_max)
@@ -98,7 +101,7 @@ static bool knock(struct mover *mover)
             &mover->to, "its clock differs from this node's by %+.1f s; synchronize both with NTP",
             ((double)its_ns - (double)now_ns) / 1e9);
     move_step_reach(MOVE_welcomed);
-    return mover->work->put_model(mover, protocol);
+    return mover->work->put_model(mover);
 }
 
 static bool connect_to_node(struct mover *mover)
@@ -148,23 +151,15 @@ bool mover_renew(struct mover *mover)
                                  "/run/lunvm on its host");
 }
 
-static bool choose_wire(struct mover *mover)
-{
-    const struct standby_wire wire = {le64_make(STANDBY_WIRE_CACHES),
-                                      le64_make(mover->lost_standby)};
-    bool is_first = section_number(&mover->to) < STANDBY_WIRE_CACHES;
-    mover->standby_wire = is_first ? STANDBY_WIRE_FIRST : STANDBY_WIRE_CACHES;
-    return is_first || section_put(&mover->to, "wire", &wire, sizeof(wire));
-}
-
-// A lunvm without fault tolerance finds an unknown section.
 static bool ask_for_standby(struct mover *mover)
 {
-    if (section_put_number(&mover->to, "standby", mover->departure->wish.timeout_ms) &&
-        section_expect(&mover->to, "standby"))
-        return choose_wire(mover);
-    text_add(&mover->why, " (check that lunvm on that host is not older than on this one)");
-    return false;
+    struct section_stream *to = &mover->to;
+    const struct standby_wire wire = {le64_make(STANDBY_WIRE), le64_make(mover->lost_standby)};
+    if (!section_put_number(to, "standby", mover->departure->wish.timeout_ms) ||
+        !section_expect(to, "standby"))
+        return false;
+    return section_number(to) >= STANDBY_WIRE ? section_put(to, "wire", &wire, sizeof(wire))
+                                              : refuse_outdated(to);
 }
 
 static bool replicate(struct mover *mover)
@@ -182,7 +177,7 @@ static bool write_state(struct mover *mover)
 {
     struct section_stream *to = &mover->to;
     return state_file_create(to, mover->exports->vm, &mover->why) && put_manifest(mover) &&
-           mover->work->put_model(mover, 0) && mover->work->put_guest(mover) && state_file_sync(to);
+           mover->work->put_model(mover) && mover->work->put_guest(mover) && state_file_sync(to);
 }
 
 static bool save(struct mover *mover)

@@ -16,8 +16,8 @@ struct mover;
 struct mover_work {
     // Adds to the manifest what only the engine knows.
     bool (*meet)(struct mover *mover);
-    // The section "model". A destination, which speaks `protocol`, has then agreed to take it.
-    bool (*put_model)(struct mover *mover, uint64_t protocol);
+    // The section "model". A destination has then agreed to take it.
+    bool (*put_model)(struct mover *mover);
     // All that follows, with mover_leave_nvram and mover_await_nvram in their places. The guest is
     // frozen afterwards, and no request of it is under way.
     bool (*put_guest)(struct mover *mover);
@@ -41,7 +41,6 @@ struct mover {
     struct section_stream machine, to; // to the life's process; to the destination or the file
     struct hand_over hand_over;
     uint64_t offered_ns;
-    uint64_t standby_wire; // its version
 };
 
 static inline bool mover_is_live(const struct mover *mover)

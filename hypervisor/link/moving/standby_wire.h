@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// The versions of what a primary and its standby exchange. Both speak the lower one.
+// How a primary and its standby agree on the version of what they exchange. Release 0.4.0 was the
+// first with 2, and a lower one is refused.
 //
-//   "standby": the timeout ─►   ◄─ "standby": its version; release 0.3.0 names none
-//   "wire"                 ─►      only from version 2 on
-//
-// Version 2 has the disks' write caches in its checkpoints, heartbeats, and catching up.
+//   "standby": the timeout ─►   ◄─ "standby": its latest version
+//   "wire"                 ─►
 #pragma once
 
 #include "base/endian.h"
 
-enum { STANDBY_WIRE_FIRST = 1, STANDBY_WIRE_CACHES = 2 };
+enum { STANDBY_WIRE = 2 };
 
 enum {
     // After a break of the link, beyond the timeout: a new standby waits so long for the same host,

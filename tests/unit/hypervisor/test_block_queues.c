@@ -61,7 +61,7 @@ static void on_reset(void *context)
     cache_image_clear_queues(&image);
 }
 
-static void begin(bool is_replicated, uint64_t features)
+static void begin(uint64_t features)
 {
     static const struct virtio_work work = {.start = on_start, .stop = on_stop, .reset = on_reset};
     const struct virtio_kind kind = {.id = VIRTIO_ID_BLOCK, .features = FLUSH, .queue_count = 1};
@@ -70,7 +70,7 @@ static void begin(bool is_replicated, uint64_t features)
     driver.ram.log =
         (struct guest_ram_log){memset(dirty, 0, sizeof(dirty)), sizeof(dirty), -1, NULL};
     output_gate_close(&driver.gate);
-    image.is_replicated = is_replicated;
+    image.is_replicated = true;
     queues = (struct block_queues){&device,
                                    &image,
                                    {(uint8_t *)buffers, on_submit, NULL},
@@ -110,7 +110,7 @@ static int64_t complete(unsigned tag)
 static void a_long_read_comes_in_parts_and_is_logged(void **state)
 {
     (void)state;
-    begin(true, FLUSH);
+    begin(FLUSH);
     ask(VIRTIO_BLK_T_IN, 1, 0, BLOCK_BUFFER_BYTES + 512);
     expect_submitted("0:r512+524288 ");
     memset(buffers[0], 'a', BLOCK_BUFFER_BYTES);
@@ -125,7 +125,7 @@ static void a_long_read_comes_in_parts_and_is_logged(void **state)
 static void a_driver_that_cannot_flush_gets_durable_writes(void **state)
 {
     (void)state;
-    begin(true, 0);
+    begin(0);
     ask(VIRTIO_BLK_T_OUT, 0, 512, 0);
     expect_submitted("0:w0+512 ");
     assert_int_equal(complete(0), -1);
@@ -144,7 +144,7 @@ static void flush_and_read(void)
 static void only_the_open_requests_are_repeated(void **state)
 {
     (void)state;
-    begin(true, FLUSH);
+    begin(FLUSH);
     flush_and_read();
     assert_int_equal(complete(1), 513);
     virtio_pci_rest(&device);
@@ -163,21 +163,10 @@ static void only_the_open_requests_are_repeated(void **state)
     expect_submitted("");
 }
 
-// That standby starts at the used index, which must not pass the flush.
-static void a_standby_without_caches_needs_answers_in_order(void **state)
-{
-    (void)state;
-    begin(false, FLUSH);
-    flush_and_read();
-    assert_int_equal(complete(1), -1);
-    assert_int_equal(complete(0), 1);
-    assert_int_equal(guest_driver_take(&driver, 0), 513);
-}
-
 static void nonsense_reaches_no_cache(void **state)
 {
     (void)state;
-    begin(true, FLUSH);
+    begin(FLUSH);
     ask(VIRTIO_BLK_T_OUT, 2048, 512, 0);
     expect_submitted("");
     assert_int_equal(driver.ram.bytes[IN], VIRTIO_BLK_S_IOERR);
@@ -192,7 +181,6 @@ int main(void)
         cmocka_unit_test_teardown(a_long_read_comes_in_parts_and_is_logged, end),
         cmocka_unit_test_teardown(a_driver_that_cannot_flush_gets_durable_writes, end),
         cmocka_unit_test_teardown(only_the_open_requests_are_repeated, end),
-        cmocka_unit_test_teardown(a_standby_without_caches_needs_answers_in_order, end),
         cmocka_unit_test_teardown(nonsense_reaches_no_cache, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -54,9 +54,9 @@ static void only_the_last_sealed_epoch_is_confirmed(void **state)
 }
 
 // A checkpoint at time 0 that is confirmed after so long.
-static uint64_t quiet_ms_after(uint64_t commit_ms, bool has_heartbeat)
+static uint64_t quiet_ms_after(uint64_t commit_ms)
 {
-    struct epoch_pace pace = {.has_heartbeat = has_heartbeat};
+    struct epoch_pace pace = {.began_ns = 0};
     epoch_pace_begin(&pace, 0, 0);
     epoch_pace_confirm(&pace, commit_ms * ms, 0);
     assert_int_equal(epoch_pace_due_ns(&pace, true), 0);
@@ -66,17 +66,16 @@ static uint64_t quiet_ms_after(uint64_t commit_ms, bool has_heartbeat)
 static void a_quiet_epoch_is_as_long_as_its_checkpoint_is_costly(void **state)
 {
     (void)state;
-    assert_int_equal(quiet_ms_after(1, true), 500);
-    assert_int_equal(quiet_ms_after(100, true), 2000);
-    assert_int_equal(quiet_ms_after(5000, true), 20000);
-    assert_int_equal(quiet_ms_after(5000, false), 200);
+    assert_int_equal(quiet_ms_after(1), 500);
+    assert_int_equal(quiet_ms_after(100), 2000);
+    assert_int_equal(quiet_ms_after(5000), 20000);
 }
 
 static void a_slow_link_gets_smaller_checkpoints(void **state)
 {
     const uint64_t gib = 1 << 30, commits_ms[] = {9000, 3999, 500},
                    limits[] = {gib / 4, gib / 2, gib};
-    struct epoch_pace pace = {.has_heartbeat = true};
+    struct epoch_pace pace = {.began_ns = 0};
     (void)state;
     for (size_t i = 0; i < 3; i++) {
         epoch_pace_confirm(&pace, commits_ms[i] * ms, gib);
@@ -87,7 +86,7 @@ static void a_slow_link_gets_smaller_checkpoints(void **state)
 static void output_leaves_at_once_until_pauses_take_a_fifth(void **state)
 {
     const uint64_t first_ns = 9000 * ms, count = 10000;
-    struct epoch_pace pace = {.has_heartbeat = true};
+    struct epoch_pace pace = {.began_ns = 0};
     uint64_t now_ns = first_ns;
     (void)state;
     for (uint64_t i = 0; i < count; i++) {

@@ -20,8 +20,7 @@ void epoch_pace_confirm(struct epoch_pace *pace, uint64_t now_ns, uint64_t dirty
     if (dirty_bytes >= 64 * mib)
         pace->bytes_per_s = dirty_bytes * 1000 / ((now_ns - pace->began_ns) / ms + 1);
     uint64_t wanted_ns = EPOCH_RUNS_PER_COMMIT * (pace->pause_ns + now_ns - pace->began_ns);
-    uint64_t most_ms = pace->has_heartbeat ? EPOCH_QUIET_MS_MAX : EPOCH_QUIET_MS_UNBEATEN;
-    pace->quiet_ns = MIN(MAX(wanted_ns, EPOCH_QUIET_MS_MIN * ms), most_ms * ms);
+    pace->quiet_ns = MIN(MAX(wanted_ns, EPOCH_QUIET_MS_MIN * ms), EPOCH_QUIET_MS_MAX * ms);
 }
 
 uint64_t epoch_pace_due_ns(const struct epoch_pace *pace, bool is_urgent)

@@ -10,17 +10,15 @@
 enum {
     EPOCH_QUIET_MS_MIN = 500,
     EPOCH_QUIET_MS_MAX = 20000,
-    EPOCH_QUIET_MS_UNBEATEN = 200, // for a standby that takes no heartbeats
-    EPOCH_RUNS_PER_COMMIT = 20,    // a quiet epoch, by what the last checkpoint has taken in all
+    EPOCH_RUNS_PER_COMMIT = 20, // a quiet epoch, by what the last checkpoint has taken in all
     // A guest whose epoch is urgent and has lasted so long waits for the last one's confirmation.
     EPOCH_LIMIT_MS = 250,
     EPOCH_RUNS_PER_PAUSE = 4, // so pauses take at most a fifth of the guest's time,
     EPOCH_CREDIT_MS = 200,    // of which it can save up this much
 };
 
-// Times are in nanoseconds. Zeroed but for its first member: the first epoch is due.
+// Times are in nanoseconds. Zeroed: the first epoch is due.
 struct epoch_pace {
-    bool has_heartbeat;
     uint64_t began_ns, pause_ns, earliest_ns, quiet_ns;
     uint64_t bytes_per_s; // of dirty pages, in the last large checkpoint
 };

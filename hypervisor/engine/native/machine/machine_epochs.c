@@ -10,7 +10,6 @@
 #include "base/host/socket_files.h"
 #include "hypervisor/engine/native/machine/machine_state.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/link/moving/standby_wire.h"
 #include "hypervisor/link/terminal.h"
 
 enum { PAGE = GUEST_RAM_PAGE_BYTES, MS_NS = 1000000, COUNT_EVERY_NS = 100 * MS_NS };
@@ -216,7 +215,7 @@ static bool close_gate(struct machine *machine)
     virtio_devices_rest(&machine->devices);
     if (!virtio_devices_are_answered(&machine->devices))
         section_stream_fail(mover, "a disk has not completed the guest's requests");
-    else if (!machine_caches_begin(machine, machine->epochs.hold.wire >= STANDBY_WIRE_CACHES))
+    else if (!machine_caches_begin(machine, true))
         section_stream_fail(mover, "cannot create the disks' write caches: %s", strerror(errno));
     else
         output_gate_close(&machine->epochs.gate);
@@ -275,8 +274,7 @@ bool machine_epochs_follow(struct machine *machine)
         return section_require(mover, "hold") && hold(machine);
     if (machine->epochs.phase != EPOCHS_NONE)
         return section_require(mover, "safe") && confirm(machine);
-    machine->epochs.pace =
-        (struct epoch_pace){.has_heartbeat = machine->epochs.hold.wire >= STANDBY_WIRE_CACHES};
+    machine->epochs.pace = (struct epoch_pace){.began_ns = 0};
     machine->epochs.phase = EPOCHS_READY;
     return section_require(mover, "begin");
 }

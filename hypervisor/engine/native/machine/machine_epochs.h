@@ -22,7 +22,6 @@ struct machine;
 // The section "hold"; it does not leave the host.
 struct epochs_hold {
     uint64_t standby; // the ID of its manifest
-    uint64_t wire;    // the version that it speaks
 };
 
 struct machine_epochs {

@@ -136,8 +136,7 @@ static bool apply(struct following *f)
         if (!apply_one(f, i))
             return section_stream_fail(&f->state, "cannot write the guest's memory: %s",
                                        strerror(errno));
-        if ((i + 1) % CHANGES_BUSY_PAGES == 0 && f->is_linked &&
-            f->arrival->wire >= STANDBY_WIRE_CACHES)
+        if ((i + 1) % CHANGES_BUSY_PAGES == 0 && f->is_linked)
             f->is_linked = section_say(f->from, "busy");
     }
     checkpoint_trim(&f->checkpoint, f->count);
@@ -208,8 +207,7 @@ static bool stand_by(struct following *f, struct arrival *arrival, struct sectio
 static bool may_catch_up(const struct following *f)
 {
     bool was_silent = f->silent_ms != 0 && f->heard_ms - f->silent_ms < STANDBY_RETURN_MS;
-    return f->arrival->wire >= STANDBY_WIRE_CACHES && f->ram->private_file < 0 &&
-           (was_silent || link_was_broken(f->from));
+    return f->ram->private_file < 0 && (was_silent || link_was_broken(f->from));
 }
 
 bool following_run(struct arrival *arrival, struct section_stream *machine, struct remote_ram *ram)

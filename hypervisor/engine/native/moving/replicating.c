@@ -34,7 +34,6 @@ struct replicating {
     struct change_sender sender;
     struct twin_wire *twins; // of this checkpoint
     size_t twin_count;
-    bool has_heartbeat;
     unsigned open_beats;
     uint64_t heard_ms; // from the standby
 };
@@ -113,7 +112,7 @@ static bool send_copies(struct replicating *r, uint64_t count)
     r->twin_count = 0;
     for (uint64_t i = 0; i < count; i++) {
         if (!send_copy(r, r->checkpoint.numbers[i], checkpoint_copy(&r->checkpoint, i)) ||
-            ((i + 1) % CHANGES_BUSY_PAGES == 0 && r->has_heartbeat && !beat(r, OPEN_BEATS_MAX)))
+            ((i + 1) % CHANGES_BUSY_PAGES == 0 && !beat(r, OPEN_BEATS_MAX)))
             return false;
     }
     r->sender.sent_bytes += r->twin_count * sizeof(*r->twins);
@@ -137,7 +136,7 @@ static bool await_checkpoint(struct replicating *r)
     struct section_stream *machine = &r->mover->machine;
     int every_ms = (int)MIN(r->mover->departure->wish.timeout_ms / 4, EPOCH_LIMIT_MS);
     uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + CHECKPOINT_PATIENCE_MS;
-    while (r->has_heartbeat && poll(&(struct pollfd){machine->file, POLLIN, 0}, 1, every_ms) != 1) {
+    while (poll(&(struct pollfd){machine->file, POLLIN, 0}, 1, every_ms) != 1) {
         if (clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms)
             return section_stream_fail(machine, "the VM process has made no checkpoint for %d s",
                                        CHECKPOINT_PATIENCE_MS / 1000);
@@ -165,13 +164,13 @@ static bool send_epoch(struct replicating *r)
     mover->departure->epochs.dirty_bytes += count * PAGE;
     epoch_figures_add(&mover->departure->epochs, le64_get(wire.pause_ns),
                       clock_now_ns(CLOCK_MONOTONIC) - begun_ns);
-    return count < CHANGES_BUSY_PAGES || !r->has_heartbeat || beat(r, 0);
+    return count < CHANGES_BUSY_PAGES || beat(r, 0);
 }
 
 // If the standby has the memory of the last one, the pre-copy begins with what that has missed.
 static bool choose_pages(struct mover *mover, struct precopy *copy)
 {
-    if (mover->standby_wire < STANDBY_WIRE_CACHES || mover->lost_standby == 0)
+    if (mover->lost_standby == 0)
         return true;
     if (!section_say(&mover->to, "kept") || !section_expect(&mover->to, "kept"))
         return false;
@@ -191,7 +190,7 @@ static bool hold_output(struct replicating *r)
 {
     struct section_stream *machine = &r->mover->machine;
     const struct iovec byte = {(void *)"", 1};
-    const struct epochs_hold hold = {r->mover->departure->manifest.id, r->mover->standby_wire};
+    const struct epochs_hold hold = {r->mover->departure->manifest.id};
     CLEANUP_CLOSE int file = checkpoint_make(r->memory_pages * PAGE);
     if (file < 0 || !checkpoint_map(&r->checkpoint, file, r->memory_pages * PAGE) ||
         !section_put(machine, "hold", &hold, sizeof(hold)) ||
@@ -221,8 +220,7 @@ void replicating_run(struct mover *mover, struct precopy *copy)
     struct replicating r = {.mover = mover,
                             .memory_pages = copy->ram.length / PAGE,
                             .sent_state = memory_new(CHECKPOINT_STATE_BYTES),
-                            .twins = memory_new(TWINS_MAX * sizeof(*r.twins)),
-                            .has_heartbeat = mover->standby_wire >= STANDBY_WIRE_CACHES};
+                            .twins = memory_new(TWINS_MAX * sizeof(*r.twins))};
     sent_pages_init(&r.sent_pages, MIN(r.memory_pages, (uint64_t)sysconf(_SC_PHYS_PAGES)),
                     r.memory_pages + CHECKPOINT_EXTRA_PAGES);
     change_sender_init(&r.sender, &mover->to, wish->compresses);
@@ -233,8 +231,7 @@ void replicating_run(struct mover *mover, struct precopy *copy)
         while (send_epoch(&r))
             continue;
         bool was_silent = clock_now_ms(CLOCK_MONOTONIC) - r.heard_ms >= wish->timeout_ms;
-        mover->departure->may_catch_up =
-            r.has_heartbeat && (was_silent || link_was_broken(&mover->to));
+        mover->departure->may_catch_up = was_silent || link_was_broken(&mover->to);
     }
     hear_last_word(mover);
     change_sender_deinit(&r.sender);

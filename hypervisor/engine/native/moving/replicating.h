@@ -5,8 +5,6 @@
 //   "changes" ... "twins", "epoch" ─►   ◄─ "safe"      pages are numbered as in checkpoint.h
 //   "beat" ─►   ◄─ "beat"                              in a long epoch, and with a large checkpoint
 //               ◄─ "busy"                              while it applies a large one
-//
-// Version 1 of standby_wire.h has only "changes", "epoch" and "safe".
 #pragma once
 
 #include "hypervisor/engine/native/moving/precopy.h"

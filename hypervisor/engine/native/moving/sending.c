@@ -39,20 +39,19 @@ static bool meet_machine(struct mover *mover)
     return section_expect(&mover->machine, "model");
 }
 
-// The destination's answer has its limits for the guest's MSRs, unless it is an older version.
+// The destination's answer has its limits for the guest's MSRs.
 static bool hear_fits(struct mover *mover)
 {
     return section_expect(&mover->to, "fits") && section_pass(&mover->to, &mover->machine) &&
            section_expect(&mover->machine, "fits");
 }
 
-static bool put_model(struct mover *mover, uint64_t protocol)
+static bool put_model(struct mover *mover)
 {
     struct sending *own = mover->own;
     if (!section_pass(&mover->machine, &mover->to))
         return false;
-    return !mover_is_live(mover) || (hear_fits(mover) && (protocol < LINK_PROTOCOL_STREAMS ||
-                                                          precopy_add_streams(&own->copy)));
+    return !mover_is_live(mover) || (hear_fits(mover) && precopy_add_streams(&own->copy));
 }
 
 // The guest is frozen afterwards.

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The firmware gives the bridge of the VM's slots a memory window for the devices that are there at
 // the boot, rounded up to 2 MiB. A guest ignores a later device for which that has no space left.
-// Asking for a larger window would change the bridge, so that no guest could migrate to 0.3.0.
+// Asking for a larger window would change the bridge, which saved states and running guests have as
+// it is.
 #pragma once
 
 #include "hypervisor/engine/qemu/control/monitor.h"

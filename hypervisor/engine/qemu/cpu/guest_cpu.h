@@ -17,7 +17,7 @@ struct guest_cpu {
     uint32_t signature; // CPUID.1.eax: family, model and stepping
     char name[49];
     uint64_t pmu;     // tells one kind of counters from another; 0: there are none
-    uint32_t tsc_khz; // 0: not known, as for a guest that release 0.3.0 has run
+    uint32_t tsc_khz; // 0: not known, as in a guest that release 0.3.0 has booted
 };
 
 struct host_cpu {

@@ -129,7 +129,6 @@ static bool take_one(struct block_queues *queues, unsigned index)
         return false;
     virtio_ring_sleep(&queue->ring); // the caller looks once more
     request->queue = index;
-    request->turn = queue->taken_count++;
     request->done_bytes = 0;
     queues->busy |= 1U << tag;
     begin(queues, tag);
@@ -149,27 +148,22 @@ void block_queues_take(struct block_queues *queues)
         empty = take_one(queues, queues->next_queue++ % count) ? 0 : empty + 1;
 }
 
-// False: it is not its turn.
-static bool give(struct block_queues *queues, unsigned tag)
+static void give(struct block_queues *queues, unsigned tag)
 {
     const struct block_queue_request *request = &queues->requests[tag];
     struct block_queue *queue = &queues->each[request->queue];
-    if (queues->is_ordered && request->turn != queue->given_count)
-        return false;
     *request->block.status = request->block.answer;
     guest_memory_mark(&queues->memory, request->block.status, 1);
     cache_image_edit_queue(queues->image, request->queue);
     virtio_ring_give(&queue->ring, request->chain.head, request->block.written + 1);
-    queue->given_count++;
     queues->finished &= ~(1U << tag);
     queues->busy &= ~(1U << tag);
-    return true;
 }
 
 void block_queues_publish(struct block_queues *queues)
 {
-    for (uint32_t rest = queues->finished; rest != 0;)
-        rest = give(queues, (unsigned)__builtin_ctz(rest)) ? queues->finished : rest & (rest - 1);
+    while (queues->finished != 0)
+        give(queues, (unsigned)__builtin_ctz(queues->finished));
     queues->overdue &= queues->busy;
     for (unsigned i = 0; i < CACHE_QUEUES; i++) {
         if ((queues->started >> i & 1) != 0 && virtio_ring_publish(&queues->each[i].ring))
@@ -198,7 +192,6 @@ static bool start_queue(struct block_queues *queues, const struct guest_ram *ram
         !watch(queues, index, EPOLL_CTL_ADD))
         return false;
     queue->ring.next_available = (uint16_t)(queue->ring.next_used + queue->ring.resumed_count);
-    queue->taken_count = queue->given_count = 0;
     queues->started |= 1U << index;
     return virtio_ring_sleep(&queue->ring) || eventfd_write(device->queues[index].kick, 1) == 0;
 }
@@ -207,8 +200,6 @@ bool block_queues_start(struct block_queues *queues, const struct guest_ram *ram
 {
     bool is_good = true;
     vhost_ring_view_memory(ram, &queues->memory);
-    queues->is_ordered =
-        output_gate_is_closed(queues->device->gate) && !queues->image->is_replicated;
     for (unsigned i = 0; i < queues->device->queue_count && is_good; i++)
         is_good = !queues->device->queues[i].is_enabled || start_queue(queues, ram, i);
     if (!is_good)

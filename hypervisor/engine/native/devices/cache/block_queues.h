@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The queues of a virtio-blk device, served in this process from a block_storage. The open requests
 // are recorded in the disk's cache_image.h, so a checkpoint needs no drain, and a standby takes
-// them first. If the image is not replicated, each queue is answered in order instead: the open
-// requests are then those from the used index on.
+// them first.
 //
 // The lock of the machine's devices is held by whoever calls these functions.
 #pragma once
@@ -14,7 +13,6 @@
 
 struct block_queue_request {
     unsigned queue;
-    uint16_t turn; // in its queue
     struct virtio_block_request block;
     struct block_request part; // that the storage has
     uint64_t done_bytes;
@@ -36,10 +34,8 @@ struct block_queues {
     uint32_t busy, finished, orphaned; // tags, a bit each
     uint32_t overdue;                  // the caller may set it; a tag leaves when it is free
     unsigned next_queue;
-    bool is_ordered;
     struct block_queue {
         struct virtio_ring ring;
-        uint16_t taken_count, given_count;
     } each[CACHE_QUEUES];
     struct block_queue_request requests[BLOCK_TAGS];
 };

@@ -28,10 +28,6 @@ bool gather_is_needed(const char *volume)
     for (const struct record_kind *const *kind = record_kinds; *kind != NULL; kind++) {
         CLEANUP_PATHS struct paths names = {.count = 0};
         TEXT(ignored, 1);
-        CLEANUP_CLOSE int folder = // see remove_folder
-            (*kind)->entries != NULL ? record_folder_open(volume, (*kind)->folder, false) : -1;
-        if (folder >= 0)
-            return true;
         if (!(*kind)->stays_on_volume &&
             (!record_list_on(volume, *kind, &names, &ignored) || names.count > 0))
             return true;
@@ -269,7 +265,7 @@ static bool gather_record(const struct gathering *gathering, const char *name)
 
 // --- one kind ------------------------------------------------------------------------------------
 
-// Release 0.3.0 takes the first volume with such a folder for the one that has the records.
+// Such a folder also has locks and spare files. Release 0.4.0 would take it for a record.
 static bool remove_folder(const struct gathering *gathering, const struct json_folder *folder)
 {
     const struct record_kind *kind = gathering->kind;

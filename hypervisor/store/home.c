@@ -9,7 +9,6 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/store/archive.h"
 #include "hypervisor/store/gather.h"
-#include "hypervisor/store/people_sign.h"
 #include "hypervisor/store/record_volume.h"
 #include "hypervisor/store/store.h"
 
@@ -172,7 +171,6 @@ static bool put_in_order(struct store *store, unsigned patience_ms, struct text 
         if (is_source)
             paths_add(&sign.sources, volume->uuid);
     }
-    people_sign_renew(store);
     return (sign.sources.count == stored->sources.count ||
             sign_write(store->home->mount, &sign, is_whole ? why : &ignored)) &&
            is_whole;
@@ -188,10 +186,8 @@ bool store_tend(struct text *why)
         return true;
     for (size_t i = 0; i < store.count && !has_work; i++)
         has_work = needs_work(&store, &store.volumes[i]);
-    if (!has_work) {
-        people_sign_renew(&store);
+    if (!has_work)
         return true;
-    }
     CLEANUP_CLOSE int lock = open_locked(&store, why);
     return lock >= 0 && put_in_order(&store, 0, why);
 }

@@ -26,6 +26,7 @@ bool host_copy_check(const struct record_kind *kind, const struct host_copy *cop
 // Sets `*copy` to the record as it is now.
 void host_copy_of(const struct record *record, struct host_copy *copy);
 
-// As one object, which is the caller's, and back. Release 0.3.0 has this form, without "store".
+// As one object, which is the caller's, and back. A copy that release 0.3.0 has stored
+// lacks "store".
 struct json_object *host_copy_pack(const struct host_copy *copy);
 void host_copy_unpack(struct json_object *packed, struct host_copy *copy);

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The kinds of records, and their files below VOLUME/.lunvm. Release 0.3.0 uses the same files and
-// locks, on whichever volume has them.
+// The kinds of records, and their files below VOLUME/.lunvm.
 #pragma once
 
 #include <stdbool.h>
@@ -17,7 +16,7 @@ struct record_kind {
     const char *lock;      // in FOLDER, held for a change; NULL if its users exclude each other
     bool uses_flock;       // for that lock, in place of fcntl(2)
     bool is_spared;        // spared_file.h
-    bool is_unversioned;   // release 0.3.0 writes no "version"
+    bool is_unversioned;   // it may be stored without a "version"
 
     // Files that move with a record, until NULL, and the lock of the process that writes them. One
     // that begins with a dot is an ending for the record's name. They are in FOLDER/WORK_FOLDER.

@@ -67,25 +67,11 @@ static bool take_on(struct store_lock *lock, const char *mount, enum store_lock_
     return false;
 }
 
-// The home's is always the last, so hosts with different volumes cannot wait for each other.
 bool store_lock_take(struct store_lock *lock, enum store_lock_kind kind, struct text *why)
 {
     const struct flock whole = {.l_type = F_WRLCK};
     STORE(store);
-    TEXT(problem, STORE_WHY_BYTES);
-    if (!store_open(&store, why))
-        return false;
-    const struct store_volume *first = store.count > 1 ? &store.volumes[1] : NULL;
-    if (first != NULL && first->role != STORE_UNUSABLE &&
-        strcmp(first->mount, store.home->mount) < 0 &&
-        !take_on(lock, first->mount, kind, whole, &problem) && problem.code == CODE_BUSY) {
-        text_fail(why, problem.code, "%s", problem.bytes);
-        return false;
-    }
-    if (take_on(lock, store.home->mount, kind, whole, why))
-        return true;
-    store_lock_release(lock);
-    return false;
+    return store_open(&store, why) && take_on(lock, store.home->mount, kind, whole, why);
 }
 
 // Keys with the same byte merely take turns.

@@ -12,7 +12,6 @@ enum store_lock_kind {
     STORE_LOCK_KEYS,      // for store_lock_take_key
 };
 
-// Release 0.3.0 locks a file on the volume that sorts first, so that one is held too.
 struct store_lock {
     int files[2];
     unsigned count;

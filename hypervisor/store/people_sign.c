@@ -14,10 +14,10 @@
 
 #define NAME "people-volume.json"
 
-static int open_root(const char *mount, bool creates)
+static int open_root(const char *mount)
 {
     struct stat status;
-    int root = path_named_open_folder(mount, RECORD_ROOT, creates);
+    int root = path_named_open_folder(mount, RECORD_ROOT, false);
     if (root < 0 || (fstat(root, &status) == 0 && path_is_root_only(&status)))
         return root;
     close(root);
@@ -28,38 +28,15 @@ static int open_root(const char *mount, bool creates)
 // The caller's, or NULL with errno.
 static struct json_object *read_sign(const char *mount)
 {
-    CLEANUP_CLOSE int root = open_root(mount, false);
+    CLEANUP_CLOSE int root = open_root(mount);
     return root >= 0 ? record_read(root, NAME) : NULL;
 }
 
 void people_sign_remove(const char *mount)
 {
-    CLEANUP_CLOSE int root = open_root(mount, false);
+    CLEANUP_CLOSE int root = open_root(mount);
     if (root >= 0 && faccessat(root, NAME, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
         unlinkat(root, NAME, 0);
-}
-
-void people_sign_renew(const struct store *store)
-{
-    CLEANUP_PATHS struct paths names = {.count = 0};
-    CLEANUP_JSON struct json_object *sign = json_folder_new_value();
-    TEXT(ignored, 1);
-    if (store->count > 1)
-        record_list_on(store->home->mount, &people_records, &names, &ignored);
-    if (names.count == 0)
-        return;
-    json_add_text(sign, "volume", store->home->mount);
-    people_sign_remove(store->home->mount);
-    for (size_t i = 1; i < store->count; i++) {
-        const struct store_volume *volume = &store->volumes[i];
-        if (volume->role != STORE_MEMBER)
-            continue;
-        CLEANUP_JSON struct json_object *found = read_sign(volume->mount);
-        CLEANUP_CLOSE int root =
-            json_object_equal(found, sign) ? -1 : open_root(volume->mount, true);
-        if (root >= 0)
-            record_write(root, NAME, sign);
-    }
 }
 
 // If a sign names another volume that is here, the users have been deleted.

@@ -59,7 +59,7 @@ static void exchange(struct record *one, struct record *other)
     *other = held;
 }
 
-// A move that was killed leaves two files, and release 0.3.0 may change either.
+// A move that was killed leaves two files, and either may have been changed since.
 static void prefer_later(struct record *record, const struct store *store)
 {
     for (size_t i = 0; i < store->count; i++) {

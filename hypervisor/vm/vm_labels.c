@@ -249,8 +249,7 @@ bool vm_labels_write(const struct vm *vm, const struct vm_labels *labels, struct
     }
     CLEANUP_JSON struct json_object *record = json_object_new_object();
     bool has_autostart = labels->autostart.vm[0] != '\0';
-    json_add_number(record, "version",
-                    labels->has_delete_protection || has_autostart ? VERSION : 1);
+    json_add_number(record, "version", VERSION);
     vm_labels_describe(labels, record);
     if (has_autostart) {
         struct json_object *autostart = describe_autostart(&labels->autostart, record);

@@ -5,8 +5,7 @@
 //   DIRECTORY/labels.json   {"version": 1, "folder": "prod/web", "tags": ["shop"], "template":
 //   false}
 //
-// Version 2 adds "delete_protection" and "autostart". A file without these is written as version 1,
-// and release 0.3.0 refuses to rewrite any other.
+// Version 2 adds "delete_protection" and "autostart". Both versions are read.
 //
 // Permissions of the web service go by folder and tag, so a revert to a snapshot keeps the file.
 // Names are stored in lower case, and compared byte by byte. What returns false has put one

@@ -19,6 +19,7 @@
 #define NAMED(name, ...)   LAYOUT_NAMED(name, struct job_settings, __VA_ARGS__)
 #define STATE(...)         LAYOUT_MEMBER(struct job_state, __VA_ARGS__)
 
+// Release 0.4.0 has stored this after the name of the place, to keep 0.3.0 from running some jobs.
 #define VERSION_2 "/2"
 
 const struct layout job_named_layout =
@@ -41,7 +42,6 @@ const struct layout job_disk_layout =
            DISK(directory, LAYOUT_STRING, .is_required = true),
            DISK(file, LAYOUT_STRING, .is_required = true));
 
-// Release 0.3.0 lists the required ones as they are stored.
 const struct layout job_settings_layout = LAYOUT(
     struct job_settings, SETTING(id, LAYOUT_TEXT, .is_required = true),
     SETTING(added, LAYOUT_NUMBER), SETTING(changed, LAYOUT_NUMBER),
@@ -96,12 +96,7 @@ bool backup_job_decode_any(struct backup_job *job, struct text *why)
 bool backup_job_store(struct backup_job *job, struct text *why)
 {
     struct job_settings *settings = &job->settings;
-    bool is_newer = settings->compress ||
-                    settings->excluded_vms.count + settings->excluded_disks.count > 0 ||
-                    !memory_is_zero(settings->keep.periods, sizeof(settings->keep.periods));
-    struct text place;
-    text_init(&place, settings->versioned_place, sizeof(settings->versioned_place));
-    text_add(&place, "%s%s", settings->place, is_newer ? VERSION_2 : "");
+    text_copy(settings->versioned_place, sizeof(settings->versioned_place), settings->place);
     return record_store(&job->record, &job_settings_layout, settings, why);
 }
 

@@ -5,10 +5,7 @@
 //   NAME.state   how its runs went; written only by the holder of NAME.lock
 //   NAME.late    its modification time is the due time that was last reported as overdue
 //
-// Times are seconds since 1970. Release 0.3.0 works on the same files. It keeps the members that it
-// does not know, except the IDs in the state's VMs. It would delete what a longer retention keeps,
-// so settings that it cannot follow have version 2. That is stored as "place": "NAME/2", which
-// makes it leave this one job to other hosts.
+// Times are seconds since 1970.
 #pragma once
 
 #include <stdint.h>
@@ -37,7 +34,7 @@ struct job_figures {
 struct job_vm {
     struct json_object *stored;
     char id[PERSISTENT_ID_BYTES];            // empty from release 0.3.0, until selection_settle
-    char identity[FILE_IDENTITY_TEXT_BYTES]; // the `first` of the ID, by which that release goes
+    char identity[FILE_IDENTITY_TEXT_BYTES]; // the `first` of the ID, which names its series
     char *directory;                         // where it was last
     uint64_t success;                        // only in the state, as the next
     char *error;                             // or NULL

@@ -6,8 +6,8 @@
 
 enum { JOB_SNAPSHOT_BYTES = 128 };
 
-// The name also stands for the excluded disks and the compression. So a backup with other ones,
-// also one of release 0.3.0, finds no base.
+// The name also stands for the excluded disks and the compression. So a backup with other ones
+// finds no base.
 void job_snapshot_name(const struct job_settings *settings, const struct candidate *vm,
                        const char *backup, struct text *name);
 // As a backup names it. Adds nothing if there is no such snapshot.

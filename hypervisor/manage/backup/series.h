@@ -16,8 +16,8 @@
 // deleted it. A backup is "absent" if its only problem is that restic has not listed it.
 // "volume" is the UUID of the volume on which a catalog of restic was written.
 //
-// Release 0.3.0 keeps the members that it does not know. Its backups say nothing of themselves but
-// their snapshots. What returns false has put one sentence into `why`.
+// The backups that release 0.3.0 has stored say nothing of themselves but their snapshots.
+// What returns false has put one sentence into `why`.
 #pragma once
 
 #include "hypervisor/manage/backup/repository.h"

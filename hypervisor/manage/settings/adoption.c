@@ -195,10 +195,10 @@ static bool add_if_adopted(const char *directory, const uint8_t original[UUID_BY
         result = persistent_id_read_original(folder, original, &there);
     if (result == 0 && strcmp(id.text, there.text) == 0)
         paths_add(adopted, directory);
-    if (result != 0 && result != -EOPNOTSUPP) // with such a daemon, no adoption has begun
+    if (result != 0)
         text_fail(why, code_of_errno(result), "cannot read the ID of %s: %s", directory,
                   path_beneath_error_text(result));
-    return result == 0 || result == -EOPNOTSUPP;
+    return result == 0;
 }
 
 // The ID comes last, since it tells a repeated command that something is left to undo.

@@ -8,8 +8,7 @@
 enum { USER_NAME_BYTES = 96, USER_ID_BYTES = 17, PEOPLE_WORD_BYTES = 65, PEOPLE_HASH_BYTES = 384 };
 
 // The permissions of a group of the hosts are an entry among the users, with this before its name.
-// No account has a colon in its name. So release 0.3.0 gives nobody these roles, but keeps them,
-// and guards the tags that they name.
+// No account has a colon in its name.
 #define GROUP_PREFIX "group:"
 
 // The group that an entry of this name stands for; NULL if it is a user's.

@@ -19,7 +19,7 @@
 #include "hypervisor/store/spared_file.h"
 #include "hypervisor/store/store.h"
 
-// In place of a copy. Release 0.3.0 would take an empty copy for the trace of lost users.
+// In place of a copy, because an empty one would be the trace of lost users.
 #define NO_USERS STATE_RUN "/no-users"
 
 #define SILENT "a volume does not answer"
@@ -248,15 +248,11 @@ int people_store_open(struct people_store *store, struct text *why)
 int people_store_commit(struct people_store *store, struct text *why)
 {
     HOST_COPY(copy);
-    STORE(volumes);
-    TEXT(ignored, 1);
     store->people.revision++;
     if (!record_store(&store->record, &people_layout, &store->people, why))
         return status_of(why);
     host_copy_of(&store->record, &copy);
     host_copy_keep(&people_records, &copy);
-    if (store->people.revision == 1 && store_open(&volumes, &ignored) && !volumes.is_on_copy)
-        people_sign_renew(&volumes);
     return 0;
 }
 

@@ -16,8 +16,7 @@ static int open_folder(void)
     return open(STATE_SESSIONS, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
-// A stored user's is under another name, so that an earlier release does not take the session for
-// that of a host's account.
+// A stored user's is under another name than that of a host's account.
 static const char *user_of(struct json_object *session)
 {
     return json_string(session, json_string(session, "user_id") != NULL ? "stored_user" : "user");

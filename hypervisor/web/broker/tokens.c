@@ -48,8 +48,7 @@ static void token_release(struct token *token)
 
 // --- in the store --------------------------------------------------------------------------------
 
-// That of a stored user's token differs, so that an earlier release, which would take the user for
-// an account of its host, does not accept the token.
+// That of a stored user's token differs, so that it never passes for the token of a host's account.
 static void make_digest(const char *secret, bool is_of_stored_user, char digest[DIGEST_LENGTH + 1])
 {
     TEXT(input, 256);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Users and permissions on a node whose LUN hangs, and beside an earlier release of lunvm-web.
+// Users and permissions on a node whose LUN hangs, or that lacks their volume.
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { testCase, waitFor } from "../lib/tap.ts";
 import { codeOf, presentStep } from "../lib/totp.ts";
 import { Client, password } from "./lib/client.ts";
@@ -11,22 +10,12 @@ import { PASSWORD, grant, logIn, makeToken, makeUser } from "./lib/people.ts";
 const admin = await Client.login("n1", "admin");
 await admin.createVm("mine", { folder: "team" });
 
-await testCase("an earlier release accepts no stored user as an account of that name, and gives no permission", async () => {
-    const token = await makeToken(await makeUser(admin, "dora", { role: "administrator" }), "administrator", "n2");
-    await grant(admin, "viewer", { role: "operator", folder: "team" });
-    const clients = [token, await logIn("n2", "dora"), await Client.login("n2", "viewer")];
-    for (const client of clients) client.agent = false; // the pool's connections end with the service
-    await shell('web_stop n2; _web_account dora --gid nogroup --groups lunvm-admin; PATH=$1:$PATH web_start n2', process.env.OLD!);
-    // Its errors have no code, so they are not checked against today's document.
-    const replies = await Promise.all(clients.map((client) => once(client.open("POST", "/vms/mine/start", { "Content-Length": "0" }).end(), "response")));
-    assert.deepEqual(replies.map(([reply]) => reply.resume().statusCode), [401, 401, 403]);
-});
-
 await testCase("a host that has only another volume does not begin a second file of users", async () => {
     const other = `${runDir}/other`;
     await on("n1", "sh", "-ec", 'mkdir "$0"; truncate -s 256M "$0.lun"; mkfs.lunfs -q "$0.lun"; mount.lunfs "$0.lun" "$0" -o local,log="$0.log"', other);
     try {
-        await waitFor("the sign", () => on("n1", "grep", "-c", mount, `${other}/.lunvm/people-volume.json`), 120);
+        await makeUser(admin, "dora", { role: "administrator" });
+        await waitFor("the sign", () => on("n1", "grep", "-c", mount, `${other}/.lunvm/store/home.json`), 120);
         const script = 'umount --lazy "$0"; mount -t tmpfs lunfs-test /var/lib/lunvm-web; lunvm-web permission grant viewer operator';
         await assert.rejects(on("n1", "unshare", "--mount", "sh", "-ec", script, mount), /users are on the volume that other hosts have at/);
         await on("n1", "test", "!", "-e", `${other}/.lunvm/people`);

@@ -25,7 +25,7 @@ export async function testPolicy(admin: Client): Promise<void> {
         assert.deepEqual(await token.get("/policy"), { second_factor: "required" });
     });
 
-    await testCase("release 0.3.0 keeps the rule and the groups when it changes a user", async () => {
+    await testCase("release 0.4.0 keeps the rule and the groups when it changes a user", async () => {
         const groups = await token.get("/groups");
         await on("n2", `${process.env.OLD}/lunvm-web`, "permission", "grant", "guest", "viewer");
         assert.match(await on("n1", "lunvm-web", "permission", "list"), /guest +viewer/);

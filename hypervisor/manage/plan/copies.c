@@ -211,24 +211,6 @@ bool copies_redirect(const struct site *site, struct text *why)
     return report != NULL;
 }
 
-bool copies_check_arriving(const struct site *site, struct json_object *other, struct text *why)
-{
-    for (size_t i = 0; i < site->plan->member_count; i++) {
-        const char *target = target_of(json_at(other, i));
-        char path[PATH_MAX];
-        site_path(site, &site->plan->members[i], path);
-        if (copy_has_role(json_at(other, i), "primary") && *target != '\0' &&
-            strcmp(target, path) != 0) {
-            text_fail(why, CODE_OTHER_RELEASE,
-                      "the other site still sends %s to %s; run `lunvm plan show %s | lunvm plan "
-                      "define %s -` there",
-                      site->plan->members[i].name, target, site->name, site->name);
-            return false;
-        }
-    }
-    return true;
-}
-
 bool copy_relocate(const struct site *site, const struct plan_member *member, const char *path,
                    bool keeps, struct text *why)
 {

@@ -20,8 +20,6 @@ bool copy_find_state(const struct site *site, const struct plan_member *member,
 bool copy_add_job(const struct site *site, const struct plan_member *member, struct text *why);
 // Gives each job that this site has the member's `peer` as its target.
 bool copies_redirect(const struct site *site, struct text *why);
-// Whether each primary in the other site's report is sent to where the member is here.
-bool copies_check_arriving(const struct site *site, struct json_object *other, struct text *why);
 // Takes the member to `path` on another volume. With `keeps`, a replica stays in its place.
 bool copy_relocate(const struct site *site, const struct plan_member *member, const char *path,
                    bool keeps, struct text *why);

@@ -280,7 +280,7 @@ bool failover_planned(const struct site *site, bool is_dry_run, struct text *why
 {
     CLEANUP_JSON struct json_object *own = copies_report(site, why);
     CLEANUP_JSON struct json_object *other = own != NULL ? remote_report(site, own, why) : NULL;
-    if (own != NULL && other == NULL)
+    if (own != NULL && other == NULL && why->code != CODE_OTHER_RELEASE)
         text_add(why, ". If that site is lost, use --force");
     if (other == NULL || !check_undivided(site, own, other, why) ||
         !check_no_conflict(other, why) || !check_roles(site, own, other, why) ||
@@ -364,6 +364,10 @@ bool failover_start(const struct site *site, bool ignores_other_site, struct tex
     }
     CLEANUP_JSON struct json_object *other =
         ignores_other_site ? NULL : remote_report(site, own, &problem);
+    if (problem.code == CODE_OTHER_RELEASE) { // it is up, so it may well run the VMs
+        text_fail(why, problem.code, "%s", problem.bytes);
+        return false;
+    }
     if (other == NULL && !ignores_other_site)
         site_warn(site, "cannot tell whether the VMs run elsewhere: %s", problem.bytes);
     return (other == NULL || check_undivided(site, own, other, why)) && settle_and_start(site, why);

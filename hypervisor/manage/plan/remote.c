@@ -2,6 +2,7 @@
 #include "hypervisor/manage/plan/remote.h"
 
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -13,6 +14,7 @@
 #include "base/text.h"
 #include "fs/protocol/mount_health.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/outdated.h"
 #include "hypervisor/errors/relay.h"
 #include "hypervisor/manage/plan/copies.h"
 #include "hypervisor/manage/plan/divergence.h"
@@ -35,6 +37,23 @@ static const struct step {
 
 // --- the calling site ----------------------------------------------------------------------------
 
+// The protocol does not tell a site's release. So a report, which changes nothing and precedes each
+// transfer, is asked for together with the output of `lunvm --version`.
+static bool is_outdated(const char *line)
+{
+    return fnmatch("lunvm* 0.[123].*", line, 0) == 0;
+}
+
+static struct json_object *make_refusal(const char *host)
+{
+    struct json_object *answer = json_object_new_object();
+    TEXT(sentence, PLAN_WHY_BYTES);
+    text_add(&sentence, "%s: " OUTDATED_HOST, host);
+    json_add_text(answer, "error", sentence.bytes);
+    json_add_signed(answer, "code", CODE_OTHER_RELEASE);
+    return answer;
+}
+
 // Passes the notes on, and returns the final line, or NULL. Ignores what a login script prints.
 static struct json_object *read_answer(const struct site *site, const char *host, FILE *stream)
 {
@@ -43,7 +62,9 @@ static struct json_object *read_answer(const struct site *site, const char *host
     struct json_object *answer = NULL;
     while (answer == NULL && getline(&line, &capacity, stream) > 0) {
         CLEANUP_JSON struct json_object *message = json_tokener_parse(line);
-        if (json_object_object_get(message, "note") != NULL)
+        if (is_outdated(line))
+            answer = make_refusal(host);
+        else if (json_object_object_get(message, "note") != NULL)
             site_say(site, "[%s] %s", host, json_text(message, "note"));
         else if (json_object_is_type(message, json_type_object))
             answer = json_object_get(message);
@@ -93,7 +114,7 @@ static struct json_object *call(const struct site *site, enum remote_step step,
     json_add_text(request, "step", steps[step].name);
     json_object_object_add(request, "plan", json_object_get(site->plan->json));
     json_object_object_add(request, "report", json_object_get(report));
-    const struct ssh_call ssh = {
+    struct ssh_call ssh = {
         .hosts = address->hosts,
         .host_count = address->host_count,
         .user = address->user,
@@ -102,6 +123,8 @@ static struct json_object *call(const struct site *site, enum remote_step step,
         .input_text = json_object_to_json_string_ext(request, JSON_C_TO_STRING_PLAIN),
         .limit_s = steps[step].limit_s,
     };
+    if (step == REMOTE_REPORT)
+        ssh.command = "lunvm --version; lunvm plan serve";
     ssh_call(&ssh, &session, ask_host, &question, &problems);
     CLEANUP_JSON struct json_object *answer = question.answer;
     struct json_object *result = json_object_object_get(answer, "result");
@@ -129,14 +152,12 @@ static bool check_report(const struct site *site, struct json_object *report, st
     return false;
 }
 
-// Release 0.3.0 stores the plan, and leaves its jobs as they are.
 bool remote_redirect(const struct site *site, struct text *why)
 {
     CLEANUP_JSON struct json_object *own = copies_report(site, why);
     CLEANUP_JSON struct json_object *result =
         own != NULL ? call(site, REMOTE_DEFINE, own, why) : NULL;
-    CLEANUP_JSON struct json_object *other = result != NULL ? remote_report(site, own, why) : NULL;
-    return other != NULL && copies_check_arriving(site, other, why);
+    return result != NULL;
 }
 
 struct json_object *remote_report(const struct site *site, struct json_object *own,

@@ -6,7 +6,6 @@
 
 #include "base/cleanup.h"
 #include "base/host/child.h"
-#include "hypervisor/errors/uncoded.h"
 
 #define PREFIX "lunvm: "
 
@@ -30,7 +29,7 @@ int relay_take_code(char *line)
         code = code_of_number(strtoull(space + 1 + strlen(CODE_SUFFIX_START), &end, DECIMAL),
                               CODE_NONE);
     if (end == NULL || code == CODE_NONE || strcmp(end, "]") != 0)
-        return uncoded_find_code(line, CODE_NONE);
+        return CODE_NONE;
     *space = '\0';
     return code;
 }

@@ -19,7 +19,7 @@ struct code_set {
 
 bool code_set_has(const struct code_set *set, int code);
 
-// Removes the suffix from `line`, and returns its code. A line without one is left to uncoded.h.
+// Removes the suffix from `line`, and returns its code, or CODE_NONE.
 int relay_take_code(char *line);
 // Adds the child's captured standard error to `why` as one line, without lunvm's prefix and
 // suffixes. `why` gets the first code, and `codes` all. False if the child has printed nothing.

@@ -271,7 +271,7 @@ static void give_up_if_paused(struct keeper *keeper)
     hear_agent(keeper, NULL, &why);
 }
 
-// The guest itself, or an earlier release, may end a freeze that is kept.
+// The guest itself, or a client of its agent, may end a freeze that is kept.
 static void tick(int none, short what, void *context)
 {
     struct keeper *keeper = context;

@@ -152,7 +152,7 @@ int keeper_hold_begin(struct keeper *keeper, struct json_object *arguments, cons
     event_base_update_cache_time(keeper->base);
     time_t limit_s = LIMIT_S + (time_t)MIN(json_number(arguments, "more_seconds"), MORE_S_MAX);
     CHECK(evtimer_add(hold->limit, &(struct timeval){.tv_sec = limit_s}) == 0);
-    // The report of an earlier release may be on its way, so `state` says nothing yet.
+    // The report that an earlier hold has ended may be on its way, so `state` says nothing yet.
     return hold->is_of_disks ||
                    ((keeper->is_stopped || keeper->is_held) && keeper->state == KEEPER_PAUSED)
                ? 0

@@ -16,7 +16,7 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/errors/uncoded.h"
+#include "hypervisor/errors/outdated.h"
 
 struct talk {
     int socket;
@@ -82,8 +82,6 @@ static int code_of_error(const struct talk *talk, struct json_object *error)
 {
     if (talk->is_guest)
         return CODE_PROGRAM_FAILED;
-    if (!json_object_object_get_ex(error, "code", NULL))
-        return uncoded_find_code(json_text(error, "desc"), CODE_REFUSED);
     return code_of_number(json_number(error, "code"), CODE_REFUSED);
 }
 
@@ -111,6 +109,41 @@ static bool greet(const struct talk *talk, struct text *why)
     return greeting != NULL && execute(talk, "qmp_capabilities", NULL, NULL, why);
 }
 
+// What any supervisor is sent: the means to watch its guest, to keep it well, and to end its run.
+static bool suits_any_release(const char *command)
+{
+    static const char *const commands[] = {
+        "balloon", "cont", "ft-stop",    "migrate",        "migrate_cancel",
+        "quit",    "save", "set-action", "set-stop-cause", "system_powerdown",
+        NULL};
+    const char *const *each = commands;
+    while (*each != NULL && strcmp(*each, command) != 0)
+        each++;
+    return *each != NULL || (strncmp(command, "query-", strlen("query-")) == 0 &&
+                             strcmp(command, CONTROL_CHECK_RELEASE) != 0);
+}
+
+// A supervisor does not tell its release, but "hold" came with 0.4.0.
+static bool check_release(const struct talk *talk, struct text *why)
+{
+    CLEANUP_JSON struct json_object *commands = NULL;
+    if (!execute(talk, "query-commands", NULL, &commands, why))
+        return false;
+    for (size_t i = 0; i < json_length(commands); i++) {
+        if (strcmp(json_text(json_at(commands, i), "name"), "hold") == 0)
+            return true;
+    }
+    text_fail(why, CODE_OTHER_RELEASE, OUTDATED_SUPERVISOR);
+    return false;
+}
+
+static bool order(const struct talk *talk, const char *command, struct json_object *arguments,
+                  struct json_object **result, struct text *why)
+{
+    return (suits_any_release(command) || check_release(talk, why)) &&
+           execute(talk, command, arguments, result, why);
+}
+
 static bool explain_silence(bool is_done, struct text *why)
 {
     if (!is_done && why->length == 0)
@@ -123,7 +156,7 @@ static bool call(int socket, const struct control_listener *listener, const char
 {
     const struct talk talk = {socket, fdopen(socket, "r"), listener, false};
     CHECK(talk.answers != NULL);
-    bool is_done = greet(&talk, why) && execute(&talk, command, arguments, result, why);
+    bool is_done = greet(&talk, why) && order(&talk, command, arguments, result, why);
     fclose(talk.answers);
     return explain_silence(is_done, why);
 }
@@ -161,7 +194,7 @@ bool control_session_call(const struct control_session *session, const char *com
                           struct text *why)
 {
     const struct talk talk = {fileno(session->answers), session->answers, session->listener, false};
-    return explain_silence(execute(&talk, command, arguments, result, why), why);
+    return explain_silence(order(&talk, command, arguments, result, why), why);
 }
 
 void control_session_close(struct control_session *session)

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The other end of a machine's control socket.
+//
+// A supervisor that is older than the release before is only watched, migrated, saved or stopped.
+// Any other command fails with CODE_OTHER_RELEASE, and is not sent.
 #pragma once
 
 #include <stdbool.h>
@@ -11,6 +14,9 @@ struct text;
 
 // How often a caller repeats system_powerdown: a guest that is booting misses the button.
 enum { CONTROL_PRESS_AGAIN_MS = 20000 };
+
+// A command without effect that fails in this way too.
+#define CONTROL_CHECK_RELEASE "query-commands"
 
 // A call at this socket fails if the other end is silent for so long, which is more than 0.
 void control_limit_wait(int socket, uint64_t ms);

@@ -11,7 +11,6 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/qmp.h"
-#include "hypervisor/manage/cluster/host_abilities.h"
 #include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/store/locks.h"
@@ -27,18 +26,6 @@ static bool call(const struct vm *vm, const char *command, struct json_object *a
 {
     int socket = vm_connect(vm, "control", why);
     return socket >= 0 && control_call(socket, command, arguments, result, why);
-}
-
-static bool has_earlier_supervisor(const struct vm *vm)
-{
-    CLEANUP_JSON struct json_object *commands = NULL;
-    TEXT(ignored, 1); // the caller has a failure to report
-    bool has_answered = call(vm, "query-commands", NULL, &commands, &ignored);
-    for (size_t i = 0; i < json_length(commands); i++) {
-        if (strcmp(json_text(json_at(commands, i), "name"), "set-settings") == 0)
-            return false;
-    }
-    return has_answered;
 }
 
 static bool tell_supervisor(const struct vm *vm, const struct vm *changed, struct text *why)
@@ -57,13 +44,7 @@ static bool tell_supervisor(const struct vm *vm, const struct vm *changed, struc
     }
     if (call(vm, "set-settings", arguments, NULL, &problem))
         return true;
-    if (has_earlier_supervisor(vm))
-        text_fail(why, CODE_OTHER_RELEASE,
-                  "%s: an earlier release has started the VM, and cannot change this while it "
-                  "runs; migrate it to an upgraded host, or stop it",
-                  vm->name);
-    else
-        text_fail(why, code_or(&problem, CODE_CHANGE), "%s: %s", vm->name, problem.bytes);
+    text_fail(why, code_or(&problem, CODE_CHANGE), "%s: %s", vm->name, problem.bytes);
     return false;
 }
 
@@ -137,10 +118,4 @@ bool change_running(const struct vm *vm, const struct vm *changed, struct text *
     bool is_done = change_with_plan(&protection, vm, changed, warning, why);
     store_lock_release(&lock);
     return is_done;
-}
-
-bool change_excludes_hosts(unsigned former_version, const struct vm *vm, struct text *hosts)
-{
-    return former_version < 4 && vm_version(vm) >= 4 &&
-           !host_abilities_all_have(ABILITY_VM_VERSION_4, hosts);
 }

@@ -12,5 +12,3 @@ bool change_running(const struct vm *vm, const struct vm *changed, struct text *
                     struct text *why);
 // After memory was added: waits a few seconds for the guest to take it. Returns what it lacks.
 uint64_t change_await_memory(const struct vm *vm);
-// Whether a VM has just got a version of vm.json that hosts, which `hosts` then names, cannot read.
-bool change_excludes_hosts(unsigned former_version, const struct vm *vm, struct text *hosts);

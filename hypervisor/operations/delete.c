@@ -58,7 +58,7 @@ bool delete_run(struct vm *vm, bool skips_ha, struct text *why)
         !check_not_written(vm, why) || !vm_disks_return_all(vm, why))
         return false;
     discard_storage_moves(vm);
-    (void)persistent_id_read_path(vm->directory, &id); // an older daemon may not tell it
+    (void)persistent_id_read_path(vm->directory, &id); // a VM without one is deleted too
     jobs_prepare(vm, &ignored);
     // If the command is killed once the directory is gone, its repeat no longer knows the VM.
     jobs_drop(vm, id.text, &ignored);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Freezes and thaws the file systems of a running guest, through its supervisor
-// (hypervisor/keeper/keeper_freeze.h). With the supervisor of an earlier release this process asks
-// the guest agent itself. What returns false has put one sentence into `why`.
+// (hypervisor/keeper/keeper_freeze.h). What returns false has put one sentence into `why`.
 #pragma once
 
 #include <stdbool.h>
@@ -13,9 +12,7 @@ struct vm;
 struct freeze {
     const struct vm *vm;
     struct control_session session; // the supervisor thaws when it ends
-    int agent;                      // instead of that; -1: there is none
     bool needs_thaw;
-    int count; // of the file systems that were frozen; -1: unknown
 };
 
 // Waits up to a minute for a migration, or for another command's freeze. True also if the guest was

@@ -58,23 +58,15 @@ bool hold_call(const struct vm *vm, const char *command, struct json_object *arg
     return answer != NULL;
 }
 
-bool hold_has_command(const struct vm *vm, const char *command, struct text *why)
-{
-    CLEANUP_JSON struct json_object *answer = ask(&(struct call){vm, "query-commands", NULL}, why);
-    for (unsigned i = 0; i < json_count(answer, "result"); i++) {
-        if (strcmp(json_text(json_element(answer, "result", i), "name"), command) == 0)
-            return true;
-    }
-    if (answer != NULL)
-        text_fail(why, CODE_OTHER_RELEASE,
-                  "%s: an earlier release has started this VM; migrate it, or stop it first",
-                  vm->name);
-    return false;
-}
-
 bool hold_check_supervisor(const struct vm *vm, struct text *why)
 {
-    return hold_has_command(vm, "relocate", why);
+    TEXT(problem, WHY_BYTES);
+    if (hold_call(vm, CONTROL_CHECK_RELEASE, NULL, &problem))
+        return true;
+    if (problem.code == CODE_OTHER_RELEASE)
+        text_add(why, "%s: ", vm->name);
+    text_fail(why, problem.code, "%s", problem.bytes);
+    return false;
 }
 
 bool hold_begin(struct hold *hold, const struct vm *vm, struct text *why)

@@ -26,8 +26,7 @@ bool hold_begin(struct hold *hold, const struct vm *vm, struct text *why);
 bool hold_end(const struct hold *hold, const struct vm *vm, const char *volume, struct text *why);
 bool hold_call(const struct vm *vm, const char *command, struct json_object *arguments,
                struct text *why);
-// Whether the supervisor has that command, and whether it has those above.
-bool hold_has_command(const struct vm *vm, const char *command, struct text *why);
+// Before long work: the supervisor answers, and is not too old for commands.
 bool hold_check_supervisor(const struct vm *vm, struct text *why);
 
 // snapshot_order_run, with disks on several volumes as of one moment.

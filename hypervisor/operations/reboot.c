@@ -94,32 +94,19 @@ static void begin_asking(struct reboot *reboot)
         _exit(ask_agent(reboot->vm) ? EXIT_SUCCESS : EXIT_FAILURE);
 }
 
-static bool is_known(struct reboot *reboot, const char *command)
-{
-    CLEANUP_JSON struct json_object *commands = NULL;
-    TEXT(ignored, 1); // then it counts as known, and is tried again
-    bool has = !call(reboot, "query-commands", NULL, &commands, &ignored);
-    for (size_t i = 0; i < json_length(commands); i++)
-        has |= strcmp(json_text(json_at(commands, i), "name"), command) == 0;
-    return has;
-}
-
 // A refusal passes, such as that during a migration, unless the supervisor is too old.
 static bool press_button(struct reboot *reboot, uint64_t now_ms, struct text *why)
 {
     CLEANUP_JSON struct json_object *arguments = json_object_new_object();
-    TEXT(refusal, 1);
+    TEXT(refusal, WHY_BYTES);
     json_add_number(arguments, "timeout_ms", reboot->deadline_ms - now_ms);
     if (call(reboot, "reboot", arguments, NULL, &refusal)) {
         reboot->press_at_ms = now_ms + CONTROL_PRESS_AGAIN_MS;
         return true;
     }
-    if (is_known(reboot, "reboot"))
+    if (refusal.code != CODE_OTHER_RELEASE)
         return true;
-    text_fail(why, CODE_OTHER_RELEASE,
-              "%s: its guest agent does not answer or refuses, and an earlier release has started "
-              "the VM; use `lunvm stop` and `lunvm start`",
-              reboot->vm->name);
+    text_fail(why, refusal.code, "%s: %s", reboot->vm->name, refusal.bytes);
     return false;
 }
 

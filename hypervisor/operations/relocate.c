@@ -19,7 +19,6 @@
 #include "fs/protocol/annex/annex.h"
 #include "fs/protocol/copying/file_copy.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/manage/cluster/host_abilities.h"
 #include "hypervisor/manage/records/record_answer.h"
 #include "hypervisor/manage/tolerance/standby.h"
 #include "hypervisor/operations/hold.h"
@@ -358,7 +357,7 @@ static bool take(struct moving *moving)
         return true;
     vm_find_runner(moving->vm, &runner);
     moving->is_running = runner.is_running;
-    return moving->is_running ? rename_check_running(moving->vm, moving->why)
+    return moving->is_running ? hold_check_supervisor(moving->vm, moving->why)
                               : vm_take_even_template(moving->vm, moving->why);
 }
 
@@ -416,20 +415,6 @@ static void tidy_in_place(const struct vm *vm)
         annex_remove_orphans(folder, lock, -1);
 }
 
-// Such a host would take the VM for deleted, and remove the base of its next backup.
-static bool check_hosts(const struct moving *moving)
-{
-    TEXT(lacking, PATH_MAX);
-    if (moving->is_running || moving->wish->is_forced ||
-        host_abilities_all_have(ABILITY_VM_IDS, &lacking))
-        return true;
-    text_fail(moving->why, CODE_STORAGE,
-              "%s: %s would lose track of it: that host runs an earlier release, or its service "
-              "does not answer; with --force, the VM's next backup may be a full one",
-              moving->vm->name, lacking.bytes);
-    return false;
-}
-
 static bool copy_and_commit(struct moving *moving)
 {
     struct vm *vm = moving->vm;
@@ -438,7 +423,7 @@ static bool copy_and_commit(struct moving *moving)
         tidy_in_place(vm);
         return true;
     }
-    if (!standby_check_none(vm, "move it", moving->why) || !take(moving) || !check_hosts(moving) ||
+    if (!standby_check_none(vm, "move it", moving->why) || !take(moving) ||
         !jobs_check_folders(vm, moving->wish->target, moving->why) ||
         !vm_uses_check_unshared(vm, moving->why) || !vm_disks_return_all(vm, moving->why) ||
         !survey(moving) || !jobs_prepare(vm, moving->why) || !open_stage(moving))

@@ -6,7 +6,6 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/manage/cluster/host_abilities.h"
 #include "hypervisor/manage/records/record_answer.h"
 #include "hypervisor/operations/hold.h"
 #include "hypervisor/operations/jobs.h"
@@ -54,18 +53,6 @@ bool rename_check_reachable(const struct vm *vm, struct text *why)
              "%s cannot leave its folder: vm.json names a file with '..', or a disk has its parent "
              "in another directory; from there that would be another file",
              vm->name);
-    return false;
-}
-
-bool rename_check_running(const struct vm *vm, struct text *why)
-{
-    TEXT(lacking, PATH_MAX);
-    if (host_abilities_all_have(ABILITY_VM_IDS, &lacking))
-        return hold_check_supervisor(vm, why);
-    text_fail(why, CODE_VM_RUNNING,
-              "%s: the VM is running, and %s would lose track of it: that host runs an earlier "
-              "release, or its service does not answer; stop or save the VM first",
-              vm->name, lacking.bytes);
     return false;
 }
 
@@ -120,7 +107,7 @@ bool rename_run(struct vm *vm, const char *target, struct text *why)
     vm_find_runner(vm, &runner);
     bool is_running = runner.is_running && runner.error == 0;
     if (!rename_check_name(vm, target, why) ||
-        !(is_running ? rename_check_running(vm, why) : take(vm, why)) ||
+        !(is_running ? hold_check_supervisor(vm, why) : take(vm, why)) ||
         !vm_uses_check_unshared(vm, why) || !(stays_in_folder || rename_check_reachable(vm, why)) ||
         !jobs_prepare(vm, why) || !vm_disks_return_all(vm, why) ||
         !name_lock_acquire(&lock, target, why))

@@ -16,5 +16,3 @@ bool rename_run(struct vm *vm, const char *target, struct text *why);
 bool rename_check_name(const struct vm *vm, const char *target, struct text *why);
 // The same: each of the VM's files is found in the same way from another folder.
 bool rename_check_reachable(const struct vm *vm, struct text *why);
-// The same: no host goes by the path of a running VM, as those of release 0.3.0 do.
-bool rename_check_running(const struct vm *vm, struct text *why);

@@ -95,7 +95,7 @@ static bool fail_without_partial(const struct round *r)
     return false;
 }
 
-// Before the locked file is used by its name. A user or an earlier release removes it regardless.
+// Before the locked file is used by its name. A user removes it regardless.
 static bool check_partial_name(const struct round *r)
 {
     return has_partial_name(r) || fail_without_partial(r);

@@ -176,7 +176,7 @@ static bool plug_disk(const struct vm *vm, enum hardware_bus bus, const char *wi
     if (!machine_disk_interpret(vm->directory, wish, &bytes, path, why) ||
         !vm_uses_check_not_parent(path, why))
         return false;
-    if (*path == '\0') // in bytes, which the supervisor of an earlier release understands too
+    if (*path == '\0') // a new disk
         snprintf(path, sizeof(path), "%" PRIu64, bytes);
     struct json_object *arguments = json_object_new_object();
     json_add_text(arguments, "driver", vm_bus_driver(bus));

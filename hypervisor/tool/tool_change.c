@@ -216,16 +216,6 @@ static bool load_next(struct vm *next, const struct vm *vm, struct text *why)
     return is_loaded;
 }
 
-static void warn_of_hosts(unsigned former_version, const struct vm *vm)
-{
-    TEXT(hosts, PATH_MAX);
-    if (change_excludes_hosts(former_version, vm, &hosts))
-        tool_warn("warning: hosts of release 0.3.0 cannot run %s while it has a limit, added "
-                  "memory or a pending change, also not after a failure; these run such a release, "
-                  "or their service does not answer: %s",
-                  vm->name, hosts.bytes);
-}
-
 // --- a VM that keeps its hardware ----------------------------------------------------------------
 
 // The medium of a drive that stays is changed at once.
@@ -411,7 +401,6 @@ static void finish(const struct vm *vm, int status)
     if (status == TOOL_EXIT_OK) {
         tool_pending_say(&stored, "Pending until the next boot: ");
         tool_outcome_add("pending_settings", vm_pending_list(&stored));
-        warn_of_hosts(vm_version(vm), &stored);
     }
     vm_unload(&stored);
 }
@@ -441,34 +430,6 @@ static int set_pending(const struct vm *vm, bool is_running, const struct tool_o
     return status;
 }
 
-// With the commands that a supervisor of any release has.
-static int set_as_released(const struct vm *vm, const struct tool_options *options)
-{
-    const char *shares = cli_value(options->call, "disk-shares");
-    int status = TOOL_EXIT_OK;
-    if (cli_has(options->call, "vcpus"))
-        status = tell_supervisor(vm, "set-vcpus", "count",
-                                 json_object_new_int64(options->machine.vcpu_count));
-    if (status == TOOL_EXIT_OK && shares != NULL)
-        status = tell_supervisor(vm, "set-disk-shares", "shares", json_object_new_string(shares));
-    if (status == TOOL_EXIT_OK && cli_has(options->call, "on-host-shutdown"))
-        status = tell_supervisor(
-            vm, "set-host-shutdown", "policy",
-            json_object_new_string(vm_host_shutdown_names[options->on_host_shutdown]));
-    return status;
-}
-
-static bool can_use_released(const struct vm *vm, const struct tool_options *options)
-{
-    const struct cli_call *call = options->call;
-    unsigned count = options->machine.vcpu_count;
-    bool fits = !cli_has(call, "vcpus") ||
-                (count >= vm->machine.vcpu_count && count <= vm->machine.hardware.vcpus_max);
-    return is_all_live(vm, call) && count_given(call, is_limit) == 0 &&
-           !cli_has(call, "cancel-pending") &&
-           (!cli_has(call, "allow-pending") || (fits && vm->pending == NULL));
-}
-
 // The lock puts commands in a row, so that each builds on what the last one has left pending.
 static int set_running(struct vm *vm, const struct tool_options *options,
                        const struct tool_cloud_init *cloud_init)
@@ -478,8 +439,6 @@ static int set_running(struct vm *vm, const struct tool_options *options,
     TEXT(why, WHY_BYTES);
     if (!revision_lock(call, vm, &lock, &why) || !revision_check_stored(call, vm, &why))
         return tool_fail_why(CODE_CHANGE, &why);
-    if (can_use_released(vm, options))
-        return set_as_released(vm, options);
     int status = cli_has(call, "vcpus") && !cli_has(call, "allow-pending")
                      ? tell_supervisor(vm, "set-vcpus", "count",
                                        json_object_new_int64(options->machine.vcpu_count))
@@ -532,7 +491,6 @@ static int begin_with_pending(struct vm *vm, const struct tool_options *options)
 static int set_stopped(struct vm *vm, const struct tool_options *options,
                        const struct tool_cloud_init *cloud_init)
 {
-    unsigned version = vm_version(vm);
     TEXT(why, WHY_BYTES);
     int status = begin_with_pending(vm, options);
     if (status != TOOL_EXIT_OK)
@@ -553,7 +511,6 @@ static int set_stopped(struct vm *vm, const struct tool_options *options,
     tool_firmware_warn_of_bus(vm);
     tool_engine_say_change(vm, &before, false);
     tool_warn_of_saved_state(vm);
-    warn_of_hosts(version, vm);
     return TOOL_EXIT_OK;
 }
 

@@ -8,8 +8,7 @@
 const struct cli_option tool_setting_options[] = {
     {.name = "hardware",
      .value = "1|2|3",
-     .help =
-         "Hardware level; a lower one also runs on nodes that are not upgraded yet (default: 3)"},
+     .help = "Hardware level, which decides the devices that the guest sees (default: 3)"},
     {.name = "engine",
      .value = "compact|qemu",
      .help = "What runs the guest: lunvm's own hypervisor, or QEMU (default: compact, unless the "

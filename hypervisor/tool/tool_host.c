@@ -147,7 +147,7 @@ static bool restore(struct tool_options *options, const char *directory)
 }
 
 // Pacemaker restores a protected VM, where there is a host for it. But one that it takes for
-// stopped, as after a supervisor of an earlier release has saved it, is restored here.
+// stopped, as release 0.2.0 has left a VM that it saved, is restored here.
 static enum resume_state ask_ha(const char *directory)
 {
     static struct vm vm;

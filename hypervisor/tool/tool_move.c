@@ -13,7 +13,6 @@
 #include "fs/protocol/command_event.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/control_call.h"
-#include "hypervisor/link/network.h"
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/tolerance/standby.h"
 #include "hypervisor/manage/tolerance/standby_host.h"
@@ -182,9 +181,6 @@ static void record_migration(const struct watch *watch, const char *node, const 
 static void warn_of_detour(const struct watch *watch)
 {
     const char *reason = json_string(watch->last, "detour");
-    if (watch->last != NULL && !json_object_object_get_ex(watch->last, "detour", NULL) &&
-        *network_recall().text != '\0')
-        reason = "an earlier release had started it";
     if (reason != NULL)
         tool_warn("warning: %s used corosync's links in place of the migration network: %s",
                   watch->vm->name, reason);

@@ -296,7 +296,6 @@ static int move_disk(struct moving *moving, unsigned index)
                &(struct vm_disks_change){.source = source.bytes, .target = target.bytes});
     if (!is_copied || !switch_over(moving, index, &mirror))
         return fail_unswitched(moving->vm, &mirror, is_copied);
-    mirror_clear(&mirror); // the supervisor of an earlier release leaves this to the command
     moving->has_left = moving->has_left || !vm_holds(moving->vm, target.bytes);
     bool is_removed = release_source(moving->vm, &mirror, id, is_inside);
     tool_say("%s moved to %s%s%s%s", source.bytes, target.bytes,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // --if-revision, which keeps an edit from overwriting another one that its author has not seen. A
-// revision is a digest of the content, so nothing is stored, and a change by an earlier release or
+// revision is a digest of the content, so nothing is stored, and a change by another program or
 // by hand counts too. The command compares it while it holds the lock that all such edits take.
 #pragma once
 

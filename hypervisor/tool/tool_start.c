@@ -14,7 +14,6 @@
 #include "hypervisor/keeper/keeper.h"
 #include "hypervisor/link/moving/arrival.h"
 #include "hypervisor/link/moving/saved_state.h"
-#include "hypervisor/manage/cluster/host_abilities.h"
 #include "hypervisor/manage/cluster/stale_claims.h"
 #include "hypervisor/manage/cluster/start_checks.h"
 #include "hypervisor/manage/host/local_vms.h"
@@ -91,15 +90,6 @@ static int show(int log)
 
 int tool_launch(struct vm *vm, struct arrival *arrival)
 {
-    TEXT(lacking, PATH_MAX);
-    // Release 0.3.0 would show the other VM's screen as this one's.
-    if (vm_run_is_aside(vm) && !host_abilities_all_have(ABILITY_VM_IDS, &lacking))
-        return tool_fail(
-            CODE_EXISTS,
-            "%s: another VM of this name runs on this host, and %s could not tell them "
-            "apart: it runs an earlier release, or its service does not answer; use "
-            "another host or another name",
-            vm->name, lacking.bytes);
     int pair[2], log = open_log(vm);
     char byte;
     if (log < 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)

@@ -34,7 +34,7 @@ static bool note_id(struct vm *vm, const struct cli_call *call, struct text *why
     const char *operand = call != NULL && call->operand_count > 0 ? call->operands[0] : "";
     bool is_by_id = persistent_id_parse(operand, named) && strcmp(operand, vm->name) != 0;
     if (!vm_id_read(vm, &id, why))
-        return !is_by_id && why->code == CODE_OTHER_RELEASE;
+        return false;
     text_copy(vm->id, sizeof(vm->id), id.text);
     if (!is_by_id || strcmp(named, id.text) == 0)
         return true;

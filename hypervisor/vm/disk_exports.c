@@ -503,7 +503,6 @@ void disk_exports_choose_options(const struct hardware *hardware, unsigned index
         options->each[count] = options->rate;
 }
 
-// A daemon of release 0.3.0 needs the shares to get as far as saying that it ignores the limits.
 static bool tune(const struct disk_exports *exports, bool sets_limits, struct text *why)
 {
     struct disk_export_options options;

@@ -42,11 +42,11 @@ bool disk_exports_can_serve(const char *path, struct text *why);
 struct disk_export_claim {
     int64_t node_id; // 0: there is no claim
     uint64_t generation;
-    bool is_offered; // a daemon of release 0.3.0 does not say so
+    bool is_offered;
 };
 struct disk_export_claim disk_exports_read_claim(const char *file);
-// The generation under which a file is served or offered; 0: it is not. UINT64_MAX: the daemon is
-// too old to say which.
+// The generation under which a file is served or offered; 0: it is not. UINT64_MAX: the stored
+// claim has none.
 uint64_t disk_exports_find_claim(const char *file);
 // Of a machine that has been taken, before its disks are replaced or removed. Its lock alone does
 // not say that no guest has them: that goes with a daemon that dies. The same as a start does; a

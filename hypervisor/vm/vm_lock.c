@@ -4,7 +4,7 @@
 // is no moment in which a third one gets it.
 //
 //   bytes below RUN_PART_START   locked by a command that changes the VM, or is about to start it
-//   all bytes                    locked while the VM runs; earlier releases always lock all
+//   all bytes                    locked while the VM runs
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>

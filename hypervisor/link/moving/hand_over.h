@@ -48,7 +48,7 @@ enum hand_over_outcome hand_over_take(struct hand_over *hand_over);
 enum hand_over_outcome hand_over_renew(struct hand_over *hand_over, bool has_standby);
 // As hand_over_take, but the ownership of that generation need not be offered.
 enum hand_over_outcome hand_over_succeed(struct hand_over *hand_over);
-// Whether this host's daemons can do both. False with one sentence in `why`. Takes no lock.
+// Whether this host has all disks for both. False with one sentence in `why`. Takes no lock.
 bool hand_over_can_succeed(const struct hand_over *hand_over, struct text *why);
 // Whether the disks are on several volumes, of which a host can lose one alone.
 bool hand_over_spans_volumes(const struct hand_over *hand_over);

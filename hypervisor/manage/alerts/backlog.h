@@ -5,7 +5,7 @@
 //
 //   the first "ahead" of an outbox's "notices" | the pages of its "backlog" | its other notices
 //
-// A page stays where it is when the settings move, and waits while release 0.3.0 sends.
+// A page stays where it is when the settings move.
 #pragma once
 
 #include <stddef.h>

@@ -35,9 +35,7 @@ struct destination {
     char user[DESTINATION_ADDRESS_BYTES], password[DESTINATION_SECRET_BYTES + 1];
     // Of a webhook:
     char url[DESTINATION_SECRET_BYTES + 1];
-    // Of the other types, whose `server` is only shown. Release 0.3.0 takes them for webhooks:
-    // without `url` it fails and keeps the notices, instead of sending a body that is not
-    // understood.
+    // Of the other types, whose `server` is only shown:
     char service_url[DESTINATION_SECRET_BYTES + 1];
 };
 

@@ -12,10 +12,9 @@
 
 // --- this host -----------------------------------------------------------------------------------
 
-// A sender of release 0.3.0 knows a condition by its message, and every level is a problem to it.
-static bool suits_any_sender(struct json_object *condition)
+static bool is_of_mount(struct json_object *condition)
 {
-    return condition_level(condition) != LEVEL_NOTE && json_string(condition, "key") == NULL;
+    return condition_is(condition, KIND_VOLUME_UNAVAILABLE);
 }
 
 void survey_renew_own(const char *volume, const struct health_wish *wish)
@@ -27,7 +26,7 @@ void survey_renew_own(const char *volume, const struct health_wish *wish)
     CLEANUP_JSON struct json_object *checked =
         parts_collect(nodes.each[nodes.own].name, false, wish);
     report_merge(report, checked);
-    report_filter(report, suits_any_sender);
+    report_filter(report, is_of_mount);
     record_volumes(&usable);
     json_add_number(report, "volumes", paths_have(&usable, volume) ? usable.count : 0);
     record_write_own(RECORD_REPORT, report);
@@ -113,17 +112,12 @@ bool survey_is_sender(struct survey *survey)
     return find_best(survey) == own && survey_find_sender(survey) == own;
 }
 
-static bool is_of_mount(struct json_object *condition)
-{
-    return condition_is(condition, KIND_VOLUME_UNAVAILABLE);
-}
-
 struct json_object *survey_merge_mounts(struct survey *survey)
 {
     struct json_object *report = report_new();
     ask(survey, UINT64_MAX);
     for (unsigned i = 0; i < survey->nodes.count; i++)
         report_merge(report, survey->reports[i]);
-    report_filter(report, is_of_mount);
+    report_filter(report, is_of_mount); // release 0.4.0 tells others too
     return report;
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The reports (health/condition.h) of the hosts. Each host with destinations keeps its own in /run,
-// and its listener passes it on. A report also has the number of "volumes" that the host can use,
-// which is 0 unless that of the destinations is among them.
+// and its listener passes it on. It has the conditions KIND_VOLUME_UNAVAILABLE, and the number of
+// "volumes" that the host can use, which is 0 unless that of the destinations is among them.
 //
 // No lock chooses the sender, so an idle cluster passes none around. A host reads only the events
 // of its own volumes, so the sender is the first of the node list among those with the most.

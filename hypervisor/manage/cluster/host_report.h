@@ -3,11 +3,12 @@
 //
 //   memory_bytes    its pool for VMs         cpus       how many it has
 //   shutting_down   it takes no VM            running    the directories of its VMs
-//   plans           it follows the restart plan   objection  what it lacks for the VM in question
-//   volumes         by mount point, whether it can use each; absent up to release 8e960478
+//   plans           true, which release 0.4.0 needs to give it protected VMs
+//   objection       what it lacks for the VM in question
+//   volumes         by mount point, whether it can use each
 //   bridges         as bridge_list has them
-//   abilities       as record_abilities has them; absent up to release 0.3.0
-//   standbys        by directory, the bytes of each standby; absent if it cannot take any
+//   abilities       as record_abilities has them
+//   standbys        by directory, the bytes of each standby
 //   cpu_milli       thousandths of a CPU in use                     } only with a measurement
 //   vms             by directory: cpu_milli, memory_bytes, disk_bytes_per_s }
 #pragma once

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/outdated.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/command.h"
@@ -41,20 +42,54 @@ int host_request_code_of(struct json_object *result)
 
 // --- asking --------------------------------------------------------------------------------------
 
-// Releases `request`.
-static struct json_object *ask(const char *host, struct json_object *request, bool *is_reached,
-                               struct text *why)
+// `is_refused`: the listener has answered with an error in place of a result.
+static struct json_object *exchange(const char *host, struct json_object *request, bool *is_refused,
+                                    struct text *why)
 {
     struct section_stream stream;
     struct json_object *result = NULL;
-    *is_reached = link_connect_any(&stream, host, why);
-    bool is_open = *is_reached && put_json(&stream, "request", request) && section_get(&stream);
+    bool is_open = link_connect_any(&stream, host, why) && put_json(&stream, "request", request) &&
+                   section_get(&stream);
     while (is_open && section_is(&stream, "working"))
         is_open = section_get(&stream);
     if (is_open && section_require(&stream, "result"))
         result = json_tokener_parse((const char *)stream.bytes);
+    *is_refused = section_is(&stream, "error");
     link_close(&stream);
+    return result;
+}
+
+static void refuse_outdated(const char *host, struct text *why)
+{
+    text_init(why, why->bytes, why->capacity);
+    text_fail(why, CODE_OTHER_RELEASE, "%s: " OUTDATED_HOST, host);
+}
+
+// A listener does not tell its release, but "abilities" came with 0.4.0.
+static bool check_release(const char *host, struct text *why)
+{
+    CLEANUP_JSON struct json_object *request = json_object_new_object();
+    bool is_refused;
+    json_add_text(request, "what", "abilities");
+    CLEANUP_JSON struct json_object *answer = exchange(host, request, &is_refused, why);
+    if (is_refused)
+        refuse_outdated(host, why);
+    return answer != NULL;
+}
+
+// Releases `request`. One that `has_effect` is not sent to a listener that is too old. For any
+// other, the second connection is made only to explain a refusal.
+static struct json_object *ask(const char *host, struct json_object *request, bool has_effect,
+                               struct text *why)
+{
+    bool is_refused = false;
+    TEXT(cause, 1); // only its code counts
+    struct json_object *result =
+        !has_effect || check_release(host, why) ? exchange(host, request, &is_refused, why) : NULL;
     json_object_put(request);
+    if (is_refused && !has_effect && !check_release(host, &cause) &&
+        cause.code == CODE_OTHER_RELEASE)
+        refuse_outdated(host, why);
     return result;
 }
 
@@ -62,39 +97,34 @@ struct json_object *host_request_report(const char *host, uint64_t measure_ms,
                                         const char *directory, struct text *why)
 {
     struct json_object *request = json_object_new_object();
-    bool is_reached;
     json_add_text(request, "what", "report");
     json_add_number(request, "measure_ms", measure_ms);
     json_add_text(request, "directory", directory);
-    struct json_object *report = ask(host, request, &is_reached, why);
-    return report == NULL && is_reached ? json_object_new_object() : report;
+    CLEANUP_JSON struct json_object *report = ask(host, request, false, why);
+    if (report == NULL || json_object_object_get_ex(report, "abilities", NULL))
+        return json_object_get(report);
+    refuse_outdated(host, why);
+    return NULL;
 }
 
 struct json_object *host_request_survey(const char *host, const char *command)
 {
     struct json_object *request = json_object_new_object();
-    bool is_reached;
     TEXT(ignored, 1);
     json_add_text(request, "what", "survey");
     json_add_text(request, "command", command);
-    return ask(host, request, &is_reached, &ignored);
+    return ask(host, request, false, &ignored);
 }
 
 struct json_object *host_request_record(const char *host, struct json_object *request,
                                         struct text *why)
 {
-    bool is_reached;
-    struct json_object *answer = ask(host, json_object_get(request), &is_reached, why);
-    if (answer == NULL && is_reached)
-        text_fail(why, CODE_OTHER_RELEASE,
-                  "; its `lunvm host listen` may be of an earlier release");
-    return answer;
+    return ask(host, json_object_get(request), false, why);
 }
 
 bool host_request_start(const char *host, const struct host_start *wish, struct text *why)
 {
     struct json_object *request = json_object_new_object(), *error = NULL;
-    bool is_reached;
     json_add_text(request, "what",
                   wish->snapshot != NULL ? "revert"
                   : wish->restores       ? "restore"
@@ -105,12 +135,9 @@ bool host_request_start(const char *host, const struct host_start *wish, struct 
     json_add_flag(request, "force", wish->is_forced);
     json_add_flag(request, "eager", wish->is_eager);
     json_add_text(request, "bandwidth", wish->bandwidth);
-    struct json_object *result = ask(host, request, &is_reached, why);
+    struct json_object *result = ask(host, request, true, why);
     if (json_object_object_get_ex(result, "error", &error))
         text_fail(why, host_request_code_of(result), "%s: %s", host, json_object_get_string(error));
-    else if (result == NULL && is_reached && wish->snapshot != NULL)
-        text_fail(why, CODE_OTHER_RELEASE,
-                  "; its `lunvm host listen` may be of an earlier release");
     bool has_started = result != NULL && error == NULL;
     if (has_started)
         command_event_note_host(host);
@@ -126,15 +153,11 @@ bool host_request_start(const char *host, const struct host_start *wish, struct 
 bool host_request_step(const char *host, const char *step, const char *argument, struct text *why)
 {
     struct json_object *request = json_object_new_object(), *error = NULL;
-    bool is_reached;
     json_add_text(request, "what", step);
     json_add_text(request, "argument", argument);
-    struct json_object *result = ask(host, request, &is_reached, why);
+    struct json_object *result = ask(host, request, true, why);
     if (json_object_object_get_ex(result, "error", &error))
         text_fail(why, host_request_code_of(result), "%s", json_object_get_string(error));
-    else if (result == NULL && is_reached)
-        text_fail(why, CODE_OTHER_RELEASE,
-                  "; its `lunvm host listen` may be of an earlier release");
     bool is_done = result != NULL && error == NULL;
     json_object_put(result);
     return is_done;
@@ -143,11 +166,10 @@ bool host_request_step(const char *host, const char *step, const char *argument,
 void host_request_release(const char *host, const char *directory)
 {
     struct json_object *request = json_object_new_object();
-    bool is_reached;
     TEXT(ignored, 1);
     json_add_text(request, "what", "release");
     json_add_text(request, "directory", directory);
-    json_object_put(ask(host, request, &is_reached, &ignored));
+    json_object_put(ask(host, request, true, &ignored));
 }
 
 // --- serving -------------------------------------------------------------------------------------
@@ -184,6 +206,9 @@ static struct json_object *start(struct json_object *request, const char *subcom
     TEXT(why, WHY_BYTES);
     if (directory == NULL || directory[0] != '/')
         json_add_text(result, "error", "the request does not name a VM's directory");
+    else if (!json_object_object_get_ex(request, "id", NULL))
+        json_add_text(result, "error",
+                      "the request is of " OUTDATED_RELEASE "; upgrade its host to 0.4.0 first");
     else if (!command_run(arguments, NULL, &output, &why))
         host_request_add_error(result, &why);
     CLEANUP_JSON struct json_object *outcome = output != NULL ? json_tokener_parse(output) : NULL;

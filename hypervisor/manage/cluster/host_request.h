@@ -2,7 +2,7 @@
 // Requests to `lunvm listen` on another host, over the link of live migration:
 //
 //   "request"  {"what": "report", "measure_ms": N, "directory": D or null}  ─►
-//              {"what": "start", "directory": D, "id": I (from 0.4.0), "force": B}
+//              {"what": "start", "directory": D, "id": I, "force": B}
 //              {"what": "restore", "eager": B, "bandwidth": RATE or null, and as for start}
 //              {"what": "revert", "snapshot": S, "force": true, and as for restore}
 //              {"what": "release", "directory": D}
@@ -11,6 +11,8 @@
 //              a request of record_answer.h or health.h
 //                                                              ◄─  "working" ... every few seconds
 //                                                              ◄─  "result", or "error"
+//
+// A listener that is older than the release before is refused with CODE_OTHER_RELEASE.
 #pragma once
 
 #include <stdbool.h>
@@ -22,8 +24,7 @@ struct text;
 
 enum { HOST_MEASURE_MS_MAX = 600000 };
 
-// host_report.h; the caller's. Empty from a listener that is too old to answer. NULL with a
-// sentence in `why` if there is none.
+// host_report.h; the caller's. NULL with a sentence in `why` if there is none.
 struct json_object *host_request_report(const char *host, uint64_t measure_ms,
                                         const char *directory, struct text *why);
 
@@ -58,6 +59,6 @@ typedef struct json_object *host_request_answerer(struct json_object *request);
 // The other end, after `peer` has got a section "request".
 void host_request_serve(struct section_stream *peer, host_request_answerer *answer_other);
 
-// A result that reports a failure has the members "error" and, after release 8e960478, "code".
+// A result that reports a failure has the members "error" and "code".
 void host_request_add_error(struct json_object *result, const struct text *why);
 int host_request_code_of(struct json_object *result);

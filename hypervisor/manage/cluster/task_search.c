@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/outdated.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/host_records.h"
 #include "hypervisor/manage/records/local_tasks.h"
@@ -95,7 +96,6 @@ bool task_search_cancel(const char *id, const char *host, struct text *why)
     json_add_flag(request, "cancel", true);
     CLEANUP_JSON struct json_object *answer = host_records_ask(host, request, why);
     if (answer != NULL && !json_flag(answer, "cancelled"))
-        text_fail(why, CODE_OTHER_RELEASE,
-                  "%s runs an earlier release; cancel the task through its own web service", host);
+        text_fail(why, CODE_OTHER_RELEASE, "%s: " OUTDATED_HOST, host);
     return json_flag(answer, "cancelled");
 }

@@ -20,7 +20,6 @@
 #include "hypervisor/manage/host/local_tolerance.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/vm/program.h"
-#include "hypervisor/vm/status/run_status.h"
 #include "hypervisor/vm/vm.h"
 
 // The answer must leave room in its section for the disks.
@@ -75,13 +74,6 @@ static struct json_object *ask_vm(const char *folder, const char *command, uint6
     return answer;
 }
 
-// A supervisor of an earlier release may only lack the command, so it is asked directly later.
-static bool is_busy(const char *folder)
-{
-    CLEANUP_JSON struct json_object *last = run_status_read(folder);
-    return last != NULL;
-}
-
 struct json_object *vm_survey_answer(const char *command)
 {
     bool is_for_usage = command != NULL && strcmp(command, "query-usage") == 0;
@@ -98,7 +90,7 @@ struct json_object *vm_survey_answer(const char *command)
         if (strcmp(command, "query-status") != 0 && clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms)
             break;
         struct json_object *answer = ask_vm(folder, command, deadline_ms);
-        if (answer == NULL && !(is_for_usage && is_busy(folder)))
+        if (answer == NULL && !is_for_usage)
             continue;
         bytes += strlen(folder) + strlen(json_object_to_json_string(answer));
         json_object_object_add(answers, basename(folder), answer);

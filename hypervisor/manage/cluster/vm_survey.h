@@ -2,8 +2,8 @@
 // Asks all running VMs of the cluster one question, with one request to each host. Asking a VM on
 // another host directly costs a join of its corosync group, which adds up with many VMs.
 //
-// A survey may lack any VM: its host has no listener or an old one, or it has started or migrated
-// since. The caller then asks that VM directly.
+// A survey may lack any VM: its host has no listener, or it has started or migrated since.
+// The caller then asks that VM directly.
 #pragma once
 
 #include <stdbool.h>

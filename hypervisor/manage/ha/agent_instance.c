@@ -56,33 +56,6 @@ bool agent_find_vm(const struct agent *agent, struct vm *vm)
 
 // --- the instance --------------------------------------------------------------------------------
 
-static struct json_object *find_folder(const void *directory)
-{
-    static struct vm vm;
-    char folder[VM_RUN_PATH_BYTES];
-    TEXT(ignored, 1);
-    if (!vm_find(&vm, directory, &ignored))
-        return NULL;
-    vm_run_path(&vm, "", folder);
-    return json_object_new_string(folder);
-}
-
-// A supervisor of release 559a5fa does not link its folder to the VM's directory.
-static void link_old_instance(const struct agent *agent, const char *folder)
-{
-    struct stat status;
-    TEXT(link, PATH_MAX);
-    TEXT(name, NAME_MAX);
-    text_add(&link, "%s/" VM_RUN_LINK, folder);
-    text_add(&name, "%.40s", basename(agent->directory));
-    if (lstat(link.bytes, &status) == 0 || !local_vm_is_named(folder, name.bytes))
-        return;
-    struct json_object *own = background_run(find_folder, agent->directory, AGENT_ANSWER_MS);
-    if (own != NULL && strcmp(json_object_get_string(own), folder) == 0)
-        (void)!symlink(agent->directory, link.bytes);
-    json_object_put(own);
-}
-
 // A link to where the last action has found the instance.
 static void name_shortcut(const struct agent *agent, struct text *path)
 {
@@ -120,7 +93,6 @@ bool agent_find_instance(struct agent *agent)
     agent->folder[0] = '\0';
     for (size_t i = 0; i < folders.count; i++) {
         char id[PERSISTENT_ID_BYTES];
-        link_old_instance(agent, folders.each[i]);
         if (local_vm_is_named(folders.each[i], local_vm_read_id(folders.each[i], id)
                                                    ? agent->key
                                                    : agent->directory))
@@ -276,7 +248,7 @@ static struct json_object *look(const void *agent)
     json_add_text(seen, "node", runner.is_running ? runner.node : "");
     json_add_flag(seen, "saved", vm_is_saved(&vm));
     json_add_flag(seen, "tolerant", vm_tolerance_is_enabled(&vm));
-    // The supervisor of an earlier release records nothing, so its end may have been a crash.
+    // Release 0.1.0 has stored no record, so its last run may have ended in a crash.
     json_add_number(seen, "end", record.since_s != 0 ? record.end : RUN_OPEN);
     json_add_number(seen, "by", record.by);
     json_add_flag(seen, "unrecorded", record.since_s == 0);

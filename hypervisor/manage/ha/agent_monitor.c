@@ -10,7 +10,6 @@
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/ha/agent_private.h"
-#include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/vm/events/vm_event.h"
 
@@ -99,9 +98,6 @@ static int monitor_absent(const struct agent *agent)
         return handle_crash(agent, &seen.record);
     if (seen.record.by == RUN_BY_HA || seen.record.by == RUN_BY_HOST)
         return agent_fail(OCF_NOT_RUNNING, "it was stopped: %s", seen.record.reason);
-    // A supervisor of release 8e960478 does not record it.
-    if (seen.record.by == RUN_BY_UNKNOWN && host_shutdown_has_begun())
-        return agent_fail(OCF_NOT_RUNNING, "it was stopped while its host was shutting down");
     // Stopped on purpose. Pacemaker now runs a stop, and records no failure.
     return agent_leave_off(agent, seen.record.by == RUN_BY_GUEST ? "guest" : "user")
                ? OCF_SUCCESS

@@ -43,7 +43,7 @@ struct sighting {
     bool is_running, is_here, is_saved, is_tolerant;
     char node[HOST_NAME_MAX + 1];
     struct run_record record;
-    bool is_unrecorded; // it has never run, or only under an earlier release
+    bool is_unrecorded; // it has never run, or only under release 0.1.0
 };
 
 // agent.c. Tells Pacemaker the reason, and returns `status`.

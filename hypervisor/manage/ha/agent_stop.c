@@ -31,7 +31,7 @@ enum intent {
 };
 
 // Pacemaker reloads a resource whose parameter has changed, but restarts it if a probe had found it
-// running, or if an agent of release 0.3.0 has started it.
+// running, or if its status still has a start that release 0.3.0 has recorded.
 static bool has_just_moved(const struct xml *resource)
 {
     enum { JUST_S = 60 };

@@ -10,6 +10,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/engine/engine.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/outdated.h"
 #include "hypervisor/link/members.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/host_report.h"
@@ -104,14 +106,21 @@ struct question {
     const struct inventory_wish *wish;
 };
 
+// Of a listener that is too old, the report has only "outdated".
 static struct json_object *ask_host(const void *context)
 {
     const struct question *question = context;
-    TEXT(ignored, 1);
-    return question->host != NULL
-               ? host_request_report(question->host, question->wish->measure_ms,
-                                     question->wish->directory, &ignored)
-               : host_report_make(question->wish->measure_ms, question->wish->directory);
+    const struct inventory_wish *wish = question->wish;
+    TEXT(why, 1); // only its code counts
+    struct json_object *report =
+        question->host != NULL
+            ? host_request_report(question->host, wish->measure_ms, wish->directory, &why)
+            : host_report_make(wish->measure_ms, wish->directory);
+    if (report == NULL && why.code == CODE_OTHER_RELEASE) {
+        report = json_object_new_object();
+        json_add_flag(report, "outdated", true);
+    }
+    return report;
 }
 
 static void take_load(struct inventory *inventory, int host, struct json_object *report)
@@ -144,7 +153,7 @@ static void take_running(struct inventory *inventory, int host, struct json_obje
         size_t vm = directory != NULL ? inventory_find_vm(inventory, directory) : 0;
         if (directory != NULL && vm == inventory->directories.count)
             paths_add(&inventory->unlisted[host], directory);
-        // An earlier release has recorded a host name that is not the node's.
+        // The lock has the name that the host had when the VM started.
         else if (directory != NULL && paths_have(&inventory->astray, directory))
             inventory->model.vms[vm].host = host;
     }
@@ -156,7 +165,6 @@ static void take_standbys(struct inventory *inventory, int host, struct json_obj
     struct json_object *standbys = json_object_object_get(report, "standbys");
     if (!json_object_is_type(standbys, json_type_object))
         return;
-    inventory->tolerant |= model_host_bit(host);
     json_object_object_foreach(standbys, directory, bytes)
     {
         size_t index = inventory_find_vm(inventory, directory);
@@ -186,6 +194,8 @@ static void take_report(struct inventory *inventory, int index, struct json_obje
     struct model_host *host = &inventory->model.hosts[index];
     if (report == NULL)
         host->unusable = "does not run `lunvm host listen`";
+    if (json_flag(report, "outdated"))
+        host->unusable = "runs `lunvm host listen` of " OUTDATED_RELEASE ", and needs 0.4.0 first";
     if (json_flag(report, "shutting_down"))
         host->unusable = "is shutting down";
     if (json_number(report, "memory_bytes") != 0) {
@@ -193,8 +203,6 @@ static void take_report(struct inventory *inventory, int index, struct json_obje
         host->capacity[MODEL_CPU] = json_number(report, "cpus") * MILLI;
         inventory->reported |= model_host_bit(index);
     }
-    if (json_flag(report, "plans"))
-        inventory->planning |= model_host_bit(index);
     take_running(inventory, index, report);
     take_standbys(inventory, index, report);
     take_load(inventory, index, report);
@@ -290,7 +298,7 @@ void inventory_publish(const struct inventory *inventory, struct cib *cib)
     }
     for (int i = 0; i < model->host_count; i++) {
         struct xml *node = cib_find_node(cib, model->hosts[i].name);
-        if (node == NULL || (inventory->planning & model_host_bit(i)) == 0)
+        if (node == NULL || (inventory->reported & model_host_bit(i)) == 0)
             continue;
         resources_set_number(cib, node, RESOURCE_POOL, model->hosts[i].capacity[MODEL_MEMORY]);
         resources_set_number(cib, node, RESOURCE_OTHERS, others[i]);
@@ -335,7 +343,7 @@ struct inventory *inventory_read(const struct cib *cib, const struct inventory_w
     // What a host has just said counts more than what it has recorded, but not more than Pacemaker.
     for (int host = 0; wish->directory != NULL && host < model->host_count; host++) {
         size_t vm = inventory_find_vm(inventory, wish->directory);
-        if ((inventory->planning & ~model->vms[vm].banned_hosts & model_host_bit(host)) != 0)
+        if ((inventory->reported & ~model->vms[vm].banned_hosts & model_host_bit(host)) != 0)
             *model_objection_slot(model, vm, host) = inventory->objections[host];
     }
     return inventory;

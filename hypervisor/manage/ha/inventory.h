@@ -27,8 +27,6 @@ struct inventory {
     bool *has_moved;             // the same; by this command, and Pacemaker does not know yet
     uint64_t reported;           // hosts whose listener has told its capacity
     uint64_t measured;           // ... and its load
-    uint64_t planning;           // ... and follows the restart plan
-    uint64_t tolerant;           // ... and can take standbys
     char *objections[NODES_MAX]; // of each host, to the VM of the wish
     struct paths astray;         // VMs whose lock names a host that is no node
     struct paths immobile;       // running VMs that their engine cannot migrate; they are fixed

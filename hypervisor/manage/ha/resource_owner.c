@@ -16,7 +16,7 @@ static const char *id_of(const struct xml *resource)
     return cib_get(resource, CIB_META, RESOURCE_VM_ID);
 }
 
-// Empty if a daemon of an older release does not tell it.
+// Empty if it cannot be read.
 static void read_id(const struct vm *vm, struct persistent_id *id)
 {
     TEXT(ignored, 1);

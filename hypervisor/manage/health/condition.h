@@ -5,8 +5,8 @@
 //   {"conditions": [...], "sources": [...]}, and whatever facts the check adds
 //
 // "sources" names all that was looked at, so that an alert ends only when its cause is seen to be
-// gone (alerts/ledger.h). An alert knows its condition by "key", or else by "message". Those of
-// release 0.3.0 have no key, so their messages stay as they are, and what varies is in "detail".
+// gone (alerts/ledger.h). An alert knows its condition by "key", or else by "message". Stored
+// alerts have such messages, so these stay as they are, and what varies is in "detail".
 #pragma once
 
 #include <stdbool.h>

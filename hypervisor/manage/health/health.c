@@ -151,23 +151,18 @@ struct question {
     const struct health_wish *wish;
 };
 
-// A host of release 0.3.0 has some conditions, and only while there is a destination for alerts.
 static struct json_object *ask_host(const void *context)
 {
     const struct question *question = context;
     CLEANUP_JSON struct json_object *request = json_object_new_object();
     TEXT(why, WHY_BYTES);
-    TEXT(ignored, 1);
     json_add_text(request, "what", "health");
     json_add_number(request, "age_ms", question->wish->age_ms);
     json_add_number(request, "wait_ms", question->wish->wait_ms);
     struct json_object *answer = host_request_record(question->host, request, &why);
     if (answer != NULL)
         return answer;
-    json_add_text(request, "what", "conditions");
-    answer = why.code != CODE_HOST_SILENT ? host_request_record(question->host, request, &ignored)
-                                          : NULL;
-    answer = answer != NULL ? answer : report_new();
+    answer = report_new();
     json_add_text(answer, "error", why.bytes);
     return answer;
 }

@@ -24,7 +24,6 @@
 
 enum { ANSWERS_BYTES_MAX = 16384 };
 
-// The supervisor of an earlier release refuses the last two commands, but still tells the status.
 static const char requests[] = "{\"execute\":\"qmp_capabilities\"}\n"
                                "{\"execute\":\"query-status\"}\n"
                                "{\"execute\":\"query-ft\"}\n"
@@ -83,8 +82,7 @@ static void merge_answers(struct json_object *row, char *answers)
     }
 }
 
-// A VM that an earlier release has started has no link. Its folder's name is then the best there
-// is.
+// A VM that is just starting has no link yet. Its folder's name is then the best there is.
 static void add_directory(struct json_object *row, const char *socket_path)
 {
     char directory[PATH_MAX];

@@ -18,7 +18,6 @@
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/manage/host/local_tolerance.h"
 #include "hypervisor/vm/catalog/vm_id.h"
-#include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/files/vm_tolerance.h"
 #include "hypervisor/vm/status/run_folder.h"
 #include "hypervisor/vm/status/run_status.h"
@@ -36,7 +35,6 @@ bool local_vm_identify(const char *directory, char identity[FILE_IDENTITY_TEXT_B
     return is_known;
 }
 
-// Without the link the VM is searched for, as one that an earlier release has started.
 void local_vm_register(struct vm *vm)
 {
     char identity[FILE_IDENTITY_TEXT_BYTES], folder[VM_RUN_PATH_BYTES];
@@ -117,11 +115,8 @@ bool local_vm_is_named(const char *folder, const char *name)
     char directory[PATH_MAX], id[PERSISTENT_ID_BYTES], named[PERSISTENT_ID_BYTES];
     if (persistent_id_parse(name, named) && local_vm_read_id(folder, id))
         return strcmp(id, named) == 0;
-    if (local_vm_read_directory(folder, directory))
-        return strcmp(directory, name) == 0 || strcmp(basename(directory), name) == 0;
-    const char *own = basename(folder), *inode = strrchr(own, '-');
-    return inode != NULL && strlen(name) == (size_t)(inode - own) &&
-           strncmp(own, name, strlen(name)) == 0;
+    return local_vm_read_directory(folder, directory) &&
+           (strcmp(directory, name) == 0 || strcmp(basename(directory), name) == 0);
 }
 
 static bool belongs_to(const char *folder, const char *directory)
@@ -137,17 +132,9 @@ static bool belongs_to(const char *folder, const char *directory)
 
 bool local_vm_load(const char *folder, struct vm *vm, struct text *why)
 {
-    CLEANUP_PATHS struct paths directories = {.count = 0};
     char directory[PATH_MAX];
-    TEXT(ignored, 1);
-    if (local_vm_read_directory(folder, directory))
-        paths_add(&directories, directory);
-    else
-        vm_names_list(NULL, &directories, &ignored);
-    for (size_t i = 0; i < directories.count; i++) {
-        if (belongs_to(folder, directories.each[i]))
-            return vm_load(vm, directories.each[i], why);
-    }
+    if (local_vm_read_directory(folder, directory) && belongs_to(folder, directory))
+        return vm_load(vm, directory, why);
     text_add(why, "cannot find the VM's directory");
     return false;
 }

@@ -30,7 +30,7 @@ bool local_standby_has_link(const char *folder);
 bool local_vm_read_directory(const char *folder, char directory[PATH_MAX]);
 // The same for its identity.
 bool local_vm_read_identity(const char *folder, char identity[FILE_IDENTITY_TEXT_BYTES]);
-// The same for its ID, which is empty if a supervisor of release 0.3.0 runs it.
+// The same for its ID.
 bool local_vm_read_id(const char *folder, char id[PERSISTENT_ID_BYTES]);
 // Whether the folder is that of the VM with this name, ID or absolute path.
 bool local_vm_is_named(const char *folder, const char *name);

@@ -75,7 +75,7 @@ static struct json_object *abridge(struct json_object *task)
     json_object_object_del(task, "result");
     if (!is_running(task))
         json_add_text(task, "progress", NULL);
-    if (warnings == NULL) // of an earlier release
+    if (warnings == NULL) // as release 0.3.0 has stored it
         json_add_array(task, "warnings");
     if (json_length(warnings) > WARNINGS_MAX + 1) {
         json_object_array_del_idx(warnings, WARNINGS_MAX, json_length(warnings) - WARNINGS_MAX);

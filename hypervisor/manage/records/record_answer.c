@@ -61,7 +61,6 @@ static struct json_object *tell_task(const char *id, bool cancels, struct text *
     return answer;
 }
 
-// Release 0.3.0 ignores the ID, and answers with all tasks.
 static struct json_object *tell_tasks(struct json_object *request, struct text *why)
 {
     if (*json_text(request, "id") != '\0')
@@ -105,12 +104,13 @@ static struct json_object *tell_bridge(struct json_object *request, struct text 
     return answer;
 }
 
+// Release 0.4.0 takes a host without these three for an older one, and refuses some changes.
 struct json_object *record_abilities(void)
 {
     struct json_object *abilities = abilities_list();
-    json_append_text(abilities, ABILITY_VM_IDS);
-    json_append_text(abilities, ABILITY_VM_VERSION_4);
-    json_append_text(abilities, ABILITY_LABELS_2);
+    json_append_text(abilities, "vm-ids");
+    json_append_text(abilities, "vm-version-4");
+    json_append_text(abilities, "labels-2");
     return abilities;
 }
 

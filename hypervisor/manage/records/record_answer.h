@@ -22,12 +22,8 @@ struct json_object;
 
 #define RECORD_REPORT "report.json" // of hypervisor/manage/alerts/survey.h
 
-// The abilities that come with this release.
-#define ABILITY_VM_IDS       "vm-ids"       // knows a VM by its ID, also after a rename or a move
-#define ABILITY_VM_VERSION_4 "vm-version-4" // reads that version of vm.json
-#define ABILITY_LABELS_2     "labels-2"     // follows version 2 of labels.json
-
-// An array of those and of fs/protocol/promises/abilities.h; the caller's.
+// An array of those of fs/protocol/promises/abilities.h, and of those that every host has; the
+// caller's.
 struct json_object *record_abilities(void);
 
 bool record_answer_exists(const char *what);

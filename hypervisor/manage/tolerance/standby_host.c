@@ -63,12 +63,6 @@ static size_t prepare_model(struct inventory *inventory, const struct vm *vm)
     size_t index = inventory_find_vm(inventory, vm->directory);
     model->vms[index].standby = MODEL_NOWHERE;
     model->vms[index].standby_bytes = vm_standby_bytes(vm);
-    for (int host = 0; host < model->host_count; host++) {
-        if (model->hosts[host].unusable == NULL &&
-            (inventory->tolerant & model_host_bit(host)) == 0)
-            *model_objection_slot(model, index, host) =
-                "its `lunvm host listen` is of an earlier release";
-    }
     return index;
 }
 

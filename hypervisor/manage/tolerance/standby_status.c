@@ -62,7 +62,6 @@ struct json_object *standby_status_describe(const struct vm *vm)
     standby_check_vm(vm, &obstacle);
     CLEANUP_JSON struct json_object *answer =
         runner.is_running ? standby_query(vm, &silence) : NULL;
-    // The supervisor of an earlier release does not know the question, and has no standby.
     bool is_unknown = wish.is_enabled && runner.is_running && answer == NULL;
     if (is_unknown)
         text_add(&reason, "%s", silence.bytes);

@@ -11,6 +11,7 @@
 #include "base/plural.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/outdated.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/agent.h"
@@ -115,9 +116,10 @@ static bool check_hosts(const struct inventory *inventory, const struct cib *cib
                       "Pacemaker is not running on %s, or has not joined yet; run `systemctl "
                       "enable --now pacemaker` on all hosts",
                       host->name);
-        else if ((inventory->planning & model_host_bit(i)) == 0)
+        else if ((inventory->reported & model_host_bit(i)) == 0)
             text_fail(why, CODE_HOST_SILENT,
-                      "`lunvm host listen` is not running on %s, or is of an earlier release; run "
+                      "`lunvm host listen` is not running on %s, or is of " OUTDATED_RELEASE
+                      "; run "
                       "`systemctl enable --now lunvm-listen` on all hosts",
                       host->name);
         if (why->length > 0)

@@ -14,7 +14,6 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/autostart.h"
-#include "hypervisor/manage/cluster/host_abilities.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/status/run_record.h"
@@ -48,10 +47,6 @@ static bool check_can_start(const struct vm *vm, struct text *why)
                   "%s cannot start at boot, because a user other than root can change its "
                   "directory or its vm.json",
                   vm->name);
-    else if (vm->id[0] == '\0')
-        text_fail(why, CODE_OTHER_RELEASE,
-                  "%s has no ID yet, because this host's lunfsd is of an earlier release",
-                  vm->name);
     else
         return vm_check_no_template(vm, why);
     return false;
@@ -78,7 +73,6 @@ static bool store(const struct vm *vm, const struct cli_call *call, struct vm_la
 static void say_who_starts(const struct vm *vm, const struct vm_autostart *setting)
 {
     char host[HOST_NAME_MAX + 1];
-    TEXT(lacking, PATH_MAX);
     autostart_find_host(vm, setting, host);
     if (run_record_is_protected(vm))
         tool_warn("warning: this has no effect while HA protects %s; see `lunvm ha set --at-boot`",
@@ -86,10 +80,6 @@ static void say_who_starts(const struct vm *vm, const struct vm_autostart *setti
     else
         tool_say("%s starts when the host boots on which it has last run; now that is %s.",
                  vm->name, host);
-    if (!host_abilities_all_have(ABILITY_LABELS_2, &lacking))
-        tool_warn("warning: %s may start no VM at boot: it runs an earlier release, or its service "
-                  "does not answer",
-                  lacking.bytes);
 }
 
 static int change(struct vm *vm, const struct tool_options *options)

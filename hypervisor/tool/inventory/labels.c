@@ -8,7 +8,6 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/vm_presence.h"
-#include "hypervisor/manage/cluster/host_abilities.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/files/label_options.h"
@@ -104,14 +103,9 @@ static bool store_protection(const struct vm *vm, bool is_on, struct text *why)
 static int protect(struct vm *vm, const struct tool_options *options)
 {
     TEXT(why, WHY_BYTES);
-    TEXT(lacking, PATH_MAX);
     bool is_on = !tool_is_given(options, "off");
     if (!store_protection(vm, is_on, &why))
         return tool_fail_why(CODE_CHANGE, &why);
-    if (is_on && geteuid() == 0 && !host_abilities_all_have(ABILITY_LABELS_2, &lacking))
-        tool_warn("warning: %s may still be deleted on %s, which runs an earlier release or whose "
-                  "service does not answer",
-                  vm->name, lacking.bytes);
     return TOOL_EXIT_OK;
 }
 

@@ -52,7 +52,7 @@ static void add_labels(struct json_object *row, const struct vm *vm)
 static void add_id(struct json_object *row, const struct vm *vm)
 {
     struct persistent_id id;
-    TEXT(ignored, 1); // a daemon of an older release may not tell it
+    TEXT(ignored, 1); // the row shows null
     json_add_text(row, "id", vm_id_read(vm, &id, &ignored) ? id.text : NULL);
 }
 

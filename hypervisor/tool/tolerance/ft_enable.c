@@ -48,9 +48,7 @@ static bool switch_off(const struct vm *vm, struct text *why)
 {
     TEXT(problem, FT_WHY_BYTES);
     TEXT(ignored, 1);
-    // The supervisor of an earlier release does not know the command.
-    bool is_alone = standby_stop(vm, &problem) || problem.code == CODE_VM_OFF ||
-                    problem.code == CODE_REQUEST || problem.code == CODE_REFUSED;
+    bool is_alone = standby_stop(vm, &problem) || problem.code == CODE_VM_OFF;
     if (!vm_tolerance_write(vm, &(struct vm_tolerance){.timeout_ms = TOLERANCE_TIMEOUT_MS}, why))
         return false;
     tell_host(vm, false, &ignored); // otherwise it finds out before it makes a standby
@@ -171,11 +169,7 @@ static bool enable_running(struct enabling *work, const struct vm_runner *runner
 {
     TEXT(problem, FT_WHY_BYTES);
     CLEANUP_JSON struct json_object *answer = standby_query(work->vm, &problem);
-    if (problem.code == CODE_REQUEST || problem.code == CODE_REFUSED)
-        text_fail(why, CODE_OTHER_RELEASE,
-                  "its supervisor is of an earlier release; migrate the VM to an upgraded host, or "
-                  "restart it");
-    else if (answer == NULL)
+    if (answer == NULL)
         text_fail(why, problem.code, "%s", problem.bytes);
     else if (work->wish.host[0] != '\0' && nodes_find_host(&work->nodes, work->wish.host) ==
                                                nodes_find_host(&work->nodes, runner->node))

@@ -18,8 +18,8 @@
 
 enum { VERSION = 1 };
 
-// The names of the snapshots that exist, by ID. NULL with errno, also if a daemon of an earlier
-// release does not tell their times of birth: every ID would seem to be new.
+// The names of the snapshots that exist, by ID. NULL with errno, also if their times of birth
+// are not known: every ID would seem to be new.
 static struct json_object *find_names(const struct vm *vm)
 {
     int folder = vm_open(vm, MACHINE_SNAPSHOTS, O_RDONLY | O_DIRECTORY, 0);

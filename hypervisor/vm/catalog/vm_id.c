@@ -13,6 +13,7 @@
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/outdated.h"
 #include "hypervisor/vm/catalog/vm_search.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_glance.h"
@@ -24,8 +25,8 @@ static bool check(int result, const char *directory, struct text *why)
 {
     if (result == -EOPNOTSUPP)
         text_fail(why, CODE_OTHER_RELEASE,
-                  "%s: the daemon does not tell the VM's ID; complete the upgrade with 'lunfs "
-                  "restart'",
+                  "%s: the volume's daemon is of " OUTDATED_RELEASE
+                  "; upgrade this host to 0.4.0 first, and run `lunfs restart`",
                   directory);
     else if (result != 0)
         text_fail(why, code_of_errno(result), "%s: %s", directory, path_beneath_error_text(result));
@@ -53,7 +54,7 @@ bool vm_id_read_directory(const char *directory, struct persistent_id *id, struc
 void vm_id_note(struct vm *vm)
 {
     struct persistent_id id;
-    TEXT(ignored, 1); // a daemon of an older release may not tell it
+    TEXT(ignored, 1); // whoever needs the ID finds it empty
     if (vm->id[0] == '\0' && vm_id_read(vm, &id, &ignored))
         text_copy(vm->id, sizeof(vm->id), id.text);
 }

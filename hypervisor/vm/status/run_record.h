@@ -22,7 +22,7 @@ enum run_end {
 
 // Who has asked for the end of a run that was stopped or saved.
 enum run_actor {
-    RUN_BY_UNKNOWN, // a supervisor of release 8e960478 has not recorded it
+    RUN_BY_UNKNOWN, // also in a record that release 0.2.0 has stored
     RUN_BY_GUEST,
     RUN_BY_USER,
     RUN_BY_HA,

@@ -13,6 +13,5 @@ enum { RUN_STATUS_EVERY_S = 10 }; // at least
 
 // `folder` is a descriptor. Best effort; `status` is changed.
 void run_status_write(int folder, struct json_object *status);
-// The last status, with its age in "busy_seconds"; the caller's. NULL if there is none, as from a
-// supervisor of release 0.3.0.
+// The last status, with its age in "busy_seconds"; the caller's. NULL if there is none.
 struct json_object *run_status_read(const char *folder);

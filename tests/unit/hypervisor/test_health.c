@@ -268,11 +268,6 @@ static void test_hosts(void **state)
                       WELL, "{" EMPTY "'volumes': {}}");
     expect_of_cluster("unknown", "unchecked (member n2): the host n2 does not tell its health",
                       WELL, "null");
-    // What a host of release 0.3.0 tells is not all, but it counts.
-    expect_of_cluster("error",
-                      "k (s): m\nunchecked (member n2): the host n2 does not tell its health", WELL,
-                      "{'conditions': [{'kind': 'k', 'level': 'error', 'source': 's', 'message': "
-                      "'m'}], 'volumes': 1}");
 }
 
 // Another VM has taken the name between two checks.

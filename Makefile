@@ -42,7 +42,7 @@ CFLAGS   += -isystem /usr/include/libxml2
 LDFLAGS  += -pthread -Wl,--gc-sections,--as-needed
 # A program depends only on those that it calls.
 LDLIBS   += -lfuse3 -lseccomp -levent_core -ljson-c -laio -luring -lcpg -lquorum -lvotequorum -lcmap -lssl \
-            -lcrypto -lzstd -lblkid -lexpat -lz
+            -lcrypto -lzstd -lmount -lblkid -lexpat -lz
 ifneq ($(SAN),)
 CFLAGS   += -fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitize-recover=all
 LDFLAGS  += -fsanitize=$(SAN)

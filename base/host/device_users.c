@@ -13,6 +13,7 @@
 #include <sys/sysmacros.h>
 
 #include "base/cleanup.h"
+#include "base/host/mount_type.h"
 #include "base/text.h"
 
 enum { PROC_FILE_BYTES = 4096, PROC_PATH_BYTES = 64 };
@@ -120,20 +121,16 @@ int device_users_visit(const struct device_query *query, device_user_visit *visi
 
 // --- users that are no processes -----------------------------------------------------------------
 
-static bool is_mounted(dev_t device)
+static bool may_be_mounted(dev_t device)
 {
-    CLEANUP_FREE char *line = NULL;
-    size_t capacity = 0;
-    bool is_found = false;
-    TEXT(number, 32);
-    text_add(&number, "%u:%u ", major(device), minor(device));
-    FILE *mounts = fopen("/proc/self/mountinfo", "re");
-    if (mounts == NULL)
-        return false;
-    while (!is_found && getline(&line, &capacity, mounts) > 0)
-        is_found = strncmp(skip_words(line, 2), number.bytes, number.length) == 0;
-    (void)fclose(mounts);
-    return is_found;
+    MOUNT_TABLE(mounts);
+    if (!mount_table_open(&mounts, MOUNT_TABLE_OWN))
+        return true;
+    for (const struct mount_entry *mount; (mount = mount_table_next(&mounts)) != NULL;) {
+        if (mount->device == device)
+            return true;
+    }
+    return false;
 }
 
 // Only paths in /dev are looked up, because another one may be on a mount that does not answer.
@@ -153,7 +150,7 @@ bool device_is_held(dev_t device)
     glob_t holders = {.gl_pathc = 0}, loops = {.gl_pathc = 0};
     TEXT(pattern, PROC_PATH_BYTES);
     text_add(&pattern, "/sys/dev/block/%u:%u/holders/*", major(device), minor(device));
-    bool is_held = glob(pattern.bytes, 0, NULL, &holders) == 0 || is_mounted(device);
+    bool is_held = glob(pattern.bytes, 0, NULL, &holders) == 0 || may_be_mounted(device);
     glob("/sys/block/loop*/loop/backing_file", 0, NULL, &loops);
     for (size_t i = 0; i < loops.gl_pathc && !is_held; i++)
         is_held = backs_loop(loops.gl_pathv[i], device);

@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/host/mount_type.h"
 
+#include <errno.h>
 #include <fcntl.h>
+#include <libmount/libmount.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 
+#include "base/check.h"
 #include "base/cleanup.h"
 #include "base/host/paths.h"
 #include "base/memory.h"
@@ -14,52 +18,89 @@
 
 #define ORIGINS "/run/lunfs-mounts"
 
-// proc(5): a line begins with the mount's number; the type follows a hyphen; blanks in names are
-// escaped.
+// --- the table -----------------------------------------------------------------------------------
+
+// libmount looks for the real name of /dev/root, if need be by probing every block device, and a
+// LUN may be stalled. No caller needs that name.
+static void hide_root_device(char *text)
+{
+    static const char device[] = " /dev/root ", other[] = " rootfs    ";
+    for (char *at = text; (at = strstr(at, device)) != NULL;)
+        at = mempcpy(at, other, strlen(other));
+}
+
+bool mount_table_open(struct mount_table *table, const char *path)
+{
+    CLEANUP_FREE char *text = NULL;
+    size_t capacity = 0;
+    mount_table_close(table);
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return false;
+    ssize_t length = getdelim(&text, &capacity, '\0', file);
+    int error = ferror(file) ? errno : 0;
+    (void)fclose(file);
+    if (error == 0 && length > 0) {
+        hide_root_device(text);
+        file = fmemopen(text, (size_t)length, "r");
+        table->entries = mnt_new_table();
+        table->position = mnt_new_iter(MNT_ITER_FORWARD);
+        CHECK(file != NULL && table->entries != NULL && table->position != NULL);
+        error = -mnt_table_parse_stream(table->entries, file, "/"); // it resolves that name
+        (void)fclose(file);
+    }
+    if (error != 0)
+        mount_table_close(table);
+    errno = error;
+    return error == 0;
+}
+
+void mount_table_close(struct mount_table *table)
+{
+    mnt_free_iter(table->position);
+    mnt_unref_table(table->entries);
+    *table = (struct mount_table){.entries = NULL};
+}
+
+const struct mount_entry *mount_table_next(struct mount_table *table)
+{
+    struct libmnt_fs *found;
+    if (table->entries == NULL || mnt_table_next_fs(table->entries, table->position, &found) != 0)
+        return NULL;
+    table->entry = (struct mount_entry){.source = mnt_fs_get_source(found) ?: "",
+                                        .place = mnt_fs_get_target(found) ?: "",
+                                        .type = mnt_fs_get_fstype(found) ?: "",
+                                        .options = mnt_fs_get_options(found) ?: "",
+                                        .id = mnt_fs_get_id(found),
+                                        .device = mnt_fs_get_devno(found),
+                                        .is_whole = strcmp(mnt_fs_get_root(found) ?: "", "/") == 0};
+    return &table->entry;
+}
+
+bool mount_entry_is_lunfs(const struct mount_entry *entry)
+{
+    return strcmp(entry->type, FUSE_MOUNT_TYPE) == 0;
+}
+
+bool mount_has_option(const char *options, const char *name)
+{
+    return mnt_optstr_get_option(options, name, NULL, NULL) == 0;
+}
+
+// --- types ---------------------------------------------------------------------------------------
+
 bool mount_type_is_foreign(const char *path)
 {
     struct statx found;
+    MOUNT_TABLE(mounts);
     if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_MNT_ID, &found) != 0)
         return false;
-    FILE *mounts = fopen("/proc/self/mountinfo", "re");
-    if (mounts == NULL)
-        return false;
-    CLEANUP_FREE char *line = NULL;
-    size_t capacity = 0;
-    bool is_foreign = false;
-    while (!is_foreign && getline(&line, &capacity, mounts) > 0)
-        is_foreign = strtoull(line, NULL, 10) == found.stx_mnt_id &&
-                     strstr(line, " - " FUSE_MOUNT_TYPE " ") == NULL;
-    fclose(mounts);
-    return is_foreign;
-}
-
-// \040 and its kin, in place.
-static void unescape(char *path)
-{
-    char *to = path;
-    for (const char *from = path; *from != '\0'; from++) {
-        bool is_escape = from[0] == '\\' && strspn(from + 1, "01234567") >= 3;
-        *to++ = is_escape ? (char)((from[1] & 3) << 6 | (from[2] & 7) << 3 | (from[3] & 7)) : *from;
-        from += is_escape ? 3 : 0;
+    mount_table_open(&mounts, MOUNT_TABLE_OWN);
+    for (const struct mount_entry *mount; (mount = mount_table_next(&mounts)) != NULL;) {
+        if ((uint64_t)mount->id == found.stx_mnt_id)
+            return !mount_entry_is_lunfs(mount);
     }
-    *to = '\0';
-}
-
-// Behind the mount's number and its parent's: the device, what of it is mounted, and where.
-bool mount_type_parse(const char *line, struct lunfs_mount *mount)
-{
-    char device[32], root[PATH_MAX];
-    const char *type = strstr(line, " - " FUSE_MOUNT_TYPE " ");
-    if (type == NULL ||
-        sscanf(line, "%*s %*s %*[0-9]:%31s %4095s %4095s", device, root, mount->place) != 3 ||
-        sscanf(type, " - %*s %4095s", mount->source) != 1)
-        return false;
-    mount->connection = (unsigned)strtoul(device, NULL, 10);
-    mount->is_whole = strcmp(root, "/") == 0;
-    unescape(mount->place);
-    unescape(mount->source);
-    return true;
+    return false;
 }
 
 void mount_type_record_origin(unsigned connection, const char *directory)
@@ -83,16 +124,16 @@ bool mount_type_read_origin(unsigned connection, char directory[PATH_MAX])
 
 // `devices` has an entry for each of the last `volumes`.
 static void add_volume(struct paths *volumes, struct paths *devices,
-                       const struct lunfs_mount *mount)
+                       const struct mount_entry *mount)
 {
     char origin[PATH_MAX];
     TEXT(device, 16);
-    text_add(&device, "%u", mount->connection);
+    text_add(&device, "%u", minor(mount->device));
     for (size_t i = 0; i < devices->count; i++) {
         char **known = &volumes->each[volumes->count - devices->count + i];
         if (strcmp(devices->each[i], device.bytes) != 0)
             continue;
-        if (mount_type_read_origin(mount->connection, origin) &&
+        if (mount_type_read_origin(minor(mount->device), origin) &&
             strcmp(origin, mount->place) == 0) {
             free(*known);
             *known = memcpy(memory_new(strlen(origin) + 1), origin, strlen(origin));
@@ -106,17 +147,12 @@ static void add_volume(struct paths *volumes, struct paths *devices,
 void mount_type_list_volumes(struct paths *volumes)
 {
     CLEANUP_PATHS struct paths devices = {.count = 0};
-    CLEANUP_FREE char *line = NULL;
-    size_t capacity = 0;
-    FILE *mounts = fopen("/proc/self/mountinfo", "re");
-    if (mounts == NULL)
-        return;
-    while (getline(&line, &capacity, mounts) > 0) {
-        struct lunfs_mount mount;
-        if (mount_type_parse(line, &mount) && mount.is_whole)
-            add_volume(volumes, &devices, &mount);
+    MOUNT_TABLE(mounts);
+    mount_table_open(&mounts, MOUNT_TABLE_OWN);
+    for (const struct mount_entry *mount; (mount = mount_table_next(&mounts)) != NULL;) {
+        if (mount_entry_is_lunfs(mount) && mount->is_whole)
+            add_volume(volumes, &devices, mount);
     }
-    fclose(mounts);
 }
 
 void mount_type_find_volume(const char *path, struct paths *volumes)
@@ -136,23 +172,15 @@ void mount_type_find_volume(const char *path, struct paths *volumes)
 bool mount_type_is_volume_throughout(const char *path)
 {
     struct statx found;
+    bool is_volume = false, has_mount = false;
+    MOUNT_TABLE(mounts);
     if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_MNT_ID, &found) != 0)
         return false;
-    FILE *mounts = fopen("/proc/self/mountinfo", "re");
-    if (mounts == NULL)
-        return false;
-    CLEANUP_FREE char *line = NULL;
-    size_t capacity = 0;
-    bool is_volume = false, has_mount = false;
-    while (getline(&line, &capacity, mounts) > 0) {
-        char place[PATH_MAX] = "";
-        sscanf(line, "%*s %*s %*s %*s %4095s", place);
-        unescape(place);
-        has_mount |= path_is_below(place, path);
-        is_volume |= strtoull(line, NULL, 10) == found.stx_mnt_id &&
-                     strstr(line, " - " FUSE_MOUNT_TYPE " ") != NULL;
+    mount_table_open(&mounts, MOUNT_TABLE_OWN);
+    for (const struct mount_entry *mount; (mount = mount_table_next(&mounts)) != NULL;) {
+        has_mount |= path_is_below(mount->place, path);
+        is_volume |= (uint64_t)mount->id == found.stx_mnt_id && mount_entry_is_lunfs(mount);
     }
-    fclose(mounts);
     return is_volume && !has_mount;
 }
 

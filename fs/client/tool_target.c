@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
-#include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 
 #include "base/block/block_device_file.h"
 #include "base/error.h"
+#include "base/host/mount_type.h"
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
@@ -147,41 +147,39 @@ static uint64_t device_of(const char *directory)
 }
 
 // Of a bind mount: the one that its daemon made.
-static bool find_original(FILE *mounts, uint64_t device, struct tool_target *target)
+static bool find_original(uint64_t device, struct tool_target *target)
 {
-    char line[8192], origin[PATH_MAX];
-    struct mntent entry;
-    rewind(mounts);
-    while (device != 0 && getmntent_r(mounts, &entry, line, sizeof(line)) != NULL) {
-        if (strcmp(entry.mnt_type, FUSE_MOUNT_TYPE) != 0 || device_of(entry.mnt_dir) != device ||
-            !find_mount(entry.mnt_dir, target))
+    char origin[PATH_MAX];
+    if (device == 0)
+        return false;
+    MOUNT_TABLE(mounts);
+    mount_table_open(&mounts, MOUNT_TABLE_OWN);
+    for (const struct mount_entry *entry; (entry = mount_table_next(&mounts)) != NULL;) {
+        if (!mount_entry_is_lunfs(entry) || device_of(entry->place) != device ||
+            !find_mount(entry->place, target))
             continue;
-        text_copy(target->name, sizeof(target->name), entry.mnt_dir);
+        text_copy(target->name, sizeof(target->name), entry->place);
         return true;
     }
     // That may have been unmounted.
-    return device != 0 && mount_type_read_origin((uint32_t)device, origin) &&
+    return mount_type_read_origin((uint32_t)device, origin) &&
            !fuse_mount_is_lunfs(origin, NULL, 0) && find_mount(origin, target);
 }
 
 // The lunfs mount that holds the path; the longest mount point is the one that is seen.
 static bool find_enclosing(const char *path, struct tool_target *target)
 {
-    char line[8192], found[PATH_MAX] = "";
-    struct mntent entry;
-    FILE *mounts = setmntent("/proc/self/mounts", "re");
-    if (mounts == NULL)
-        return false;
-    while (getmntent_r(mounts, &entry, line, sizeof(line)) != NULL) {
-        if (strcmp(entry.mnt_type, FUSE_MOUNT_TYPE) == 0 && path_is_within(path, entry.mnt_dir) &&
-            strlen(entry.mnt_dir) > strlen(found))
-            text_copy(found, sizeof(found), entry.mnt_dir);
+    char found[PATH_MAX] = "";
+    MOUNT_TABLE(mounts);
+    mount_table_open(&mounts, MOUNT_TABLE_OWN);
+    for (const struct mount_entry *entry; (entry = mount_table_next(&mounts)) != NULL;) {
+        if (mount_entry_is_lunfs(entry) && path_is_within(path, entry->place) &&
+            strlen(entry->place) > strlen(found))
+            text_copy(found, sizeof(found), entry->place);
     }
     text_copy(target->name, sizeof(target->name), found);
-    bool is_found = found[0] != '\0' &&
-                    (find_mount(found, target) || find_original(mounts, device_of(found), target));
-    endmntent(mounts);
-    return is_found;
+    return found[0] != '\0' &&
+           (find_mount(found, target) || find_original(device_of(found), target));
 }
 
 bool tool_target_find(const char *what, struct tool_target *target, struct text *why)
@@ -219,19 +217,16 @@ bool tool_target_of_file(const char *file, struct tool_target *target, struct te
 
 bool tool_target_only(struct tool_target *target, struct text *why)
 {
-    char line[8192];
-    struct mntent entry;
     unsigned count = 0;
-    FILE *mounts = setmntent("/proc/self/mounts", "re");
+    MOUNT_TABLE(mounts);
+    mount_table_open(&mounts, MOUNT_TABLE_OWN);
     *target = (struct tool_target){0};
-    while (mounts != NULL && getmntent_r(mounts, &entry, line, sizeof(line)) != NULL) {
-        if (strcmp(entry.mnt_type, FUSE_MOUNT_TYPE) != 0)
+    for (const struct mount_entry *entry; (entry = mount_table_next(&mounts)) != NULL;) {
+        if (!mount_entry_is_lunfs(entry))
             continue;
-        snprintf(target->name, sizeof(target->name), "%s", entry.mnt_dir);
-        count += find_mount(entry.mnt_dir, target);
+        snprintf(target->name, sizeof(target->name), "%s", entry->place);
+        count += find_mount(entry->place, target);
     }
-    if (mounts != NULL)
-        endmntent(mounts);
     if (count == 0 && !explain_unreachable(target, why))
         text_add(why, "no lunfs volume is mounted on this host");
     else if (count > 1)

@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <json-c/json.h>
-#include <mntent.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -78,21 +77,21 @@ static struct volume_facts *find_or_add(struct host_facts *host, const char *dir
 }
 
 // The mount table lists a mount before its bind mounts, unless it was mounted again.
-static void add_mount(struct host_facts *host, const struct mntent *entry)
+static void add_mount(struct host_facts *host, const struct mount_entry *entry)
 {
     char origin[PATH_MAX];
     struct statx status;
-    if (find(host, entry->mnt_dir) != NULL)
+    if (find(host, entry->place) != NULL)
         return;
     struct volume_facts *volume = volume_list_add(host);
-    text_copy(volume->directory, sizeof(volume->directory), entry->mnt_dir);
-    text_copy(volume->source, sizeof(volume->source), entry->mnt_fsname);
+    text_copy(volume->directory, sizeof(volume->directory), entry->place);
+    text_copy(volume->source, sizeof(volume->source), entry->source);
     volume->is_mounted = true;
-    if (statx(AT_FDCWD, entry->mnt_dir, AT_STATX_DONT_SYNC, 0, &status) != 0)
+    if (statx(AT_FDCWD, entry->place, AT_STATX_DONT_SYNC, 0, &status) != 0)
         return;
     volume->mount_device = makedev(status.stx_dev_major, status.stx_dev_minor);
     bool is_origin =
-        mount_type_read_origin(status.stx_dev_minor, origin) && strcmp(origin, entry->mnt_dir) == 0;
+        mount_type_read_origin(status.stx_dev_minor, origin) && strcmp(origin, entry->place) == 0;
     for (struct volume_facts *other = host->volumes; other < volume; other++)
         (is_origin ? other : volume)->is_bind |= other->mount_device == volume->mount_device;
 }
@@ -105,24 +104,20 @@ static void set_boot(struct volume_facts *volume, enum volume_boot boot, const c
     mount_options_parse(&volume->options, options, &ignored);
 }
 
-static void add_fstab_entry(struct host_facts *host, const struct mntent *entry)
+static void add_fstab_entry(struct host_facts *host, const struct mount_entry *entry)
 {
-    set_boot(find_or_add(host, entry->mnt_dir, entry->mnt_fsname), BOOT_FSTAB, entry->mnt_opts);
+    set_boot(find_or_add(host, entry->place, entry->source), BOOT_FSTAB, entry->options);
 }
 
 static void read_table(struct host_facts *host, const char *path,
-                       void (*add)(struct host_facts *host, const struct mntent *entry))
+                       void (*add)(struct host_facts *host, const struct mount_entry *entry))
 {
-    char line[3 * PATH_MAX];
-    struct mntent entry;
-    FILE *table = setmntent(path, "re");
-    if (table == NULL)
-        return;
-    while (getmntent_r(table, &entry, line, sizeof(line)) != NULL) {
-        if (strcmp(entry.mnt_type, FUSE_MOUNT_TYPE) == 0 || strcmp(entry.mnt_type, "lunfs") == 0)
-            add(host, &entry);
+    MOUNT_TABLE(table);
+    mount_table_open(&table, path);
+    for (const struct mount_entry *entry; (entry = mount_table_next(&table)) != NULL;) {
+        if (mount_entry_is_lunfs(entry) || strcmp(entry->type, "lunfs") == 0)
+            add(host, entry);
     }
-    endmntent(table);
 }
 
 // The last assignment to `name` in a systemd environment file, without its quotes; "" if none.
@@ -165,7 +160,7 @@ static void add_unit(struct host_facts *host, const char *link)
 void volume_list_read(struct host_facts *host)
 {
     glob_t units;
-    read_table(host, "/proc/self/mounts", add_mount);
+    read_table(host, MOUNT_TABLE_OWN, add_mount);
     read_table(host, "/etc/fstab", add_fstab_entry);
     if (glob(ENABLED_UNITS, GLOB_BRACE, NULL, &units) == 0) {
         for (size_t i = 0; i < units.gl_pathc; i++)

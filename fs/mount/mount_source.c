@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/clock.h"
+#include "base/host/mount_type.h"
 #include "fs/probe/volume_probe.h"
 
 enum { DEVICE_WAIT_S = 90, COMMAND_BYTES = 16384, TAG_BYTES = 300 };
@@ -100,17 +100,13 @@ static size_t read_mount_command(char command[COMMAND_BYTES])
 
 static bool find_in_fstab(const char *fstab, const char *directory, struct text *tag)
 {
-    char line[8192];
-    struct mntent entry;
-    bool is_found = false;
-    FILE *table = setmntent(fstab, "re");
-    if (table == NULL)
-        return false;
-    while (!is_found && getmntent_r(table, &entry, line, sizeof(line)) != NULL)
-        is_found =
-            strstr(entry.mnt_type, "lunfs") != NULL && is_same_path(entry.mnt_dir, directory);
-    endmntent(table);
-    return is_found && parse_source(entry.mnt_fsname, tag);
+    MOUNT_TABLE(table);
+    mount_table_open(&table, fstab);
+    for (const struct mount_entry *entry; (entry = mount_table_next(&table)) != NULL;) {
+        if (strstr(entry->type, "lunfs") != NULL && is_same_path(entry->place, directory))
+            return parse_source(entry->source, tag);
+    }
+    return false;
 }
 
 static bool find_tag(const char *device, const char *directory, struct text *tag)

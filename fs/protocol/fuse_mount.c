@@ -3,13 +3,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <mntent.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
+#include "base/host/mount_type.h"
 
 // The mount's device number, without asking the file system, which does not answer yet.
 static int read_connection(const char *directory, uint32_t *connection)
@@ -75,21 +75,17 @@ int fuse_mount_abort(uint32_t connection, const char *directory)
 static bool look_up(const char *directory, char *source, size_t source_bytes, bool *is_read_only)
 {
     bool is_lunfs = false;
-    char line[8192];
-    struct mntent entry;
-    FILE *mounts = setmntent("/proc/self/mounts", "re");
-    if (mounts == NULL)
-        return false;
+    MOUNT_TABLE(mounts);
+    mount_table_open(&mounts, MOUNT_TABLE_OWN);
     // The last mount at a place is the one that is seen.
-    while (getmntent_r(mounts, &entry, line, sizeof(line)) != NULL) {
-        if (strcmp(entry.mnt_dir, directory) != 0)
+    for (const struct mount_entry *entry; (entry = mount_table_next(&mounts)) != NULL;) {
+        if (strcmp(entry->place, directory) != 0)
             continue;
-        is_lunfs = strcmp(entry.mnt_type, FUSE_MOUNT_TYPE) == 0;
-        *is_read_only = hasmntopt(&entry, MNTOPT_RO) != NULL;
+        is_lunfs = mount_entry_is_lunfs(entry);
+        *is_read_only = mount_has_option(entry->options, "ro");
         if (source != NULL)
-            snprintf(source, source_bytes, "%s", entry.mnt_fsname);
+            snprintf(source, source_bytes, "%s", entry->source);
     }
-    endmntent(mounts);
     return is_lunfs;
 }
 

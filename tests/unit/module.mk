@@ -16,6 +16,11 @@ tests/unit/test_draft_SOURCES   := tests/unit/base/test_draft.c
 tests/unit/test_draft_LIBRARIES := base
 tests/unit/test_draft_LDLIBS    := -lcmocka -Wl,--wrap=access,--wrap=fsync,--wrap=renameat2,--wrap=linkat
 
+UNIT_TESTS += tests/unit/test_mount_table
+tests/unit/test_mount_table_SOURCES   := tests/unit/base/test_mount_table.c
+tests/unit/test_mount_table_LIBRARIES := base
+tests/unit/test_mount_table_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_child
 tests/unit/test_child_SOURCES   := tests/unit/base/test_child.c
 tests/unit/test_child_LIBRARIES := base

@@ -8,6 +8,7 @@
 #include <sys/mount.h>
 #include <sys/pidfd.h>
 #include <sys/socket.h>
+#include <sys/sysmacros.h>
 
 #include "base/cleanup.h"
 #include "base/host/local_socket.h"
@@ -27,13 +28,13 @@ struct wanted {
     const char *device, *directory; // in its place, unless they are NULL
 };
 
-static bool is_wanted(const struct wanted *wanted, const struct lunfs_mount *mount)
+static bool is_wanted(const struct wanted *wanted, const struct mount_entry *mount)
 {
     char origin[PATH_MAX];
     if (wanted->device == NULL)
-        return mount->connection == wanted->connection;
+        return minor(mount->device) == wanted->connection;
     return strcmp(mount->source, wanted->device) == 0 &&
-           mount_type_read_origin(mount->connection, origin) &&
+           mount_type_read_origin(minor(mount->device), origin) &&
            strcmp(origin, wanted->directory) == 0;
 }
 
@@ -42,26 +43,23 @@ static bool search_namespace(const char *process, const struct wanted *wanted, s
                              struct text *where)
 {
     char identity[NAME_BYTES] = "";
-    CLEANUP_FREE char *line = NULL;
-    struct lunfs_mount mount;
-    size_t capacity = 0;
-    bool is_found = false;
+    MOUNT_TABLE(mounts);
     TEXT(link, NAME_BYTES);
     TEXT(path, NAME_BYTES);
     text_add(&link, "%s/ns/mnt", process);
     text_add(&path, "%s/mountinfo", process);
     if (readlink(link.bytes, identity, sizeof(identity) - 1) < 0 || paths_have(seen, identity))
         return false;
-    FILE *table = fopen(path.bytes, "re");
-    if (table == NULL)
+    if (!mount_table_open(&mounts, path.bytes))
         return false;
     paths_add(seen, identity);
-    while (!is_found && getline(&line, &capacity, table) > 0)
-        is_found = mount_type_parse(line, &mount) && is_wanted(wanted, &mount);
-    (void)fclose(table);
-    if (is_found)
-        text_add(where, "%s", mount.place);
-    return is_found;
+    for (const struct mount_entry *mount; (mount = mount_table_next(&mounts)) != NULL;) {
+        if (mount_entry_is_lunfs(mount) && is_wanted(wanted, mount)) {
+            text_add(where, "%s", mount->place);
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool search(const struct wanted *wanted, struct text *where)

@@ -2,12 +2,12 @@
 #include "fs/tool/metrics/scrape.h"
 
 #include <errno.h>
-#include <mntent.h>
 #include <pthread.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/host/cached_result.h"
+#include "base/host/mount_type.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
@@ -120,8 +120,8 @@ static bool add_provisioned(struct volume_facts *volume, bool refreshes, struct 
 
 static bool is_expected(const struct volume_facts *volume)
 {
-    const struct mntent entry = {.mnt_opts = (char *)volume->boot_options};
-    return volume->is_mounted ? !volume->is_bind : hasmntopt(&entry, "noauto") == NULL;
+    return volume->is_mounted ? !volume->is_bind
+                              : !mount_has_option(volume->boot_options, "noauto");
 }
 
 // A mount point counts also while it has no daemon, so that the failure shows as lunfs_up.

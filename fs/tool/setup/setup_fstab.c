@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fs/tool/setup/setup_fstab.h"
 
-#include <mntent.h>
 #include <stdio.h>
 #include <strings.h>
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
+#include "base/host/mount_type.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/probe/lun_find.h"
@@ -31,10 +31,10 @@ struct findings {
     char other_directory[PATH_MAX]; // where else the volume is mounted
 };
 
-static bool has_uuid(const struct mntent *line, const struct setup_volume *volume)
+static bool has_uuid(const struct mount_entry *line, const struct setup_volume *volume)
 {
-    return strcasestr(line->mnt_fsname, volume->uuid) != NULL ||
-           strcasestr(line->mnt_opts, volume->uuid) != NULL;
+    return strcasestr(line->source, volume->uuid) != NULL ||
+           strcasestr(line->options, volume->uuid) != NULL;
 }
 
 static bool is_same_device(const char *one, const char *other)
@@ -44,53 +44,49 @@ static bool is_same_device(const char *one, const char *other)
            lun_is_same_device(&first, &second);
 }
 
-static bool names_volume(const struct mntent *line, const struct setup_volume *volume)
+static bool names_volume(const struct mount_entry *line, const struct setup_volume *volume)
 {
-    const char *label = strstr(line->mnt_fsname, "LABEL=");
-    if (strstr(line->mnt_type, "lunfs") == NULL)
+    const char *label = strstr(line->source, "LABEL=");
+    if (strstr(line->type, "lunfs") == NULL)
         return false;
-    if (has_uuid(line, volume) || strstr(line->mnt_opts, UUID_OPTION) != NULL)
+    if (has_uuid(line, volume) || strstr(line->options, UUID_OPTION) != NULL)
         return has_uuid(line, volume);
     if (label != NULL)
         return volume->exists && strcmp(label + strlen("LABEL="), volume->geometry.label) == 0;
-    return is_same_device(line->mnt_fsname, volume->device);
+    return is_same_device(line->source, volume->device);
 }
 
-static bool is_at(const struct mntent *line, const char *directory)
+static bool is_at(const struct mount_entry *line, const char *directory)
 {
     size_t length = strlen(directory);
-    if (strncmp(line->mnt_dir, directory, length) != 0)
+    if (strncmp(line->place, directory, length) != 0)
         return false;
-    return line->mnt_dir[length + strspn(line->mnt_dir + length, "/")] == '\0';
+    return line->place[length + strspn(line->place + length, "/")] == '\0';
 }
 
-static void take_line(const struct mntent *line, const struct setup_volume *volume,
+static void take_line(const struct mount_entry *line, const struct setup_volume *volume,
                       const char *directory, struct findings *found)
 {
     bool is_volume = names_volume(line, volume), is_here = is_at(line, directory);
     if (is_volume && is_here) {
         found->has_entry = true;
         found->has_uuid = has_uuid(line, volume);
-        text_copy(found->entry.source, sizeof(found->entry.source), line->mnt_fsname);
-        text_copy(found->entry.options, sizeof(found->entry.options), line->mnt_opts);
+        text_copy(found->entry.source, sizeof(found->entry.source), line->source);
+        text_copy(found->entry.options, sizeof(found->entry.options), line->options);
     } else if (is_here) {
-        text_copy(found->other_source, sizeof(found->other_source), line->mnt_fsname);
-    } else if (is_volume || is_same_device(line->mnt_fsname, volume->device)) {
-        text_copy(found->other_directory, sizeof(found->other_directory), line->mnt_dir);
+        text_copy(found->other_source, sizeof(found->other_source), line->source);
+    } else if (is_volume || is_same_device(line->source, volume->device)) {
+        text_copy(found->other_directory, sizeof(found->other_directory), line->place);
     }
 }
 
 static struct findings search(const struct setup_volume *volume, const char *directory)
 {
     struct findings found = {0};
-    char buffer[LINE_BYTES];
-    struct mntent line;
-    FILE *table = setmntent(FSTAB_PATH, "re");
-    if (table == NULL)
-        return found;
-    while (getmntent_r(table, &line, buffer, sizeof(buffer)) != NULL)
-        take_line(&line, volume, directory, &found);
-    endmntent(table);
+    MOUNT_TABLE(table);
+    mount_table_open(&table, FSTAB_PATH);
+    for (const struct mount_entry *line; (line = mount_table_next(&table)) != NULL;)
+        take_line(line, volume, directory, &found);
     return found;
 }
 

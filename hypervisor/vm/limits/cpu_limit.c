@@ -3,13 +3,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <mntent.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/mount_type.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 
@@ -20,19 +20,15 @@ enum { PERIOD_US = 20000, PERCENT = 100 };
 // If a hierarchy of v1 has the controller, that of v2 lacks it.
 static bool find_mount(char path[PATH_MAX], bool *is_unified)
 {
-    char strings[2 * PATH_MAX];
-    struct mntent mount;
-    FILE *mounts = setmntent("/proc/self/mounts", "re");
+    MOUNT_TABLE(mounts);
+    mount_table_open(&mounts, MOUNT_TABLE_OWN);
     bool is_v1 = false;
     *path = '\0';
-    while (mounts != NULL && !is_v1 &&
-           getmntent_r(mounts, &mount, strings, sizeof(strings)) != NULL) {
-        is_v1 = strcmp(mount.mnt_type, "cgroup") == 0 && hasmntopt(&mount, "cpu") != NULL;
-        if (is_v1 || (*path == '\0' && strcmp(mount.mnt_type, "cgroup2") == 0))
-            text_copy(path, PATH_MAX, mount.mnt_dir);
+    for (const struct mount_entry *mount; !is_v1 && (mount = mount_table_next(&mounts)) != NULL;) {
+        is_v1 = strcmp(mount->type, "cgroup") == 0 && mount_has_option(mount->options, "cpu");
+        if (is_v1 || (*path == '\0' && strcmp(mount->type, "cgroup2") == 0))
+            text_copy(path, PATH_MAX, mount->place);
     }
-    if (mounts != NULL)
-        endmntent(mounts);
     *is_unified = !is_v1;
     return *path != '\0';
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // XML as a tree of elements and attributes, which is all that Pacemaker uses. Text and comments are
 // dropped. Every function that reads accepts NULL for an element, and then finds nothing.
+// libxml2 has such a tree, but would slow every VM's start (docs/reference/performance.md).
 #pragma once
 
 #include <stdbool.h>

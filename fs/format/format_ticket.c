@@ -21,20 +21,6 @@ bool format_ticket_is_of(const uint8_t *block, const uint8_t holder[16])
            memcmp(block + sizeof(ticket_magic), holder, 16) == 0;
 }
 
-void format_claim_notice_encode(uint8_t *sector, const uint8_t holder[16])
-{
-    memset(sector, 0, FORMAT_CLAIM_NOTICE_BYTES);
-    memcpy(sector, notice_magic, sizeof(notice_magic));
-    memcpy(sector + sizeof(notice_magic), holder, 16);
-}
-
-bool format_claim_notice_is_of(const uint8_t *claim_block, const uint8_t holder[16])
-{
-    const uint8_t *notice = claim_block + FORMAT_CLAIM_NOTICE_OFFSET;
-    return memcmp(notice, notice_magic, sizeof(notice_magic)) == 0 &&
-           memcmp(notice + sizeof(notice_magic), holder, 16) == 0;
-}
-
 void format_claim_notice_strip(void *claim_block)
 {
     uint8_t *notice = (uint8_t *)claim_block + FORMAT_CLAIM_NOTICE_OFFSET;

@@ -17,9 +17,6 @@
 enum {
     BEAT_MS = 1000,      // of a holder of ours
     BEAT_MS_MAX = 60000, // of others, whatever their blocks say
-    // A program without the ticket writes within 25 ms of reading idle and reads back 50 ms later.
-    OLD_SETTLE_MS = 50,
-    OLD_WINDOW_MS = 45,
     // The slow path never succeeds sooner than this after its write.
     SLOW_WINDOW_MS = 2 * BEAT_MS,
     // Allowance for slow heartbeats in a watch that safety does not depend on.
@@ -33,7 +30,6 @@ struct look {
     enum claim_purpose purpose;
     uint32_t beat_ms; // the slowest of all that may still beat
     bool slots_are_free;
-    bool has_notice; // ours, in the claim block; `claim` is without any
     _Alignas(8) uint8_t claim[BLOCK_BYTES];
     struct heartbeat_content content[FORMAT_SLOT_COUNT_MAX];
     struct lease_sighting slots[FORMAT_SLOT_COUNT_MAX];
@@ -172,7 +168,6 @@ static int look_at_claim(struct watch *watch)
         return result;
     const struct claim_disk *disk = (const struct claim_disk *)look->claim;
     memcpy(look->claim, watch->buffer, BLOCK_BYTES);
-    look->has_notice = format_claim_notice_is_of(look->claim, watch->config->holder);
     format_claim_notice_strip(look->claim);
     look->claim_is_valid = claim_is_valid(watch->config, look->claim);
     look->purpose = look->claim_is_valid ? (enum claim_purpose)le32_get(disk->purpose) : CLAIM_IDLE;
@@ -415,36 +410,16 @@ static void erase_ticket(struct watch *watch)
     write_block(watch->config, FORMAT_TICKET_BLOCK, watch->buffer);
 }
 
-static bool can_write_notice(const struct claim_config *config)
-{
-    return config->device->sector_bytes <= FORMAT_CLAIM_NOTICE_BYTES;
-}
-
-// Closes the fast path of programs without the ticket, and lets those finish that are on it.
-static int write_notice(struct watch *watch)
-{
-    const struct claim_config *config = watch->config;
-    uint64_t offset = (uint64_t)FORMAT_CLAIM_BLOCK * BLOCK_BYTES + FORMAT_CLAIM_NOTICE_OFFSET;
-    format_claim_notice_encode(watch->buffer, config->holder);
-    int result = block_device_write(config->device, config->scheduler, offset, watch->buffer,
-                                    FORMAT_CLAIM_NOTICE_BYTES);
-    if (result == 0 && !SABOTAGE(claim_notice_unsettled))
-        wait_ns(config, OLD_SETTLE_MS * MILLISECOND_NS);
-    return result;
-}
-
 static bool is_idle(const struct look *look)
 {
     return (look->claim_is_valid && look->purpose == CLAIM_IDLE) || SABOTAGE(claim_in_use_is_idle);
 }
 
-// Called after our claim was written: 1 if we hold it, 0 if that is not proved, or an error. If the
-// notice was in place, a program that overwrote our claim cannot have won, so ours is written
+// Called after our claim was written: 1 if we hold it, 0 if that is not proved, or an error. With
+// our ticket in place, a program that overwrote our claim cannot have won, so ours is written
 // again.
-static int verify_quickly(struct claim *claim, struct watch *watch, bool had_notice)
+static int verify_quickly(struct claim *claim, struct watch *watch)
 {
-    if (!had_notice)
-        wait_ns(&claim->config, OLD_SETTLE_MS * MILLISECOND_NS);
     int result = ticket_is_ours(watch);
     if (result != 1)
         return result;
@@ -454,7 +429,7 @@ static int verify_quickly(struct claim *claim, struct watch *watch, bool had_not
     if (memcmp(watch->now.claim, watch->ours, BLOCK_BYTES) == 0)
         return 1;
     watch->owns_claim = false;
-    result = had_notice ? claim_beat(claim) : -ERROR_CLAIM_HELD;
+    result = claim_beat(claim);
     if (result == -ERROR_CLAIM_HELD)
         return 0;
     return result == 0 ? 1 : result;
@@ -465,22 +440,19 @@ static int try_quickly(struct claim *claim, struct watch *watch)
 {
     const struct claim_config *config = &claim->config;
     int result = write_ticket(watch);
-    if (result == 0 && can_write_notice(config))
-        result = write_notice(watch);
     uint64_t read_ns = now_ns(config), written_ns;
     if (result == 0)
         result = look_at_claim(watch);
     if (result != 0 || !is_idle(&watch->now))
         return result;
-    bool had_notice = watch->now.has_notice;
     result = write_ours(claim, watch, &written_ns);
     if (result != 0)
         return result;
-    // A later write may have replaced the claim of a program that won without a ticket.
-    uint64_t window_ms = had_notice ? SLOW_WINDOW_MS : OLD_WINDOW_MS;
-    if (written_ns - read_ns >= window_ms * MILLISECOND_NS && !SABOTAGE(claim_late_write_counts))
+    // A later write may have replaced the claim of a program that won on the slow path.
+    if (written_ns - read_ns >= SLOW_WINDOW_MS * MILLISECOND_NS &&
+        !SABOTAGE(claim_late_write_counts))
         return 0;
-    result = SABOTAGE(claim_unread) ? 1 : verify_quickly(claim, watch, had_notice);
+    result = SABOTAGE(claim_unread) ? 1 : verify_quickly(claim, watch);
     if (result == 1)
         erase_ticket(watch);
     return result;

@@ -6,14 +6,10 @@
 // A volume that was left cleanly (claim idle, all slots free) is taken without a bound on I/O
 // (rule 59). The ticket and the claim are the two registers of Lamport's fast mutual exclusion:
 //
-//   write ticket ── write notice ── 50 ms ── read claim: idle ── write claim ── read ticket: ours
+//   write ticket ── read claim: idle ── write claim ── read ticket: ours
 //
 // Of two programs, the one that wrote its ticket first either reads the other's ticket, or has
-// written its claim before the other one reads it. Older programs write no ticket. They read idle,
-// write within 25 ms and read back 50 ms later. The notice, one sector of the claim block, makes
-// the block invalid for them without erasing a claim of theirs, so none of them wins after the
-// 50 ms. With 4096-byte sectors there is no notice: the claim must be written within 45 ms of the
-// read, before an older program can have won, and is read back 50 ms later.
+// written its claim before the other one reads it.
 //
 // In every other case:
 //

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/cleanup.h"
 #include "base/error.h"
 #include "fs/cluster/fencing/claim.h"
 #include "fs/cluster/fencing/heartbeat_block.h"
@@ -225,39 +224,8 @@ static void race(void *argument)
     environment_sleep(&rival->node.environment, draw_ns(all, 100 * MS));
     if (claim_acquire(&rival->claim, &config, &users) == 0)
         won_race(rival);
-    else if (all->count == 1 && rival->path->sector_bytes == 512)
+    else if (all->count == 1)
         fail(all, "did not get a clean volume without a rival:", rival, rival);
-}
-
-// The fast path of programs that write no ticket.
-static void race_without_ticket(void *argument)
-{
-    const uint64_t offset = (uint64_t)FORMAT_CLAIM_BLOCK * BLOCK_BYTES;
-    struct rival *rival = argument;
-    struct rivals *all = rival->rivals;
-    struct scheduler *scheduler = all->world.scheduler;
-    CLEANUP_FREE struct claim_disk *ours = block_buffer_new(BLOCK_BYTES);
-    CLEANUP_FREE struct claim_disk *found = block_buffer_new(BLOCK_BYTES);
-    struct block_expectation is = {.format_id = all->geometry.format_id,
-                                   .address = FORMAT_CLAIM_BLOCK,
-                                   .type = BLOCK_TYPE_CLAIM};
-    bool is_late = random_one_in(&all->world.random, 2); // meets a rival on a slow path
-    environment_sleep(&rival->node.environment, draw_ns(all, (is_late ? 3000 : 300) * MS));
-    uint64_t read_ns = all->world.now_ns;
-    CHECK(block_device_read(rival->path, scheduler, offset, ours, BLOCK_BYTES) == 0);
-    if (format_block_verify(ours, &is) != 0 || le32_get(ours->purpose) != CLAIM_IDLE)
-        return;
-    environment_sleep(&rival->node.environment, draw_ns(all, 22 * MS)); // reads the heartbeats
-    ours->purpose = le32_make(CLAIM_FSCK);
-    ours->holder[0] = (uint8_t)(rival - all->rivals);
-    format_block_seal(ours, 2);
-    CHECK(block_device_write(rival->path, scheduler, offset, ours, BLOCK_BYTES) == 0);
-    if (all->world.now_ns > read_ns + 25 * MS)
-        return;
-    environment_sleep(&rival->node.environment, 50 * MS);
-    CHECK(block_device_read(rival->path, scheduler, offset, found, BLOCK_BYTES) == 0);
-    if (memcmp(found, ours, BLOCK_BYTES) == 0)
-        won_race(rival);
 }
 
 static void start_race(struct rivals *all)
@@ -266,12 +234,11 @@ static void start_race(struct rivals *all)
     all->count = 1 + (uint32_t)draw_ns(all, RIVALS_MAX);
     for (uint32_t i = 0; i < all->count; i++) {
         struct rival *rival = &all->rivals[i];
-        bool is_old = i == 1 && random_one_in(&all->world.random, 2);
         *rival = (struct rival){.rivals = all};
         world_node_init(&rival->node, &all->world);
         rival->path = sim_disk_attach(all->disk, "host");
-        sim_disk_slow(rival->path, is_old ? MS : latencies_ms[draw_ns(all, 4)] * MS);
-        coroutine_start(all->world.scheduler, "host", is_old ? race_without_ticket : race, rival);
+        sim_disk_slow(rival->path, latencies_ms[draw_ns(all, 4)] * MS);
+        coroutine_start(all->world.scheduler, "host", race, rival);
     }
 }
 

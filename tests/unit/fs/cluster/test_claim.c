@@ -15,6 +15,7 @@
 #include "base/error.h"
 #include "fs/cluster/fencing/claim.h"
 #include "fs/cluster/fencing/heartbeat_block.h"
+#include "fs/format/format_ticket.h"
 #include "mkfs/geometry.h"
 #include "tests/lib/sparse_device.h"
 
@@ -158,7 +159,7 @@ static void test_cleanly_left_is_quick(void **state)
     assert_int_equal(world.waits, 0);
     assert_int_equal(claim_is_cleanly_left(&config), 1);
     assert_int_equal(acquire(&claim, &users), 0);
-    assert_int_equal(world.now_ms, 50);
+    assert_int_equal(world.now_ms, 0);
     assert_int_equal(claim_is_cleanly_left(&config), 0);
     assert_int_equal(claim_release(&claim), 0);
     assert_int_equal(claim_is_cleanly_left(&config), 1);
@@ -297,6 +298,21 @@ static void test_node_that_resumes_gets_its_claim_back(void **state)
     assert_int_equal(disk.holder[0], 0xee);
 }
 
+// Release 0.4.0 was interrupted after it had written its notice.
+static void test_stored_notice_leaves_the_volume_clean(void **state)
+{
+    struct claim_config config = config_of(CLAIM_LOCAL, 1);
+    struct claim_users users;
+    struct claim claim;
+    struct claim_disk disk;
+    (void)state;
+    read_claim(&disk);
+    memcpy((uint8_t *)&disk + FORMAT_CLAIM_NOTICE_OFFSET, "lunfs notice", sizeof("lunfs notice"));
+    write_block(FORMAT_CLAIM_BLOCK, &disk);
+    assert_int_equal(claim_acquire(&claim, &config, &users), 0);
+    assert_int_equal(world.waits, 0);
+}
+
 static void test_no_beat_without_a_lease(void **state)
 {
     struct claim_config config = config_of(CLAIM_LOCAL, 1);
@@ -309,7 +325,7 @@ static void test_no_beat_without_a_lease(void **state)
     assert_int_equal(claim_beat(&claim), 0); // before the first heartbeat
     lease_until_ns = boot_ns(NULL) + 1;
     world.now_ms += 300000;
-    write_claim(CLAIM_IDLE, 50); // an older program has backed off
+    write_claim(CLAIM_IDLE, 50); // another program has backed off
     uint64_t writes = world.sparse.write_count;
     assert_int_equal(claim_beat(&claim), -EAGAIN);
     assert_int_equal(world.sparse.write_count, writes);
@@ -477,6 +493,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(test_local_mount_recovers_its_own_host, setup, teardown),
         cmocka_unit_test_setup_teardown(test_node_that_resumes_gets_its_claim_back, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_stored_notice_leaves_the_volume_clean, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_no_beat_without_a_lease, setup, teardown),
         cmocka_unit_test_setup_teardown(test_running_node_is_named, setup, teardown),

@@ -43,9 +43,7 @@ static const struct cli_option own_options[] = {
                 "if the first LUN has space that is not striped."},
     {.name = "no-shared-maps",
      .help = "Do not let clones share extent maps until 'lunfs upgrade' enables that",
-     .details =
-         "By default the first clone of a large file enables it, unless a host with an older "
-         "release has the volume mounted. lunfs 0.3.0 and older cannot use the volume afterwards."},
+     .details = "By default the first clone of a large file enables it."},
     {.name = "force",
      .letters = "f",
      .help = "Overwrite another file system, a partition table or an unused lunfs volume"},

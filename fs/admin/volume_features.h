@@ -1,22 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-// Sets incompatible features on a mounted volume, where nodes of an older release may be using it
-// (rules 88 and 95).
-//
-// Each function returns 0 if the superblock durably has the feature, and no node that does not know
-// it has the volume mounted or can mount it from now on; -EBUSY if such a node has a slot (logged
-// once); or an error of the LUN. All of them wait.
+// Sets incompatible features on a mounted volume, and keeps releases before 0.4.0 off it (rules 88
+// and 95). All functions wait.
 #pragma once
 
 struct volume;
 
-// When a full group first needs a node for its reference tree (rule 87). Also -EBUSY if another
-// change of the volume is in the way. The caller is inside an operation that changes something, and
-// may hold any lock but a group's.
-int volume_allow_borrowing(struct volume *volume);
+// For a mount that has its slot, and holds no lock yet. 0 if no node of a release before 0.4.0 has
+// a slot; -ERROR_OLD_RELEASE, with the node's name in the log; or an error of the LUN.
+//
+// A writable mount also sets FEATURE_INCOMPAT_BORROWING, which those releases refuse, and then
+// `may_borrow`. If the superblock's first copy cannot be read, it continues without both.
+int volume_exclude_old_releases(struct volume *volume);
 
-// Before a file gets a map tree. -EOPNOTSUPP: the volume has neither the feature nor
-// FEATURE_COMPAT_SHARED_MAPS_ALLOWED. After one success it costs nothing; until then each call
-// reads the superblock. The caller holds no lock.
+// Before a file gets a map tree. 0 if the superblock durably has the feature. -EOPNOTSUPP: the
+// volume has neither the feature nor FEATURE_COMPAT_SHARED_MAPS_ALLOWED. After one success it costs
+// nothing; until then each call reads the superblock. The caller holds no lock.
 int volume_allow_shared_maps(struct volume *volume);
 
 // The administrator's step: the same on any volume.

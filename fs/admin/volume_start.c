@@ -41,7 +41,6 @@ static const struct volume_upcalls upcalls = {
     .inode_table_settle = inode_table_settle,
     .lun_copier_settle = lun_copier_settle,
     .quota_look_again = quota_look_again,
-    .volume_allow_borrowing = volume_allow_borrowing,
     .volume_allow_shared_maps = volume_allow_shared_maps,
     .inode_table_note_change = inode_table_note_change,
     .past_blocks_note = past_blocks_note,
@@ -185,7 +184,9 @@ int volume_start(struct volume *volume, uint32_t slot, uint64_t incarnation,
     if (volume->failure != 0)
         return volume->failure;
     make_core(volume, service);
-    int result = volume->options.read_only ? 0 : open_journal(volume);
+    int result = volume_exclude_old_releases(volume);
+    if (result == 0 && !volume->options.read_only)
+        result = open_journal(volume);
     if (result != 0) {
         stop_work(volume);
         fail_start(volume, result);

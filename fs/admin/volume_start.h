@@ -13,7 +13,7 @@ struct lock_service;
 // Builds the core: journal (clean by now; none if read-only), cache, locks over `service`,
 // allocator, inodes. The gate is open and the lock service has its first view. While another node
 // keeps the volume frozen it waits, but for a read-only mount. On an error nothing is left; after
-// an I/O error the volume has failed. Waits.
+// an I/O error the volume has failed. -ERROR_OLD_RELEASE (rule 88) has been logged. Waits.
 int volume_start(struct volume *volume, uint32_t slot, uint64_t incarnation,
                  struct lock_service *service);
 // The clean end: no operation is under way and no file open. Everything durable and in place, all

@@ -93,8 +93,6 @@ struct allocator_reservation {
     bool needs_commit;            // the next reserve waits for a commit first
     bool is_cut_short;            // the journal has no room for more changes than `changes_left`
     bool is_optional;             // allocator_set_optional
-    bool wants_borrowing;         // the next reserve asks whether the volume allows it
-    bool is_borrowing_refused;    // and it does not
     bool is_interruptible;        // lock_table_interrupt may end the waits for locks
     uint64_t *awaited_block;      // allocator_set_impatient
     struct allocator_busy *freed; // by the open handle

@@ -449,8 +449,6 @@ int allocator_reserve(struct allocator_reservation *space)
     int result = volume_check(space->volume);
     if (result == 0 && space->needs_commit)
         result = allocator_busy_wait(space->volume->allocator);
-    if (result == 0 && space->wants_borrowing)
-        allocator_borrow_ask(space);
     space->needs_commit = space->needs_retry = false;
     if (result == 0)
         result = check_wanted_known(space);

@@ -82,13 +82,11 @@ struct allocator {
     struct volume *volume;
     struct allocator_group **groups; // by number; NULL: not loaded
     struct allocator_hints hints;
-    uint8_t *states;                // by number: GROUP_*
-    uint32_t own_current;           // the own group that allocations went to last
-    uint32_t other_current;         // the same of the other groups
-    struct unused_search unused[2]; // among the other groups, and the own ones
-    bool is_exhausted;              // allocator_is_exhausted
-    bool may_borrow;                // the volume has the feature, and no node lacks it
-    uint64_t borrowing_refused_until_ns;
+    uint8_t *states;                 // by number: GROUP_*
+    uint32_t own_current;            // the own group that allocations went to last
+    uint32_t other_current;          // the same of the other groups
+    struct unused_search unused[2];  // among the other groups, and the own ones
+    bool is_exhausted;               // allocator_is_exhausted
     struct allocator_busy_list busy; // of ended handles, oldest first
     uint64_t sequence;
     struct wait_queue released; // something is not busy any more
@@ -156,8 +154,6 @@ int allocator_note_result(struct allocator_reservation *space, const struct allo
 // --- nodes of reference trees (allocator_borrow.c) ---------------------------------------------
 
 void allocator_borrow_init(struct allocator_group *group);
-// Serves `wants_borrowing`; no group is held. Waits.
-void allocator_borrow_ask(struct allocator_reservation *space);
 
 // --- the map of initialised groups (allocator_map.c) ------------------------------------------
 

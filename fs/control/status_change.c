@@ -73,18 +73,10 @@ int status_add_superblocks(struct volume *volume, struct json_object *result, co
 
 int status_upgrade_state(struct volume *volume, struct json_object *result)
 {
-    CLEANUP_FREE struct slot_survey *survey = memory_new(sizeof(*survey));
-    uint64_t failed_block;
     volume_look(volume);
-    int error = slot_survey_read_some(survey, volume->device, volume->scheduler, &volume->geometry,
-                                      UINT64_MAX, &failed_block);
     json_add_text(result, "shared_maps", status_shared_maps(&volume->geometry));
-    struct json_object *hosts = json_add_array(result, "older_hosts");
-    for (uint32_t i = 0; error == 0 && i < survey->slot_count; i++) {
-        if (survey->slots[i].is_in_use && survey->slots[i].heartbeat.lacks_shared_maps)
-            json_append_text(hosts, survey->slots[i].heartbeat.node_name);
-    }
-    return error;
+    json_add_array(result, "older_hosts");
+    return 0;
 }
 
 int status_upgrade(struct volume *volume, struct json_object *result, const char **why)
@@ -93,12 +85,8 @@ int status_upgrade(struct volume *volume, struct json_object *result, const char
     // It would take effect after the thaw, when the command has long reported a failure.
     if (freeze_is_under_way(volume->freeze))
         return explain(result, -EBUSY, &sentence, why);
-    int refusal = volume_enable_shared_maps(volume);
-    int error = refusal == 0 || refusal == -EBUSY ? status_upgrade_state(volume, result) : refusal;
-    if (error != 0 || refusal == 0 || json_count(result, "older_hosts") > 0)
-        return error;
-    *why = "a host with an older release has only just left: try again";
-    return -EAGAIN;
+    int error = volume_enable_shared_maps(volume);
+    return error != 0 ? error : status_upgrade_state(volume, result);
 }
 
 int status_change_slots(struct volume *volume, struct json_object *arguments,

@@ -11,9 +11,9 @@ int status_change_label(struct volume *volume, struct json_object *arguments,
                         struct json_object *result, const char **why);
 // Writes the spread copies of the superblock; answers {"copy_count"}.
 int status_add_superblocks(struct volume *volume, struct json_object *result, const char **why);
-// {"shared_maps": status_shared_maps, "older_hosts": the names of those that lack them}
+// {"shared_maps": status_shared_maps, "older_hosts": []}. Release 0.4.0 has published that list.
 int status_upgrade_state(struct volume *volume, struct json_object *result);
-// Enables shared maps, unless the answer, which is the same, has older hosts.
+// Enables shared maps. The answer is the same.
 int status_upgrade(struct volume *volume, struct json_object *result, const char **why);
 // {"from", "to"}: inodes of directories. The files of the one come into the place of those with the
 // same names in the other, all at once (operation_replace_files).

@@ -521,6 +521,8 @@ static int start_volume(struct worker *worker)
     }
     int result =
         volume_start(worker->volume, slot, incarnation, dlm_service_locks(locks_of(worker)));
+    if (result == -ERROR_OLD_RELEASE)
+        return result;
     if (result != 0) {
         log_error(&worker->log.log, error_is_check(result) ? -result : 0,
                   "%s: cannot open the journal of slot %u: %s", worker->context->device->path, slot,

@@ -84,9 +84,7 @@ static void check_format(const struct host_facts *host, const struct volume_fact
         return;
     check_finding(CHECK_NOTE, "shared extent maps are disabled, so a snapshot stops its guest for "
                               "longer the more fragmented the disk is");
-    check_remedy(
-        "Once all hosts are upgraded and will not go back to 0.3.0, run lunfs upgrade --enable %s.",
-        volume->directory);
+    check_remedy("Run lunfs upgrade --enable %s.", volume->directory);
 }
 
 const struct check versions_checks[] = {

@@ -293,7 +293,7 @@ enum heartbeat_state {
 #define HEARTBEAT_IO_UNBOUNDED      UINT32_MAX
 // Another one there: the writer knows FEATURE_INCOMPAT_BORROWING (rule 88). No clock reaches it.
 #define HEARTBEAT_KNOWS_BORROWING   (UINT64_C(1) << 62)
-// The same for FEATURE_INCOMPAT_SHARED_MAPS (rule 95).
+// The same for FEATURE_INCOMPAT_SHARED_MAPS. Releases from 0.4.0 on set both.
 #define HEARTBEAT_KNOWS_SHARED_MAPS (UINT64_C(1) << 61)
 
 struct heartbeat_disk {

@@ -16,30 +16,19 @@ static bool has_state(struct json_object *state, const char *name)
     return strcmp(json_text(state, "shared_maps"), name) == 0;
 }
 
-static void add_older_hosts(struct text *text, struct json_object *state)
-{
-    for (unsigned i = 0; i < json_count(state, "older_hosts"); i++)
-        text_add(text, "%s%s", i > 0 ? ", " : "",
-                 json_object_get_string(json_element(state, "older_hosts", i)));
-}
-
 static int show(const struct cli_call *call, const struct tool_target *target)
 {
-    TEXT(hosts, 4096);
     CLEANUP_JSON struct json_object *state = tool_target_follow(target, "upgrade-state", NULL);
     if (state == NULL)
         return TOOL_EXIT_FAILURE;
     if (cli_has(call, "json"))
         return tool_print_json(json_object_get(state));
-    add_older_hosts(&hosts, state);
     escape_printf("shared extent maps: %s%s\n", json_text(state, "shared_maps"),
                   has_state(state, "automatic") ? " (the first clone of a large file enables them)"
                                                 : "");
-    escape_printf("hosts with an older release: %s\n", hosts.length > 0 ? hosts.bytes : "none");
     if (!has_state(state, "enabled"))
-        escape_printf("To enable them, %srun `lunfs upgrade --enable %s`.\n"
-                      "That cannot be undone: lunfs 0.3.0 and older then refuse the volume.\n",
-                      hosts.length > 0 ? "upgrade those hosts and " : "", target->name);
+        escape_printf("To enable them, run `lunfs upgrade --enable %s`. That cannot be undone.\n",
+                      target->name);
     return TOOL_EXIT_OK;
 }
 
@@ -66,20 +55,11 @@ static int prepare_files(const struct cli_call *call, const char *mount, struct 
 
 static int enable(const struct cli_call *call, const struct tool_target *target, const char *mount)
 {
-    TEXT(hosts, 4096);
     CLEANUP_JSON struct json_object *state = tool_target_follow(target, "upgrade", NULL);
     if (state == NULL)
         return TOOL_EXIT_FAILURE;
-    add_older_hosts(&hosts, state);
-    if (json_count(state, "older_hosts") > 0)
-        return tool_fail(TOOL_EXIT_FAILURE,
-                         "%s: cannot use shared extent maps while an older release has the volume "
-                         "mounted on %s; upgrade lunfs there and run `lunfs restart`",
-                         mount, hosts.bytes);
     if (!cli_has(call, "json")) {
-        escape_printf("%s: shared extent maps are enabled; lunfs 0.3.0 and older can no longer use "
-                      "the volume\n",
-                      mount);
+        escape_printf("%s: shared extent maps are enabled\n", mount);
         fflush(stdout);
     }
     return prepare_files(call, mount, state);
@@ -96,10 +76,6 @@ static int run_upgrade(const struct cli_call *call)
     CLEANUP_JSON struct json_object *info = tool_target_ask(&target, "info", NULL);
     if (info == NULL)
         return TOOL_EXIT_FAILURE;
-    if (has_state(info, ""))
-        return tool_fail(TOOL_EXIT_FAILURE,
-                         "%s: the daemon is older than this program; run `lunfs restart`",
-                         target.name);
     return cli_has(call, "enable") ? enable(call, &target, json_text(info, "mount"))
                                    : show(call, &target);
 }
@@ -113,8 +89,7 @@ const struct cli_command tool_upgrade_command = {
     .examples = "lunfs upgrade /vm\n"
                 "lunfs upgrade --enable /vm\n",
     .options = {CLI_OPTIONS({.name = "enable",
-                             .help = "Enable them for good, and prepare the existing files; lunfs "
-                                     "0.3.0 and older then refuse the volume"}),
+                             .help = "Enable them for good, and prepare the existing files"}),
                 cli_json_options},
     .run = run_upgrade,
 };

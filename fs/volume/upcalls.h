@@ -37,11 +37,8 @@ struct volume_upcalls {
     void (*lun_copier_settle)(struct lun_copier *copier);
     void (*quota_look_again)(struct quota *quota);
 
-    // From the allocator: a full group needs a node for its reference tree.
-    int (*volume_allow_borrowing)(struct volume *volume);
-
     // From a clone, which holds no lock yet: 0 if files may get map trees. The volume then durably
-    // has the feature, and every node that uses it knows it.
+    // has the feature.
     int (*volume_allow_shared_maps)(struct volume *volume);
 
     // From a transaction: open files and quotas follow its changes.

@@ -89,8 +89,8 @@ struct volume {
     uint64_t member_slots;      // of the cluster's view, a bit each; 0: there is none
     uint32_t lun_epoch;         // geometry.lun_epoch that they are of
     bool had_last_lun;          // the last one held something until lately: lanes may read from it
-    bool may_share_maps;        // fs/admin/volume_features.h
-    uint64_t features_refused;  // ... because of an older node, and logged
+    bool may_borrow;            // fs/admin/volume_features.h
+    bool may_share_maps;        // likewise
     uint64_t lost_lun_id;       // one that was to take another's place and lacks something
     struct lun_move_range move; // a LUN leaves the volume
     struct lun_table *move_table; // ... for an indirect one; NULL: for a device

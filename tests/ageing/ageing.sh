@@ -97,18 +97,10 @@ step() {
 # The last node deletes everything, and the volume must have its first free space again.
 volume_empty() { step empty "$(cat "$VOLUME/free")"; }
 
-# expect_maps NODE STATE [OLDER_HOST...]: what lunfs upgrade and lunfs info say of shared extent maps.
+# expect_maps NODE STATE: what lunfs upgrade and lunfs info say of shared extent maps.
 expect_maps() {
-    expect_equal "lunfs upgrade" \
-        "$(node_exec "$1" lunfs upgrade --json "$MOUNT" | jq -r '[.shared_maps] + .older_hosts | join(" ")')" "${*:2}"
+    expect_equal "lunfs upgrade" "$(node_exec "$1" lunfs upgrade --json "$MOUNT" | jq -r .shared_maps)" "$2"
     expect_equal "lunfs info" "$(node_exec "$1" lunfs info "$MOUNT" | sed -n 's/^shared maps *//p')" "$2"
-}
-
-# refused TEXT COMMAND...
-refused() {
-    local output
-    if output=$("${@:2}" 2>&1); then fail "succeeded: ${*:2}"; fi
-    [[ $output == *"$1"* ]] || fail "expected '$1' from ${*:2}, got: $output"
 }
 
 # run_cases [NAME...]: those of the array CASES, which has a name and a sentence for each; by default all of them.

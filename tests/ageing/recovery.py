@@ -53,16 +53,6 @@ def exhaust_volume(volume: Volume) -> None:
         raise Failure("the release has not refused a write to the thick disk")
 
 
-def try_exhausted_group(volume: Volume) -> None:
-    """Beside the release, the first node may be refused what the release was (rule 88), but loses nothing."""
-    node, disk = volume.nodes[0], ageing.TEMPLATE
-    volume.images[disk].earlier_tags = dict(volume.images[disk].tags)
-    if not has_space_for(ageing.scatter_discards, volume):
-        print("the discards are still refused")
-    volume.verify(node, [disk])
-    ageing.scatter_writes(volume)
-
-
 def use_exhausted_group(volume: Volume) -> None:
     """The first node does all that the release was refused."""
     node, disk = volume.nodes[0], ageing.TEMPLATE
@@ -87,12 +77,3 @@ def free_exhausted_volume(volume: Volume) -> None:
     os.truncate(filler, os.stat(filler).st_size - 4 * GIB)
     volume.expect_space(volume.nodes[-1], 2 * GIB, "truncating a file")
     volume.verify(volume.nodes[-1])
-
-
-def write_thick_on_first(volume: Volume) -> None:
-    """The other nodes only look on: those of the release cannot write there, as before."""
-    with volume.guest(volume.nodes[0], filling.THICK) as guest:
-        for number, block in enumerate(guest.places(range(256 * MIB // BLOCK), 3000)):
-            guest.write(block)
-            if number % 500 == 250:
-                volume.nodes[-1].run("ls", "-l", "thick")

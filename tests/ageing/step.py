@@ -28,24 +28,20 @@ def verify(volume: Volume) -> None:
     volume.verify(volume.nodes[-1])
 
 
-def delete_all(volume: Volume) -> None:
-    volume.delete_all(volume.nodes[-1])
-
-
 def empty(volume: Volume, free_when_new: str) -> None:
     volume.empty(volume.nodes[-1], int(free_when_new))
 
 
 STEPS = {step.__name__: step for step in (
-    fill_to, verify, delete_all, empty,
+    fill_to, verify, empty,
     ageing.install, ageing.update_and_revert, ageing.rounds, ageing.scrub,
     costs.thin_disks, costs.first_writes, costs.compare_rounds,
     filling.thick_disk, filling.write_while_filling, filling.write_thick, filling.things_to_delete, filling.free_space,
     maps.fragmented_disk, maps.clone_map, maps.list_extents, maps.ask_directory, maps.compare, maps.change,
     maps.count_reads, maps.count_space, maps.count_beside_guest, maps.free_listed_space, maps.upgrade_until,
     maps.stay_in_units, maps.clone_scattered_thick, maps.use_hidden_part,
-    recovery.exhaust_group, recovery.exhaust_volume, recovery.try_exhausted_group, recovery.use_exhausted_group,
-    recovery.free_exhausted_volume, recovery.write_thick_on_first)}
+    recovery.exhaust_group, recovery.exhaust_volume, recovery.use_exhausted_group,
+    recovery.free_exhausted_volume)}
 
 
 def main(model_path: str, step: str, *arguments: str) -> str | None:

@@ -125,17 +125,7 @@ static const struct lock_hooks lock_hooks[LOCK_TYPE_COUNT] = {
     [LOCK_AG] = {.forget = allocator_group_forget},
 };
 
-static int allow_borrowing(struct volume *volume)
-{
-    const struct structure_world *world = (const struct structure_world *)volume->environment;
-    if (world->has_old_node)
-        return -EBUSY;
-    volume->geometry.feature_incompat |= FEATURE_INCOMPAT_BORROWING;
-    return 0;
-}
-
 static const struct volume_upcalls upcalls = {
-    .volume_allow_borrowing = allow_borrowing,
     .cache_grow = cache_grow,
     .allocator_grow = allocator_grow,
     .lock_hooks = lock_hooks,
@@ -458,6 +448,8 @@ void structure_world_open(struct structure_world *world, const struct structure_
         .gate = &world->gate,
     };
     make_geometry(world);
+    world->volume.geometry.feature_incompat |= FEATURE_INCOMPAT_BORROWING;
+    world->volume.may_borrow = true;
     structure_world_run(world, format_lun, world);
     structure_world_run(world, mount, world);
 }

@@ -44,7 +44,6 @@ struct structure_world {
     unsigned log_error_count; // lines logged as errors
     int log_last_code;
     bool prints_log;
-    bool has_old_node; // groups may not borrow
     uint64_t last_cookie;
 };
 

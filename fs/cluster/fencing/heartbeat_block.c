@@ -5,6 +5,8 @@
 
 #include "base/error.h"
 
+#define KNOWS_ALL (HEARTBEAT_KNOWS_BORROWING | HEARTBEAT_KNOWS_SHARED_MAPS)
+
 static void text_put(uint8_t *field, size_t bytes, const char *text)
 {
     size_t length = strnlen(text, bytes - 1);
@@ -47,9 +49,7 @@ void heartbeat_encode(uint8_t *block, const struct geometry *geometry, uint32_t 
     disk->incarnation = le64_make(content->incarnation);
     disk->beat = le64_make(content->beat);
     disk->lamport = le64_make(content->lamport);
-    disk->boot_ns =
-        le64_make(boot_word(content) | (content->lacks_borrowing ? 0 : HEARTBEAT_KNOWS_BORROWING) |
-                  (content->lacks_shared_maps ? 0 : HEARTBEAT_KNOWS_SHARED_MAPS));
+    disk->boot_ns = le64_make(boot_word(content) | (content->is_of_old_release ? 0 : KNOWS_ALL));
     disk->wall_ns = le64_make((uint64_t)content->wall_ns);
     disk->state = le32_make((uint32_t)content->state);
     disk->node_id = le32_make(content->node_id);
@@ -89,9 +89,8 @@ int heartbeat_decode(const uint8_t *block, const struct geometry *geometry, uint
         .lease_ms = le32_get(disk->lease_ms),
         .beat_ms = le32_get(disk->beat_ms),
     };
-    content->lacks_borrowing = (content->boot_ns & HEARTBEAT_KNOWS_BORROWING) == 0;
-    content->lacks_shared_maps = (content->boot_ns & HEARTBEAT_KNOWS_SHARED_MAPS) == 0;
-    content->boot_ns &= ~(HEARTBEAT_KNOWS_BORROWING | HEARTBEAT_KNOWS_SHARED_MAPS);
+    content->is_of_old_release = (content->boot_ns & KNOWS_ALL) != KNOWS_ALL;
+    content->boot_ns &= ~KNOWS_ALL;
     if ((content->boot_ns & HEARTBEAT_HAS_BOUND) != 0) {
         content->io_max_ms = (uint32_t)content->boot_ns;
         content->boot_ns &= ~(HEARTBEAT_HAS_BOUND | UINT32_MAX);

@@ -24,8 +24,7 @@ struct heartbeat_content {
     enum heartbeat_state state;
     uint32_t node_id, lease_ms, beat_ms;
     uint32_t io_max_ms;     // 0: not published; HEARTBEAT_IO_UNBOUNDED
-    bool lacks_borrowing;   // the writer is of a release before HEARTBEAT_KNOWS_BORROWING
-    bool lacks_shared_maps; // ... before HEARTBEAT_KNOWS_SHARED_MAPS
+    bool is_of_old_release; // the writer is of a release before 0.4.0 (rule 88)
     uint8_t cluster_id[16];
     char node_name[FORMAT_NODE_NAME_BYTES];
 };

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "fs/admin/volume_features.h"
 #include "fs/format/format_find.h"
 #include "fs/operations/operation.h"
 #include "tests/sim/node/ring2_fsck.h"
@@ -118,8 +119,6 @@ static void age_references(struct space_world *w)
 {
     if (space_draw(w, 4) != 0)
         space_plug_groups(w);
-    if (space_draw(w, 3) == 0)
-        space_set_old_node(w, true);
     for (unsigned i = 0; i < 2 && space_goes_on(w); i++) {
         space_snapshot(w);
         run_burst(w, (unsigned)w->block_count / 3, 100, 0);
@@ -128,20 +127,13 @@ static void age_references(struct space_world *w)
         space_pay_debts(w);
     if (space_draw(w, 2) == 0)
         space_delete_snapshot(w);
-    if (!w->has_old_node)
-        return;
-    space_set_old_node(w, false);
-    environment_sleep(w->nodes[0].volume->environment, 1000000000); // a refusal lasts that long
-    space_await_freeing(w);
 }
 
-// The old node's slot would count as a node that has died.
 static void on_write(void *context, const struct sim_disk_write *write)
 {
     struct space_world *w = context;
     (void)write;
-    if (w->open != NULL && !w->has_old_node && space_goes_on(w) &&
-        space_draw(w, WRITES_OF_A_CUT) == 0)
+    if (w->open != NULL && space_goes_on(w) && space_draw(w, WRITES_OF_A_CUT) == 0)
         space_cut(w);
 }
 
@@ -149,8 +141,10 @@ static void begin(void *argument)
 {
     struct space_world *w = argument;
     bool is_about_references = space_draw(w, 3) == 0;
-    if (!is_about_references && space_draw(w, 2) == 0)
+    if (space_draw(w, 2) == 0)
         space_race_with_old_node(w);
+    if (!is_about_references && space_draw(w, 2) == 0)
+        CHECK(volume_enable_shared_maps(space_any_volume(w)) == 0);
     space_make_disk(w, is_about_references || space_draw(w, 3) != 0,
                     is_about_references || space_draw(w, 2) == 0);
     w->is_exported = space_draw(w, 3) != 0;
@@ -305,8 +299,7 @@ static void run(struct space_world *w)
     ring2_run(&w->world, verify, w);
     ring2_run(&w->world, close_disk, w);
     unmount_and_check(w);
-    w->tally.borrowing_volumes += space_has_feature(w, FEATURE_INCOMPAT_BORROWING);
-    if (space_goes_on(w) && space_has_feature(w, FEATURE_INCOMPAT_BORROWING))
+    if (space_goes_on(w))
         repair(w, &geometry);
 }
 

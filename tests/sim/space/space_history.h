@@ -24,10 +24,9 @@ enum { SPACE_FAILURE_BYTES = 512 };
 // What happened, so that a run can show that it has tested something.
 struct space_tally {
     uint64_t operations;
-    uint64_t refusals;          // for lack of space, as the model allowed
-    uint64_t full_writes;       // to a full volume, that had to succeed
-    uint64_t full_frees;        // deletions and discards, likewise
-    uint64_t borrowing_volumes; // that got the feature
+    uint64_t refusals;    // for lack of space, as the model allowed
+    uint64_t full_writes; // to a full volume, that had to succeed
+    uint64_t full_frees;  // deletions and discards, likewise
     uint64_t old_node_refusals;
     uint64_t worker_deaths;
     uint64_t cuts, repairs;

@@ -34,10 +34,10 @@ static bool may_be_shared(const struct space_world *w)
     return w->snapshot_count > 0 || w->has_unfreed;
 }
 
-// Even the last margin is gone, or an older release keeps groups from borrowing.
+// Even the last margin is gone.
 static bool may_lack_nodes(const struct space_world *w)
 {
-    return (w->is_full && w->filled == ALLOCATOR_FOR_FREEING) || w->has_old_node;
+    return w->is_full && w->filled == ALLOCATOR_FOR_FREEING;
 }
 
 static bool has_hole(const struct space_world *w, uint64_t block, unsigned count)
@@ -54,7 +54,6 @@ static bool judge(struct space_world *w, const char *what, uint64_t block, int64
                 result < 0 ? error_text((int)result) : "done");
     if (result == -ENOSPC && may_be_refused) {
         w->tally.refusals++;
-        w->tally.old_node_refusals += !w->is_full;
     } else if (result < 0) {
         space_fail(w, "%s at block %llu, on a volume that is %s: %s", what,
                    (unsigned long long)block, w->is_full ? "full" : "not full",
@@ -245,7 +244,7 @@ void space_sync(struct space_world *w)
 void space_pay_debts(struct space_world *w)
 {
     judge(w, "paying debts", 0, past_blocks_return_unlocked(owner(w), w->disk.inode, UINT64_MAX),
-          w->is_full || w->has_old_node);
+          w->is_full);
 }
 
 // --- snapshots -----------------------------------------------------------------------------------
@@ -289,8 +288,8 @@ void space_snapshot(struct space_world *w)
     if (w->snapshot_count == SPACE_SNAPSHOTS_MAX ||
         !judge(w, "create", 0, create(w, volume, file, &open), w->is_full))
         return;
-    bool is_done = judge(w, "snapshot", 0, operation_clone(volume, w->disk.inode, open),
-                         w->is_full || w->has_old_node);
+    bool is_done =
+        judge(w, "snapshot", 0, operation_clone(volume, w->disk.inode, open), w->is_full);
     CHECK(operation_release(volume, open) == 0 && operation_sync_volume(volume) == 0);
     if (!is_done) {
         delete_file(w, file);

@@ -44,13 +44,12 @@ static bool report(const void *context, const void *sum, uint64_t first, uint64_
     bool is_everything_seen = true;
     (void)context;
     printf("%" PRIu64 " histories from seed %" PRIu64 " in %.1f s, %" PRIu64 " operations: %" PRIu64
-           " refused, %" PRIu64 " of them beside an older release\n",
+           " refused, %" PRIu64 " mounts refused beside an old release\n",
            histories, first, seconds, t->operations, t->refusals, t->old_node_refusals);
     printf("on a full volume %" PRIu64 " writes and %" PRIu64
            " frees that had to succeed, and %" PRIu64 " new workers; %" PRIu64
-           " volumes borrowed, %" PRIu64 " were repaired; %" PRIu64 " power cuts\n",
-           t->full_writes, t->full_frees, t->worker_deaths, t->borrowing_volumes, t->repairs,
-           t->cuts);
+           " volumes were repaired; %" PRIu64 " power cuts\n",
+           t->full_writes, t->full_frees, t->worker_deaths, t->repairs, t->cuts);
     for (size_t i = 0; i < NUMBERS; i++)
         is_everything_seen = is_everything_seen && ((const uint64_t *)sum)[i] > 0;
     return histories < HISTORIES_FOR_ALL || is_everything_seen;

@@ -80,10 +80,7 @@ void space_await_freeing(struct space_world *w);
 void space_verify(struct space_world *w);
 
 // space_older.c
-// Whether the first superblock has any of these incompatible features.
-bool space_has_feature(const struct space_world *w, uint64_t features);
-void space_set_old_node(struct space_world *w, bool is_there);
-// It tries to mount while shared maps are being enabled, and leaves again.
+// It tries to mount while a node sets the feature that keeps it out, and leaves again.
 void space_race_with_old_node(struct space_world *w);
 
 // space_cut.c. Also from outside of coroutines.

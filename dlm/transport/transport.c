@@ -255,7 +255,6 @@ static void peer_up(struct transport_peer *peer, struct tls_stream *stream,
     }
     environment_timer_disarm(transport->config.environment, &peer->timer);
     peer->phase = PEER_UP;
-    peer->features = hello->features_may;
     peer->dial.first = 0;
     peer->backoff_ns = TRANSPORT_BACKOFF_NS_MIN;
     peer->stats.is_up = true;
@@ -524,14 +523,12 @@ void transport_send(struct transport *transport, struct dlm_node to, const uint8
     peer_leave(peer);
 }
 
-int transport_send_optional(struct transport *transport, struct dlm_node to, uint64_t feature,
-                            const uint8_t *bytes, size_t length)
+int transport_send_optional(struct transport *transport, struct dlm_node to, const uint8_t *bytes,
+                            size_t length)
 {
     const struct transport_peer *peer = transport_peer_find(transport, to);
     if (peer == NULL || peer->phase != PEER_UP)
         return -ENOTCONN;
-    if ((peer->features & feature) != feature)
-        return -EOPNOTSUPP;
     if (session_status_get(peer->session).unacked_bytes > TRANSPORT_OPTIONAL_BYTES_MAX)
         return -ENOBUFS;
     transport_send(transport, to, bytes, length);

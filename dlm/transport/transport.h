@@ -86,11 +86,10 @@ void transport_peer_remove(struct transport *transport, struct dlm_node peer);
 void transport_send(struct transport *transport, struct dlm_node to, const uint8_t *bytes,
                     size_t length);
 
-// The same for a payload that locking does not depend on, and that only a peer with `feature` in
-// the features_may of its hello understands. It can never overflow the session. 0; -ENOTCONN: the
-// link is down; -EOPNOTSUPP: the peer lacks the feature; -ENOBUFS: it is behind with its reading.
-int transport_send_optional(struct transport *transport, struct dlm_node to, uint64_t feature,
-                            const uint8_t *bytes, size_t length);
+// The same for a payload that locking does not depend on. It can never overflow the session. 0;
+// -ENOTCONN: the link is down; -ENOBUFS: the peer is behind with its reading.
+int transport_send_optional(struct transport *transport, struct dlm_node to, const uint8_t *bytes,
+                            size_t length);
 
 // Cuts every connection; the links come up again by themselves. For tests, and for an administrator
 // who wants a link to take another path.

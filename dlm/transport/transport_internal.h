@@ -56,7 +56,6 @@ struct transport_peer {
     struct dlm_node node;
     struct transport_node host; // what corosync's node list last said of it
     uint16_t port;
-    uint64_t features; // features_may of its hello
     struct session *session;
     bool is_lost;    // the session cannot be resumed: nothing is tried any more
     bool is_removed; // freed once its callbacks have returned

@@ -197,7 +197,7 @@ static void send_frame(void *context, struct dlm_node to, const uint8_t *bytes, 
 int cluster_send_query(struct cluster *cluster, struct dlm_node to, const uint8_t *bytes,
                        size_t length)
 {
-    return transport_send_optional(cluster->transport, to, CLUSTER_LINK_QUERIES, bytes, length);
+    return transport_send_optional(cluster->transport, to, bytes, length);
 }
 
 static void bad_frame(void *context, struct dlm_node from, int error)
@@ -519,11 +519,6 @@ uint32_t cluster_node_id(const struct cluster *cluster)
 bool cluster_is_founder(const struct cluster *cluster)
 {
     return cluster->is_founder;
-}
-
-bool cluster_has_old_member(const struct cluster *cluster)
-{
-    return membership_view_get(cluster->membership)->version < CLUSTER_PROTOCOL_VERSION_STALLS;
 }
 
 struct dlm_service *cluster_locks(struct cluster *cluster)

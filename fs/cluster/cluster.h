@@ -73,8 +73,6 @@ const char *cluster_own_name(const struct cluster *cluster);
 bool cluster_sees_node(const struct cluster *cluster, uint32_t node_id);
 // The first node of this cluster's life: nobody else was mounted.
 bool cluster_is_founder(const struct cluster *cluster);
-// Whether the view may have a member of a release before CLUSTER_PROTOCOL_VERSION_STALLS.
-bool cluster_has_old_member(const struct cluster *cluster);
 struct dlm_service *cluster_locks(struct cluster *cluster);
 // After cluster_join, with the LUN open and before it is used: this node's slot lock on it, and its
 // key, if it has one on the others. `is_new`: no other node has it yet, and all other keys go. 0,

@@ -52,8 +52,6 @@ static void install_view(struct cluster *cluster, const struct membership_effect
     cluster->config.volume->member_slots = slots;
     log_view(cluster, view);
     cluster_peers_set_view(cluster, view);
-    if (cluster->link_key_is_pending)
-        cluster_nodes_update_links(cluster);
     add_links(cluster, view);
     cluster_recovery_step(cluster, effect);
     cluster_reservation_follow(cluster);

@@ -38,46 +38,20 @@ void cluster_nodes_report_names(const struct cluster *cluster)
 
 // --- reload ----------------------------------------------------------------------------------
 
-// A member of protocol version 1 uses the key that it read at mount until it unmounts.
-static const struct membership_member *member_with_fixed_key(const struct cluster *cluster)
-{
-    const struct membership_view *view = membership_view_get(cluster->membership);
-    for (uint32_t i = 0; i < view->member_count; i++) {
-        if (view->members[i].version_max < CLUSTER_PROTOCOL_VERSION_STALLS)
-            return &view->members[i];
-    }
-    return NULL;
-}
-
-void cluster_nodes_update_links(struct cluster *cluster)
+static void update_links(struct cluster *cluster, const struct corosync_config *fresh)
 {
     const struct corosync_config *config = cluster->corosync_config;
+    uint8_t key[TRANSPORT_KEY_BYTES];
     if (SABOTAGE(cluster_reload_ignored))
         return;
     transport_set_nodes(cluster->transport, config->nodes, config->node_count);
-    if (!cluster->link_key_is_pending)
-        return;
-    const struct membership_member *older = member_with_fixed_key(cluster);
-    if (older != NULL) {
-        log_warning(
-            cluster->config.log,
-            "corosync's key has changed, but %s runs an older lunfs that cannot change keys: lock "
-            "connections keep the old key, and no host can mount until that host has unmounted",
-            cluster_node_name(cluster, older->node_id));
-        return;
-    }
-    cluster->link_key_is_pending = false;
-    transport_set_key(cluster->transport, cluster->link_key);
-    log_notice(cluster->config.log, "corosync's key has changed: lock connections use the new key");
-}
-
-static void take_key(struct cluster *cluster, const struct corosync_config *fresh)
-{
-    uint8_t key[TRANSPORT_KEY_BYTES];
     transport_key_derive(key, fresh->key, fresh->key_bytes, cluster->config.volume->geometry.uuid);
-    if (memcmp(key, cluster->link_key, sizeof(key)) != 0)
-        cluster->link_key_is_pending = true;
-    memcpy(cluster->link_key, key, sizeof(key));
+    if (memcmp(key, cluster->link_key, sizeof(key)) != 0) {
+        memcpy(cluster->link_key, key, sizeof(key));
+        transport_set_key(cluster->transport, cluster->link_key);
+        log_notice(cluster->config.log,
+                   "corosync's key has changed: lock connections use the new key");
+    }
     explicit_bzero(key, sizeof(key));
 }
 
@@ -136,8 +110,7 @@ void cluster_nodes_reload(struct cluster *cluster, const struct corosync_config 
     take_nodes(cluster, fresh);
     cluster_history_reloaded(cluster, fresh);
     cluster_nodes_report_names(cluster);
-    take_key(cluster, fresh);
-    cluster_nodes_update_links(cluster);
+    update_links(cluster, fresh);
     if (fresh->is_two_node == config->is_two_node)
         return;
     log_notice(cluster->config.log, "corosync's two_node is now %s",

@@ -7,7 +7,7 @@
 //   n2   registers ─ writes ────────────────────── key missing ─ heartbeat accepted ─ ends
 //   n1                       the same NVMe host ID: its key replaces that of n2
 //
-// A member of an earlier release does not end by itself, so the others remember it.
+// A member may fail before its own check has noticed that, so the others remember it.
 #include <string.h>
 
 #include "base/error.h"

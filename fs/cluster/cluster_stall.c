@@ -82,7 +82,7 @@ void cluster_stall_tick(struct cluster *cluster)
     const struct membership_view *view = membership_view_get(cluster->membership);
     struct gate *gate = cluster->config.volume->gate;
     uint64_t now_ns = environment_boot_ns(cluster->config.environment);
-    if (!cluster->has_view || view->version < CLUSTER_PROTOCOL_VERSION_STALLS)
+    if (!cluster->has_view)
         return;
     heartbeat_allow_renewal(presence_heartbeat(cluster->presence));
     bool is_late = now_ns > atomic_load(&gate->beat_ns) + cluster->config.lease.lease_ns / 2;

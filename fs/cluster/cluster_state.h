@@ -17,8 +17,9 @@
 #include "fs/locks/dlm_service.h"
 
 enum {
+    // Every view is raised to version 2 at once, and all nodes behave as that says. A founder of
+    // release 0.4.0 begins at version 1, and would refuse a joiner that does not offer it.
     CLUSTER_PROTOCOL_VERSION = 1,
-    // The view reaches this version when all members speak it. Older nodes are refused after that.
     CLUSTER_PROTOCOL_VERSION_STALLS = 2,
     CLUSTER_TICK_NS = 250 * 1000 * 1000,
     CLUSTER_EVENTS_MAX = 256,
@@ -27,7 +28,7 @@ enum {
     CLUSTER_PEERS_MAX = 3 * MEMBERSHIP_NODES_MAX,
     // Bits of the membership's features: what all members have is switched on.
     CLUSTER_FEATURE_RESERVATIONS = 1 << 0, // a key on the LUN
-    // Bits of the hello's features_may: what the two ends of one link have.
+    // Bits of the hello's features_may: release 0.4.0 asks only a node that has this one.
     CLUSTER_LINK_QUERIES = 1 << 0, // fs/query/query_exchange.h
 };
 #define CLUSTER_LINK_PATIENCE_NS ((uint64_t)3000 * 1000 * 1000) // rule 20
@@ -98,7 +99,6 @@ struct cluster {
     struct corosync_watch *corosync_watch;
     struct transport *transport;
     uint8_t link_key[TRANSPORT_KEY_BYTES]; // derived from corosync's current key
-    bool link_key_is_pending;              // ... and not yet given to the transport
     struct membership *membership;
     struct membership_effects effects;
     struct dlm_service *locks;
@@ -235,8 +235,6 @@ const char *cluster_node_name(const struct cluster *cluster, uint32_t node_id);
 void cluster_nodes_report_names(const struct cluster *cluster);
 // Applies a configuration that corosync has reloaded. `fresh` is only read, during the call.
 void cluster_nodes_reload(struct cluster *cluster, const struct corosync_config *fresh);
-// Gives the lock links the current node list and, if all members can follow it, the current key.
-void cluster_nodes_update_links(struct cluster *cluster);
 // A joiner takes the cluster id from a member's heartbeat (rule 58). 0 or an error. Waits.
 int cluster_nodes_adopt_id(struct cluster *cluster);
 

@@ -185,7 +185,7 @@ static const char *problem_of(const struct query_reply *reply)
     case -EAGAIN:
         return "it has only just joined";
     case -EOPNOTSUPP:
-        return "it runs an older version of lunfs, which cannot answer";
+        return "its release of lunfs does not know the question";
     case -ENOTCONN:
         return "the lock connection to it is down";
     case -EMSGSIZE:

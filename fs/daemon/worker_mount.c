@@ -26,11 +26,6 @@
 // which waits for a request that only the next worker will answer.
 static const uint64_t exit_patience_ns = 2000000000;
 
-static bool has_old_member(const struct worker_mount *mount)
-{
-    return mount->cluster != NULL && cluster_has_old_member(mount->cluster);
-}
-
 static void note_view(void *context, const struct dlm_view *view)
 {
     struct worker_mount *mount = context;
@@ -41,8 +36,7 @@ static void note_view(void *context, const struct dlm_view *view)
         is_member = is_member || incarnations[i] == mount->volume->incarnation;
     }
     if (is_member)
-        view_history_add(&mount->state->views, view->epoch, incarnations, view->member_count,
-                         has_old_member(mount));
+        view_history_add(&mount->state->views, view->epoch, incarnations, view->member_count);
 }
 
 void worker_mount_tell(const struct worker_mount *mount, enum supervisor_message_type type)
@@ -111,9 +105,6 @@ static void name_obstacle(const struct worker_mount *mount, struct text *why)
             "I/O is suspended on a node or the cluster is waiting (see lunfs nodes); try later");
     else if (freeze_is_under_way(mount->volume->freeze))
         text_add(why, "the volume is frozen; run lunfs thaw");
-    else if (has_old_member(mount) && fuse_server_holds_locks(mount->server))
-        text_add(why, "a node of an earlier release is mounted, so files with locks would return "
-                      "EIO; upgrade that node first");
     else if ((deleted = find_deleted_file(mount)) != 0)
         text_add(why, "a deleted file (inode %llu) is still open and would return EIO; close it",
                  (unsigned long long)deleted);
@@ -209,7 +200,7 @@ int worker_mount_start(struct worker_mount *mount, struct fuse_server_config *co
     if (result != 0)
         return result;
     mount->state = config->state->state;
-    result = is_mounted ? fuse_server_resume(server, has_old_member(mount)) : 0;
+    result = is_mounted ? fuse_server_resume(server) : 0;
     if (result == 0) {
         dlm_service_watch_views(locks, note_view, mount);
         result = is_mounted ? take_mount(mount, server) : make_mount(mount, server);

@@ -183,11 +183,6 @@ bool fuse_held_locks_visit(struct fuse_held_locks *held, uint64_t number,
     return true;
 }
 
-bool fuse_held_locks_is_empty(const struct fuse_held_locks *held)
-{
-    return held->by_number == NULL;
-}
-
 struct fuse_held_locks *fuse_held_locks_new(struct fuse_state *state)
 {
     struct fuse_held_locks *held = memory_new(sizeof(*held));

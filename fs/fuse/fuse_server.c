@@ -347,11 +347,6 @@ void fuse_server_free(struct fuse_server *server)
     server_deinit(server);
 }
 
-bool fuse_server_holds_locks(const struct fuse_server *server)
-{
-    return !fuse_held_locks_is_empty(server->held_locks);
-}
-
 // --- looking in ------------------------------------------------------------------------------
 
 uint32_t fuse_server_connection(const struct fuse_server *server)

@@ -51,9 +51,8 @@ struct fuse_server_config {
 // All on the core's thread, before or inside its loop. 0 or -errno.
 int fuse_server_new(const struct fuse_server_config *config, struct fuse_server **out);
 // For a mount that an earlier worker served, before fuse_server_start: reopens its files and takes
-// their locks again. `has_old_member`: a node of an earlier release is in the view. 0, or the error
-// that has ended this incarnation. In a coroutine; waits.
-int fuse_server_resume(struct fuse_server *server, bool has_old_member);
+// their locks again. 0, or the error that has ended this incarnation. In a coroutine; waits.
+int fuse_server_resume(struct fuse_server *server);
 // Starts to serve the connection that fuse_mount_attach made. Its descriptor is the server's from
 // now on. 0 or -errno; the mount is the caller's to take away.
 int fuse_server_start(struct fuse_server *server, int descriptor, uint32_t connection);
@@ -63,9 +62,6 @@ void fuse_server_hand_over(struct fuse_server *server);
 // After `ended`, or if it never started: joins the threads, closes the connection, frees. With
 // resumed files that were never served it waits, in a coroutine.
 void fuse_server_free(struct fuse_server *server);
-
-// Whether a process holds a lock that the next worker would have to take again.
-bool fuse_server_holds_locks(const struct fuse_server *server);
 
 // Number of the connection below /sys/fs/fuse/connections.
 uint32_t fuse_server_connection(const struct fuse_server *server);

@@ -17,7 +17,6 @@ enum { INODES_AT_ONCE = 64 };
 
 struct resumption {
     struct fuse_server *server;
-    bool has_old_member;
     struct fuse_file_record **records; // sorted by inode
     size_t count, next, lost_count;
     unsigned running;
@@ -105,7 +104,6 @@ static void resume_group(struct resumption *resumption, struct group *group)
                                          .files = group->files,
                                          .count = group->count,
                                          .history = &server->state->views,
-                                         .has_old_member = resumption->has_old_member,
                                          .can_await_locks = true,
                                          .retake_locks = retake_locks,
                                          .context = group,
@@ -172,9 +170,9 @@ static void list_records(struct resumption *resumption)
     qsort(resumption->records, resumption->count, sizeof(struct fuse_file_record *), compare_inode);
 }
 
-int fuse_server_resume(struct fuse_server *server, bool has_old_member)
+int fuse_server_resume(struct fuse_server *server)
 {
-    struct resumption resumption = {.server = server, .has_old_member = has_old_member};
+    struct resumption resumption = {.server = server};
     struct volume *volume = server->volume;
     server->is_successor = true;
     server->marker_unique = ++server->state->file_serial * 2 + 1;

@@ -49,9 +49,8 @@ static struct view_history_entry *find_or_evict(struct view_history *history, ui
 }
 
 void view_history_add(struct view_history *history, uint64_t epoch, const uint64_t *incarnations,
-                      uint32_t count, bool has_old_member)
+                      uint32_t count)
 {
-    history->has_old_member = has_old_member;
     history->view_count++;
     for (uint32_t i = 0; i < count; i++)
         *find_or_evict(history, incarnations[i]) =
@@ -73,7 +72,7 @@ static bool is_from_current_view(const struct view_history *history, const struc
            entry->epoch == mark->epoch;
 }
 
-// Readers of older releases write marks too, but do not count.
+// A stored mark may be that of a reader, which early releases wrote too. It does not count.
 bool holder_mark_shows_writer(const struct holder_mark *seen, const struct holder_mark *now)
 {
     return now->claim_generation != seen->claim_generation ||

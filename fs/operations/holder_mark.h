@@ -12,7 +12,7 @@
 //   view 9   n1 retakes its locks; it last shared view 7 with n2, so (n2, 8) is from in between
 //
 // A file is marked at most once in a view. The mark is stored in the inode's claim_export field,
-// which has no meaning while the file has no disk owner; earlier releases ignore it there.
+// which has no meaning while the file has no disk owner.
 #pragma once
 
 #include <stdbool.h>
@@ -28,7 +28,7 @@ struct holder_mark {
     uint64_t writer_count; // twice the number of writers' marks, plus 1 if this view has one
     uint64_t claim_generation;
     uint32_t claim_node_id; // not 0: the file has a disk owner and cannot be marked
-    uint32_t is_known;      // 0: an older release has recorded claim_generation alone
+    uint32_t is_known;      // 0: only claim_generation, as in a descriptor from before 0.4.0
 };
 
 enum { VIEW_HISTORY_MAX = 256 };
@@ -37,8 +37,7 @@ enum { VIEW_HISTORY_MAX = 256 };
 // worker. All zero: none yet.
 struct view_history {
     uint64_t view_count;
-    uint32_t has_old_member; // the last view had a node that writes no marks
-    uint32_t reserved;
+    uint64_t reserved;
     struct view_history_entry {
         uint64_t incarnation;
         uint64_t view_number; // view_count when it was last a member
@@ -49,7 +48,7 @@ struct view_history {
 // Records a view that this node is a member of. A new incarnation calls it only after it has
 // decided about the files of the previous one.
 void view_history_add(struct view_history *history, uint64_t epoch, const uint64_t *incarnations,
-                      uint32_t count, bool has_old_member);
+                      uint32_t count);
 
 enum holder_kind {
     HOLDER_READER, // a shared lock through a read-only descriptor

@@ -382,7 +382,7 @@ int operation_end_claim(struct open_file *file, bool keeps)
     if (open->owner_lock == NULL)
         return 0;
     write_offers_end(open);
-    // An idle disk may keep the record that announces its ring, which 0.3.0 would refuse.
+    // An idle disk may keep the record that announces its ring.
     bool has_records = open->receipts != NULL && atomic_load(&open->receipts->count) > 0;
     int flushed = (open_inode_is_dirty(open) || has_records) && volume_check(open->volume) == 0
                       ? open_inode_flush_unlocked(open)

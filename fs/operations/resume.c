@@ -157,8 +157,6 @@ static const char *judge(const struct resume_inode *inode, const struct resume_f
         return "the file has become the disk of another VM";
     if ((!file->has_locks && !is_exclusive_writer(file)) || SABOTAGE(resume_ignores_rivals))
         return NULL;
-    if (file->has_locks && (inode->has_old_member || inode->history->has_old_member))
-        return "a node of an earlier release may have locked the file in between";
     enum holder_kind kind =
         file->has_exclusive_lock || is_writable(file) ? HOLDER_WRITER : HOLDER_READER;
     return holder_mark_shows_rival(inode->history, seen, now, kind)

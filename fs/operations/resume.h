@@ -71,7 +71,6 @@ struct resume_inode {
     struct resume_file *files;
     size_t count;
     const struct view_history *history; // as the previous incarnation left it
-    bool has_old_member;                // the view of now has a node that writes no marks
     bool can_await_locks;
     // Takes all recorded locks of the inode again, without waiting for their holders. Waits.
     bool (*retake_locks)(void *context);

@@ -16,8 +16,7 @@
 // SYNC, and the later choice wins. The losers are expelled: they were absent from the ring of that
 // choice, whose round would have declared them dead.
 //
-// A node that sees rivals sends no ACK, so the round cannot complete with different bases. Versions
-// that ignore CHOICE may therefore take part.
+// A node that sees rivals sends no ACK, so the round cannot complete with different bases.
 #include "base/sabotage.h"
 #include "fs/cluster/membership/membership_machine.h"
 

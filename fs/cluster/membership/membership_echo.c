@@ -7,7 +7,7 @@
 //   n2      START ─────── timeout: n3 looks silent, but is healthy
 //
 // So a node that waits sends ECHO messages to itself through the group, one at a time. The timeout
-// counts only after enough of them have come back. Older versions ignore the message.
+// counts only after enough of them have come back.
 #include "base/sabotage.h"
 #include "fs/cluster/membership/membership_machine.h"
 

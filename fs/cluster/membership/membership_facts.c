@@ -225,11 +225,10 @@ static const struct membership_member *member_of_node(const struct membership_st
 }
 
 // Of two equally connected members the newer mount goes: it may have come with a wrong key or a
-// closed port, and the older one runs guests. Protocol version 1 decides by slot.
-static bool loses_tie(const struct membership *self, const struct membership_member *a,
-                      const struct membership_member *b)
+// closed port, and the older one runs guests.
+static bool loses_tie(const struct membership_member *a, const struct membership_member *b)
 {
-    if (self->state->view.version >= 2 && a->incarnation != b->incarnation)
+    if (a->incarnation != b->incarnation)
         return a->incarnation > b->incarnation;
     return a->slot > b->slot;
 }
@@ -240,7 +239,7 @@ static void judge_link(struct membership *self, const struct membership_member *
                        const struct membership_member *b)
 {
     uint32_t lost_a = links_lost(self, a->node_id), lost_b = links_lost(self, b->node_id);
-    bool a_loses = lost_a != lost_b ? lost_a > lost_b : loses_tie(self, a, b);
+    bool a_loses = lost_a != lost_b ? lost_a > lost_b : loses_tie(a, b);
     const struct membership_member *victim = a_loses ? a : b;
     const struct membership_member *leader = membership_state_leader(self->state);
     bool is_victim = membership_member_is(victim, self->config.self);

@@ -7,7 +7,7 @@
 //
 // A member that waits withholds its SYNC, so no view without n3 is installed. It also repeats
 // START, which restarts every process's round timeout. Without that, a process that does not wait
-// (a new mount, an older version, a shorter grace period) would expel the one that does.
+// (a new mount, a shorter grace period) would expel the one that does.
 //
 // The wait ends at once when the heartbeat stops, when the member's guard reports that it has
 // drained, or when any member asks to expel it.

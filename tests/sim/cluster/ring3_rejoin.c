@@ -93,7 +93,7 @@ static void note_view(void *context, const struct dlm_view *view)
     for (uint32_t i = 0; i < view->member_count; i++)
         incarnations[i] = view->members[i].incarnation;
     if (!process->handle->life->is_killed)
-        view_history_add(&process->views, view->epoch, incarnations, view->member_count, false);
+        view_history_add(&process->views, view->epoch, incarnations, view->member_count);
 }
 
 static void adopt(struct process *process, struct ring3_life *life, struct open_file *file)

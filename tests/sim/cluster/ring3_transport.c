@@ -426,11 +426,11 @@ void transport_send(struct transport *transport, struct dlm_node to, const uint8
 }
 
 // Simulated nodes have no control socket, so none of them asks a question.
-int transport_send_optional(struct transport *transport, struct dlm_node to, uint64_t feature,
-                            const uint8_t *bytes, size_t length)
+int transport_send_optional(struct transport *transport, struct dlm_node to, const uint8_t *bytes,
+                            size_t length)
 {
-    (void)transport, (void)to, (void)feature, (void)bytes, (void)length;
-    return -EOPNOTSUPP;
+    (void)transport, (void)to, (void)bytes, (void)length;
+    return -ENOTCONN;
 }
 
 // --- what happens to the network ---------------------------------------------------------------

@@ -48,7 +48,6 @@ struct world {
     struct environment_timer watchdog;
     bool is_late;
     uint32_t complaints;
-    uint64_t features[NODES];
 };
 
 static const uint8_t volume_id[16] = {1, 2, 3};
@@ -161,7 +160,6 @@ static void start_side(struct world *world, uint32_t index, uint64_t incarnation
         .environment = world->environment,
         .log = &world->log,
         .hello = {.sender = side->self,
-                  .features_may = world->features[index],
                   .version_min = MESSAGE_VERSION_MIN,
                   .version_max = MESSAGE_VERSION},
         .nodes = world->nodes,
@@ -557,22 +555,20 @@ static void test_optional_frames_need_the_feature_and_room(void **state)
 {
     static const uint8_t bytes[16384];
     struct world *world = *state;
-    struct side *old = &world->sides[0], *new = &world->sides[1];
+    struct side *sender = &world->sides[0], *peer = &world->sides[1];
     unsigned count = 0;
     int result;
-    world->features[1] = 1;
     start_side(world, 0, 10, 7);
     start_side(world, 1, 20, 7);
     introduce(world);
-    assert_int_equal(transport_send_optional(old->transport, new->self, 1, bytes, 8), -ENOTCONN);
+    assert_int_equal(transport_send_optional(sender->transport, peer->self, bytes, 8), -ENOTCONN);
     run_until(world, both_are_up);
-    assert_int_equal(transport_send_optional(new->transport, old->self, 1, bytes, 8), -EOPNOTSUPP);
     // The loop does not turn, so the peer confirms nothing.
-    while ((result = transport_send_optional(old->transport, new->self, 1, bytes, 16384)) == 0)
+    while ((result = transport_send_optional(sender->transport, peer->self, bytes, 16384)) == 0)
         count++;
     assert_int_equal(result, -ENOBUFS);
     assert_in_range(count, 32, 128);
-    assert_int_equal(old->lost, 0);
+    assert_int_equal(sender->lost, 0);
 }
 
 int main(void)

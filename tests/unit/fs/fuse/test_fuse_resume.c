@@ -157,7 +157,7 @@ static void start_worker(void)
     assert_int_equal(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends), 0);
     kernel.socket = ends[0];
     assert_int_equal(fuse_server_new(&config, &world.server), 0);
-    assert_int_equal(fuse_server_resume(world.server, false), 0);
+    assert_int_equal(fuse_server_resume(world.server), 0);
     assert_int_equal(fuse_server_start(world.server, ends[1], 0), 0);
 }
 

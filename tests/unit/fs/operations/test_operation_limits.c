@@ -141,7 +141,7 @@ static void test_view_history_keeps_the_members(void **state)
         members[i] = i + 1;
     for (; epoch <= 4 * VIEW_HISTORY_MAX; epoch++) {
         members[1 + epoch % 63] = 100 + epoch;
-        view_history_add(&history, epoch, members, 64, false);
+        view_history_add(&history, epoch, members, 64);
     }
     const struct holder_mark seen = {.is_known = 1};
     for (unsigned i = 0; i < 64; i++) {

@@ -202,11 +202,6 @@ static void set_strictatime(struct mount_options *options)
     options->atime = MOUNT_STRICTATIME;
 }
 
-static void set_nothing(struct mount_options *options)
-{
-    (void)options;
-}
-
 // --- the tables ------------------------------------------------------------------------------
 
 static const struct {
@@ -218,7 +213,6 @@ static const struct {
     {"lease-unsafe", set_allow_unbounded},
     {"norejoin", set_no_rejoin},
     {"rejoin", set_rejoin},
-    {"uring", set_nothing}, // a released option
     {"debug", set_debug},
     {"direct", set_direct},
     {"keep-names", set_keep_names},

@@ -16,7 +16,6 @@
 #include "base/text.h"
 #include "fs/client/tool.h"
 #include "fs/protocol/control_client.h"
-#include "fs/protocol/reply_states.h"
 
 enum { LOOK_EVERY_US = 100000, RETURNED_MS = 15000, WAIT = -1 };
 
@@ -41,7 +40,7 @@ static struct json_object *find_writer(struct fencing *fencing, struct json_obje
 {
     for (unsigned i = 0; i < json_count(answer, "nodes"); i++) {
         struct json_object *row = json_element(answer, "nodes", i);
-        bool may_write = json_flag(row, "member") || reply_node_is_being_fenced(row);
+        bool may_write = json_flag(row, "member") || json_flag(row, "fencing");
         if (!may_write || !is_named(row, fencing->node))
             continue;
         if (fencing->incarnation == 0)

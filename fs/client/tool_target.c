@@ -104,11 +104,8 @@ static bool explain_unreachable(const struct tool_target *target, struct text *w
     if (target->is_denied)
         text_add(why, "%s: " CONTROL_NOT_A_MEMBER, target->name);
     else if (geteuid() != 0)
-        text_add(
-            why,
-            "%s: its daemon is rejoining, has stopped, or is a version that answers only root; "
-            "run the command as root",
-            target->name);
+        text_add(why, "%s: its daemon is rejoining or has stopped; run the command as root",
+                 target->name);
     else
         text_add(why, "%s: its daemon is not running; unmount the volume and mount it again",
                  target->name);
@@ -243,11 +240,27 @@ static void note_status(int error, bool is_unfinished)
                                        : TOOL_EXIT_FAILURE;
 }
 
+// Monitors ask for `info` and `nodes`, and must not take an old daemon's volume for failed.
+static int check_release(const struct tool_target *target, const char *verb, struct text *why)
+{
+    static char accepted[sizeof(target->socket)];
+    if (strcmp(verb, "info") == 0 || strcmp(verb, "nodes") == 0 ||
+        strcmp(accepted, target->socket) == 0)
+        return 0;
+    int error = control_client_check_release(target->socket, why);
+    if (error == 0)
+        text_copy(accepted, sizeof(accepted), target->socket);
+    return error;
+}
+
 int tool_target_try(const struct tool_target *target, const char *verb,
                     struct json_object *arguments, struct json_object **result, bool *is_unfinished,
                     struct text *why)
 {
-    int error = control_client_try(target->socket, verb, arguments, result, is_unfinished, why);
+    *is_unfinished = false;
+    int error = check_release(target, verb, why);
+    if (error == 0)
+        error = control_client_try(target->socket, verb, arguments, result, is_unfinished, why);
     note_status(error, *is_unfinished);
     return error;
 }
@@ -262,8 +275,10 @@ static struct json_object *ask(const struct tool_target *target, const char *ver
 {
     struct json_object *result = NULL;
     TEXT(why, 512);
-    bool is_unfinished;
-    int error = control_client_repeat(target->socket, verb, arguments, tries, &result,
+    bool is_unfinished = false;
+    int error = check_release(target, verb, &why);
+    if (error == 0)
+        error = control_client_repeat(target->socket, verb, arguments, tries, &result,
                                       &is_unfinished, &why);
     note_status(error, is_unfinished);
     if (error == 0)

@@ -19,8 +19,8 @@
 //   export-list                                               "exports": one object each
 //
 // In the place of "inode" may stand "device", the number of a block device whose path is "file".
-// export-foreign is export-create with "changes": a verb of its own, for an older daemon would
-// serve the stand-in. Creating answers with the object that export-list shows. export-offer has
+// export-foreign is export-create with "changes".
+// Creating answers with the object that export-list shows. export-offer has
 // "inode" and "generation"; with "generation" and "ticket" export-create takes that offer, or
 // answers {"taken": true}. export-expect has "inode": its offer will be taken soon.
 // export-succeed is that export-create for a generation that need not be offered. export-renew has

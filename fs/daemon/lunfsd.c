@@ -32,6 +32,7 @@
 #include "fs/cluster/fencing/fence.h"
 #include "fs/daemon/lun_holder.h"
 #include "fs/daemon/supervisor.h"
+#include "fs/daemon/supervisor_restart.h"
 #include "fs/daemon/worker.h"
 #include "fs/fuse/fuse_state.h"
 #include "fs/guard/guard.h"
@@ -523,8 +524,12 @@ static int take_over(struct invocation *invocation)
                     result == -EPROTO ? "it uses an incompatible format for the mount state; "
                                         "unmount the volume and mount it again"
                                       : strerror(-result));
-    if (invocation->inherited.run_lock < 0) // only asked whether it could
-        return MOUNT_EXIT_OK;
+    if (invocation->inherited.run_lock < 0) { // only asked whether it could
+        TEXT(why, 256);
+        result = supervisor_check_releases(&invocation->inherited, invocation->where, &why);
+        return result == 0 ? MOUNT_EXIT_OK
+                           : fail(MOUNT_EXIT_FAILURE, "LUNFS-%04d: %s", -result, why.bytes);
+    }
     CLEANUP_FREE char *device = strdup(invocation->what);
     CLEANUP_FREE char *directory = strdup(invocation->where);
     invocation->device = device;

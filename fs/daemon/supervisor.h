@@ -29,8 +29,8 @@ struct supervisor_handover {
     uint8_t volume_id[16], format_id[16];
     int32_t depot[2]; // the entrance and the exit of fs/export/vhost/vhost_handover.h's
 };
-// The check before a restart has the next version while an export is on the direct path. Its layout
-// is the same, but a release without that path refuses it, where it would leave the disk hanging.
+// Release 0.4.0 asks with the next version, in the same layout, while an export is on the direct
+// path.
 enum { SUPERVISOR_HANDOVER_VERSION = 2, SUPERVISOR_HANDOVER_DIRECT = 3 };
 
 struct supervisor_config {

@@ -11,14 +11,19 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/cli/version.h"
+#include "base/error.h"
+#include "base/json.h"
 #include "base/text.h"
-#include "fs/export/export_state.h"
+#include "fs/export/direct/direct_driver.h"
 #include "fs/fuse/fuse_state.h"
 #include "fs/probe/lun_stack.h"
+#include "fs/protocol/control_client.h"
 #include "fs/protocol/mount_options.h"
+#include "fs/protocol/run_lock.h"
 #include "fs/protocol/startup.h"
 
-enum { CHECK_SECONDS_MAX = 10 };
+enum { CHECK_SECONDS_MAX = 10, VERSION_BYTES_MAX = 64 };
 
 static void set_flags(const struct supervisor_handover *handover, int flags)
 {
@@ -50,12 +55,29 @@ int supervisor_restart(const struct supervisor_config *config,
     return -error;
 }
 
+// Such a program would accept the hand-over, and then refuse the volume.
+static bool is_old_program(const char *program)
+{
+    char said[VERSION_BYTES_MAX] = "";
+    CLEANUP_CLOSE int output = memfd_create("lunfsd version", MFD_CLOEXEC);
+    pid_t child = output >= 0 ? fork() : -1;
+    if (child == 0) {
+        dup2(output, STDOUT_FILENO);
+        alarm(CHECK_SECONDS_MAX);
+        execl(program, "lunfsd", "--version", (char *)NULL);
+        _exit(MOUNT_EXIT_SYSTEM);
+    }
+    // One that does not say fails the check that follows.
+    return child > 0 && TEMP_FAILURE_RETRY(waitpid(child, NULL, 0)) == child &&
+           pread(output, said, sizeof(said) - 1, 0) > 0 &&
+           strncmp(said, "lunfsd ", strlen("lunfsd ")) == 0 &&
+           strverscmp(said, "lunfsd " LUNFS_PEER_VERSION_MIN) < 0;
+}
+
 static _Noreturn void run_check(const struct supervisor_config *config, int state, int output)
 {
     const struct supervisor_handover handover = {
-        .version = export_state_has_direct(config->inherited.volume_id)
-                       ? SUPERVISOR_HANDOVER_DIRECT
-                       : SUPERVISOR_HANDOVER_VERSION,
+        .version = SUPERVISOR_HANDOVER_VERSION,
         .run_lock = -1,
         .channel = -1,
         .state = state,
@@ -65,7 +87,10 @@ static _Noreturn void run_check(const struct supervisor_config *config, int stat
     };
     dup2(output, STDERR_FILENO);
     alarm(CHECK_SECONDS_MAX);
-    dprintf(STDERR_FILENO, "%s\n", strerror(-supervisor_restart(config, &handover)));
+    if (is_old_program(config->program))
+        dprintf(STDERR_FILENO, "it is older than lunfs " LUNFS_PEER_VERSION_MIN "\n");
+    else
+        dprintf(STDERR_FILENO, "%s\n", strerror(-supervisor_restart(config, &handover)));
     _exit(MOUNT_EXIT_SYSTEM);
 }
 
@@ -107,4 +132,34 @@ int supervisor_read_handover(int descriptor, struct supervisor_handover *handove
         return -errno;
     set_flags(handover, FD_CLOEXEC);
     return state_version == FUSE_STATE_VERSION ? 0 : -EPROTO;
+}
+
+// Only a daemon of release 0.4.0 can have such hosts beside it.
+static int check_hosts(const char *socket, struct text *why)
+{
+    CLEANUP_JSON struct json_object *state = NULL;
+    TEXT(no_answer, 1);
+    if (control_client_call(socket, "upgrade-state", NULL, &state, &no_answer) != 0 ||
+        json_count(state, "older_hosts") == 0)
+        return 0;
+    text_add(why, "the volume is mounted on %s: %s",
+             json_object_get_string(json_element(state, "older_hosts", 0)),
+             error_text(-ERROR_OLD_RELEASE));
+    return -ERROR_OLD_RELEASE;
+}
+
+int supervisor_check_releases(const struct supervisor_handover *handover, const char *directory,
+                              struct text *why)
+{
+    uint8_t volume_id[16];
+    char socket[RUN_PATH_BYTES];
+    if (handover->version == SUPERVISOR_HANDOVER_DIRECT && direct_driver_is_outdated()) {
+        text_add(why, "the loaded module lunfs_direct: %s", error_text(-ERROR_OLD_RELEASE));
+        return -ERROR_OLD_RELEASE;
+    }
+    if (!run_lock_find(directory, volume_id))
+        return 0;
+    run_path(volume_id, CONTROL_SOCKET_SUFFIX, socket);
+    int error = control_client_check_release(socket, why);
+    return error != 0 ? error : check_hosts(socket, why);
 }

@@ -15,3 +15,9 @@ bool supervisor_restart_is_possible(const struct supervisor_config *config, int 
 // Replaces this process. Returns -errno if that fails; nothing has changed then.
 int supervisor_restart(const struct supervisor_config *config,
                        const struct supervisor_handover *handover);
+// The installed binary's part of that check. -ERROR_OLD_RELEASE, with a sentence in `why`, if the
+// running daemon, a host beside it or the module of its exports is of a release before 0.4.0: the
+// new daemon could then not continue the mount. Otherwise 0. A daemon that does not answer serves
+// nothing, so it may be replaced.
+int supervisor_check_releases(const struct supervisor_handover *handover, const char *directory,
+                              struct text *why);

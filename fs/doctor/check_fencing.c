@@ -9,7 +9,6 @@
 #include "fs/cluster/fencing/fence.h"
 #include "fs/doctor/check.h"
 #include "fs/doctor/lun_paths.h"
-#include "fs/protocol/reply_states.h"
 
 static bool has_method(const struct volume_facts *volume)
 {
@@ -96,7 +95,7 @@ static void check_pending(const struct host_facts *host, const struct volume_fac
     (void)host;
     for (unsigned i = 0; i < json_count(nodes, "nodes"); i++) {
         struct json_object *node = json_element(nodes, "nodes", i);
-        if (json_flag(node, "member") || !reply_node_is_being_fenced(node))
+        if (json_flag(node, "member") || !json_flag(node, "fencing"))
             continue;
         check_finding(CHECK_ERROR, "%s has failed and is not fenced yet: its files are locked",
                       json_text(node, "name"));

@@ -110,8 +110,7 @@ static void check_version(const struct host_facts *host, const struct volume_fac
     if (version >= DIRECT_VERSION)
         return;
     check_finding(CHECK_WARNING, "version %ld of the module lunfs_direct is loaded, not %d%s",
-                  version, DIRECT_VERSION,
-                  version == 1 ? ": a file system that is mounted on an export can crash it" : "");
+                  version, DIRECT_VERSION, version == 1 ? ": it cannot serve exports" : "");
     check_remedy("Upgrade lunfs-dkms. Then reboot, or move this host's VMs away and run `modprobe "
                  "-r lunfs_direct`.");
 }

@@ -73,7 +73,7 @@ static void check_corosync(const struct host_facts *host, const struct volume_fa
                  "all links.");
 }
 
-// 0 if the node has not mounted the volume, or if the daemon is too old to say.
+// 0 if the node has not mounted the volume.
 static unsigned lock_port_of(const struct volume_facts *volume, struct json_object *node)
 {
     struct json_object *nodes = volume_facts_answer(volume, "nodes");

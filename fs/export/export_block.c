@@ -92,6 +92,8 @@ static const char *explain_failure(const struct export_block *block)
                  : error == -EEXIST ? "the path exists: choose another, or remove it if no export "
                                       "uses it"
                                     : error_text(error));
+    else if (error == -ERROR_OLD_RELEASE)
+        text_add(&why, "LUNFS-%d: the loaded module lunfs_direct: %s", -error, error_text(error));
     else if (error == -ENOENT)
         text_add(&why, "LUNFS-%d: %s: the driver's devices are missing in /dev",
                  ERROR_NO_BLOCK_EXPORTS, error_text(-ERROR_NO_BLOCK_EXPORTS));

@@ -99,7 +99,7 @@ static bool take_no_space(struct json_object *arguments, struct export_options *
     return options->fails_when_full || (text != NULL && strcmp(text, "wait") == 0);
 }
 
-// Whoever names none means a raw disk: what an older daemon served, and goes on with.
+// Whoever names none means a raw disk.
 static bool take_format(struct json_object *arguments, struct export_options *options,
                         const char **why)
 {

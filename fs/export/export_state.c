@@ -23,8 +23,7 @@ enum { STATE_BYTES_MAX = 32768, RING_OFFSET = 128 << 10 };
 #define STATE_SUFFIX    ".export"
 #define RECEIPTS_SUFFIX ".receipts"
 
-// The file of the receipts. That of 0.3.0 ends after the table. The ring begins at a page of any
-// size.
+// The file of the receipts. The ring begins at a page of any size.
 struct receipts_file {
     struct receipts table;
     uint8_t unused[RING_OFFSET - sizeof(struct receipts)];
@@ -232,23 +231,6 @@ void export_state_visit(const uint8_t run_id[16],
             unlink(paths.gl_pathv[i]);
     }
     globfree(&paths);
-}
-
-bool export_state_has_direct(const uint8_t run_id[16])
-{
-    char pattern[RUN_PATH_BYTES];
-    glob_t paths = {.gl_pathc = 0};
-    bool has_direct = false;
-    run_path(run_id, ".*" STATE_SUFFIX, pattern);
-    glob(pattern, GLOB_NOSORT, NULL, &paths);
-    for (size_t i = 0; i < paths.gl_pathc && !has_direct; i++) {
-        struct export_options options;
-        struct disk_claim claim;
-        has_direct =
-            load(paths.gl_pathv[i], &options, &claim) && options.block_kind == BLOCKDEV_DIRECT;
-    }
-    globfree(&paths);
-    return has_direct;
 }
 
 // The file of the receipts is made before the disk is taken, and the state is saved afterwards.

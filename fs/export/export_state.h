@@ -26,8 +26,6 @@ void export_state_visit(const uint8_t run_id[16],
                         void (*found)(void *context, const struct export_options *options,
                                       const struct disk_claim *claim),
                         void *context);
-// Whether one of them is of a device of lunfs_direct. Changes nothing, so any process may ask.
-bool export_state_has_direct(const uint8_t run_id[16]);
 // The inodes that a worker of this boot may own, now or when it is restarted: a JSON array, or NULL
 // if that cannot be told.
 struct json_object *export_state_list_inodes(const uint8_t run_id[16]);

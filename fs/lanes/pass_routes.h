@@ -52,7 +52,7 @@ struct route_table {
     // Forgets all. pass_routes_drained must follow when their last transfer has ended.
     void (*recall)(struct route_table *table);
     // pass_routes_passed or pass_routes_drained must follow when the transfers that are now in
-    // flight have ended. False: the module is too old for that.
+    // flight have ended. False: the last barrier has not been reported yet.
     bool (*barrier)(struct route_table *table);
 };
 

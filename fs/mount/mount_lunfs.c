@@ -241,7 +241,7 @@ static int unmount(const char *directory, int flags)
     struct statx root = {.stx_dev_minor = 0};
     TEXT(where, PATH_MAX);
     bool has_daemon = run_lock_find(directory, volume_id);
-    // A mount that release 0.3.0 has made is not recorded yet.
+    // A mount that dates from before release 0.4.0, and was only restarted since, is not recorded.
     if (has_daemon && fuse_mount_is_lunfs(directory, NULL, 0) &&
         statx(AT_FDCWD, directory, AT_STATX_DONT_SYNC, 0, &root) == 0)
         mount_type_record_origin(root.stx_dev_minor, directory);

@@ -98,29 +98,20 @@ static bool open_image(struct snapshot_disk *disk, const char *path, enum vhd_fo
     return true;
 }
 
-// An older daemon is asked by path, so the path must lead to the open file afterwards, too.
 static bool add_layer(struct snapshot_disk *disk, struct vhd_image *image, int file,
                       struct text *why)
 {
-    char path[PATH_MAX];
-    struct stat held, named;
+    struct stat held;
     disk->layers = memory_resize(disk->layers, disk->layer_count + 1, sizeof(*disk->layers));
     struct disk_layer *layer = &disk->layers[disk->layer_count++];
     *layer = (struct disk_layer){.image = image, .file = file};
-    ssize_t length = readlink(tool_path_of_fd(file).bytes, path, sizeof(path) - 1);
-    if (length < 0 || fstat(file, &held) != 0)
+    if (fstat(file, &held) != 0)
         return fail(why, "cannot examine the file of the snapshot", -errno);
-    path[length] = '\0';
     layer->inode = held.st_ino;
-    if (changes_move_window(&layer->written, -1, file, 0, &(uint64_t){1}) == 0)
-        return true;
-    layer->is_read = true;
-    if (!changes_init(&layer->written, NULL, path, why))
-        return false;
-    if (stat(path, &named) == 0 && named.st_ino == held.st_ino)
-        return true;
-    text_add(why, "%s was deleted while it was being opened", path);
-    return false;
+    int result = changes_move_window(&layer->written, -1, file, 0, &(uint64_t){1});
+    if (result != 0)
+        text_add(why, "cannot read the snapshot's extent map: %s", changes_error_text(result));
+    return result == 0;
 }
 
 bool snapshot_disk_open(struct snapshot_disk *disk, const char *path, const char *snapshot,
@@ -211,9 +202,7 @@ static int look_for_data(struct place place, uint64_t *length, bool *has_data)
     struct disk_layer *layer = place.layer;
     if (layer == NULL)
         return 0;
-    int result = layer->is_read
-                     ? 0
-                     : changes_move_window(&layer->written, -1, layer->file, place.offset, length);
+    int result = changes_move_window(&layer->written, -1, layer->file, place.offset, length);
     if (result == 0 && changes_find(&layer->written, place.offset, length) != CHANGE_NONE)
         *has_data = true;
     return result;
@@ -222,11 +211,6 @@ static int look_for_data(struct place place, uint64_t *length, bool *has_data)
 static int compare_files(struct disk_layer *was, const struct disk_layer *is, uint64_t offset,
                          uint64_t *length, bool *differs)
 {
-    if (was->is_read && is->is_read) {
-        const struct changes files = {was->written.after, is->written.after};
-        *differs = changes_find(&files, offset, length) != CHANGE_NONE;
-        return 0;
-    }
     if (was->changed_to != is)
         was->changed.after.end = 0;
     was->changed_to = is;

@@ -16,8 +16,7 @@ struct disk_layer {
     struct vhd_image *image; // NULL: the file is the disk
     uint64_t inode;
     int file;
-    bool is_read;           // `written` is no window, but complete: an older daemon has no windows
-    struct changes written; // from an empty file to this one
+    struct changes written; // a window from an empty file to this one
     struct changes changed; // a window from this file to `changed_to`
     const struct disk_layer *changed_to;
 };

@@ -3,15 +3,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
-#include "base/host/program_answer.h"
-#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/protocol/clone_request.h"
@@ -99,72 +95,31 @@ int changes_move_window(struct changes *changes, int before, int after, uint64_t
     return 0;
 }
 
-// --- from `stat` ---------------------------------------------------------------------------------
-
-// Returns where the last row ends.
-static uint64_t add_rows(struct file_extents *extents, struct json_object *rows)
-{
-    size_t count = json_object_array_length(rows);
-    uint64_t end = 0;
-    extents->each =
-        memory_resize(extents->each, extents->count + count + 1, sizeof(*extents->each));
-    for (size_t i = 0; i < count; i++) {
-        struct json_object *row = json_object_array_get_idx(rows, i);
-        uint64_t offset = json_number(row, "file_offset");
-        end = offset + json_number(row, "length");
-        if (json_number(row, "unwritten") == 0)
-            extents->each[extents->count++] =
-                (struct file_extent){offset, end, json_number(row, "volume_offset"),
-                                     json_number(row, "shared") != 0, false};
-    }
-    return end;
-}
-
-int changes_add_extents(struct file_extents *extents, struct json_object *answer, uint64_t *from)
-{
-    if (answer == NULL)
-        return -1;
-    uint64_t end = add_rows(extents, json_object_object_get(answer, "extents"));
-    extents->size = json_number(answer, "size");
-    if (json_number(answer, "truncated") != 0) {
-        bool advances = end > *from;
-        *from = end;
-        return advances ? 1 : -1;
-    }
-    add_inline_bytes(extents);
-    return 0;
-}
-
-static bool read_extents(struct file_extents *extents, const char *path, struct text *why)
-{
-    // lunfs need not be in PATH to find itself.
-    const char *lunfs =
-        strcmp(program_invocation_short_name, "lunfs") == 0 ? "/proc/self/exe" : "lunfs";
-    int result = path != NULL ? 1 : 0;
-    for (uint64_t from = 0; result > 0;) {
-        TEXT(offset, 24);
-        text_add(&offset, "%" PRIu64, from);
-        struct json_object *answer = program_ask(
-            (const char *const[]){lunfs, "stat", "--json", "--", path, offset.bytes, NULL});
-        result = changes_add_extents(extents, answer, &from);
-        json_object_put(answer);
-    }
-    if (result < 0)
-        text_add(why, "%s: cannot read the file's extent map from lunfs", path);
-    return result == 0;
-}
-
 // --- the comparison ------------------------------------------------------------------------------
+
+const char *changes_error_text(int error)
+{
+    return error == -ENOTTY
+               ? "the file is not on a lunfs mount, or its daemon is of lunfs 0.3.0 or "
+                 "older and must be upgraded to 0.4.0 first"
+               : path_beneath_error_text(error);
+}
+
+static bool fail(struct text *why, const char *path, int error)
+{
+    text_add(why, "%s: cannot read the file's extent map: %s", path, changes_error_text(error));
+    return false;
+}
 
 bool changes_init(struct changes *changes, const char *before, const char *after, struct text *why)
 {
+    *changes = (struct changes){.before.count = 0};
     CLEANUP_CLOSE int old = before != NULL ? path_named_open(before, O_RDONLY, 0) : -1;
     CLEANUP_CLOSE int new = path_named_open(after, O_RDONLY, 0);
-    *changes = (struct changes){.before.count = 0};
-    if (new >= 0 && (before == NULL || old >= 0) && changes_read(changes, old, new) == 0)
-        return true;
-    // An older daemon answers this way. Otherwise `lunfs stat` says what is wrong.
-    return read_extents(&changes->before, before, why) && read_extents(&changes->after, after, why);
+    if (before != NULL && old < 0)
+        return fail(why, before, old);
+    int result = new < 0 ? new : changes_read(changes, old, new);
+    return result == 0 || fail(why, after, result);
 }
 
 void changes_init_foreign(struct changes *changes, int file)

@@ -7,7 +7,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct json_object;
 struct text;
 
 struct file_extent {
@@ -33,15 +32,14 @@ enum change { CHANGE_NONE, CHANGE_TO_DATA, CHANGE_TO_ZEROES };
 // `before` NULL: as from an empty file. False with one sentence in `why`; deinit in any case.
 bool changes_init(struct changes *changes, const char *before, const char *after, struct text *why);
 // The same for open files; `before` may be -1. Where both share their maps, those are not read. 0
-// or -errno. -ENOTTY: the daemon is of release 0.3.0 or older, and must be asked with `stat`.
+// or -errno.
 int changes_read(struct changes *changes, int before, int after);
 // For random access: `changes` is a window, all zero at first. Moves it to `offset` if need be, and
 // cuts `*length` to its end. Results as above.
 int changes_move_window(struct changes *changes, int before, int after, uint64_t offset,
                         uint64_t *length);
-// Adds one answer of `lunfs stat`, which was asked from `*from` on, and advances `*from`.
-// Returns 1 if the list goes on, 0 at its end, and -1 if the answer is NULL or does not advance.
-int changes_add_extents(struct file_extents *extents, struct json_object *answer, uint64_t *from);
+// What such an error means.
+const char *changes_error_text(int error);
 // From nothing to an open file of any file system.
 void changes_init_foreign(struct changes *changes, int file);
 void changes_deinit(struct changes *changes); // of zeroes: nothing

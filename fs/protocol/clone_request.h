@@ -21,7 +21,7 @@
 // The first clone of a large file reads its extent map once. A program that stops a guest for the
 // clone has that done beforehand; it does nothing where maps cannot be shared:
 //
-//   ioctl(from, LUNFS_IOC_CLONE_PREPARE);           ENOTTY from release 0.3.0 and older
+//   ioctl(from, LUNFS_IOC_CLONE_PREPARE);
 //
 // A token is good until `from` is closed. Errors: EBADF (not open for that), EINVAL (no such token
 // on this mount, or a target is a source), EPERM, ENOSPC, EDQUOT, EIO; ENOTTY where there are no

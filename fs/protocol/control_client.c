@@ -10,10 +10,11 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/cli/version.h"
+#include "base/error.h"
 #include "base/host/local_socket.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "fs/protocol/reply_states.h"
 
 enum { ANSWER_SECONDS_MAX = 5, CHUNK_BYTES = 65536 };
 
@@ -93,7 +94,7 @@ static int take_answer(const char *line, struct json_object **result, bool *is_u
         error = -EPROTO;
     } else if (!json_object_get_boolean(ok)) {
         error = error_of(answer, why);
-        *is_unfinished = reply_is_unfinished(answer);
+        *is_unfinished = json_flag(answer, "unfinished");
     } else if (!json_object_object_get_ex(answer, "result", &found)) {
         text_add(why, "the daemon's answer has no result");
         error = -EPROTO;
@@ -129,7 +130,7 @@ int control_client_try(const char *path, const char *verb, struct json_object *a
     *is_unfinished = false;
     CLEANUP_CLOSE int descriptor = connect_to_daemon(path);
     if (descriptor == -EACCES)
-        text_add(why, "permission denied: run as root (this daemon has no read-only socket)");
+        text_add(why, "permission denied: run as root");
     else if (descriptor < 0)
         text_add(why, "cannot connect to the daemon at %s: %s", path, strerror(-descriptor));
     if (descriptor < 0)
@@ -158,4 +159,15 @@ int control_client_repeat(const char *path, const char *verb, struct json_object
             return error;
         }
     }
+}
+
+int control_client_check_release(const char *path, struct text *why)
+{
+    CLEANUP_JSON struct json_object *info = NULL;
+    TEXT(no_answer, 1);
+    if (control_client_call(path, "info", NULL, &info, &no_answer) != 0 ||
+        strverscmp(json_text(info, "version"), LUNFS_PEER_VERSION_MIN) >= 0)
+        return 0;
+    text_add(why, "this host's daemon: %s", error_text(-ERROR_OLD_RELEASE));
+    return -ERROR_OLD_RELEASE;
 }

@@ -25,3 +25,8 @@ int control_client_try(const char *path, const char *verb, struct json_object *a
 int control_client_repeat(const char *path, const char *verb, struct json_object *arguments,
                           unsigned tries, struct json_object **result, bool *is_unfinished,
                           struct text *why);
+
+// A daemon of a release before 0.4.0 may still run after its programs were replaced, and ignores
+// the arguments that it does not know. -ERROR_OLD_RELEASE for such a one, with a sentence in `why`.
+// Otherwise 0, also if it does not answer: the caller's own request then reports that.
+int control_client_check_release(const char *path, struct text *why);

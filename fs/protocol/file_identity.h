@@ -22,8 +22,7 @@ enum { FILE_IDENTITY_TEXT_BYTES = 64 };
 
 struct file_identity {
     uint64_t inode;
-    // Zero if neither the kernel nor the daemon tells it: a daemon of an older release that has
-    // not been restarted, or another file system.
+    // Zero on another file system that does not tell it.
     struct timespec born;
 };
 

@@ -4,7 +4,7 @@
 //   ioctl(file, LUNFS_IOC_MAP, &page);     again and again, until page.offset is LUNFS_MAP_END
 //
 // One request reads a few leaves of the map, and may return no extent. Errors: EBADF, EINVAL (no
-// such token), EIO; ENOTTY from release 0.3.0 and older.
+// such token), EIO.
 #pragma once
 
 #include <stdint.h>

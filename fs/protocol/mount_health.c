@@ -172,7 +172,7 @@ uint64_t mount_health_stamp(void)
     return stamp;
 }
 
-// A daemon of release 0.3.0 does not say, and neither does one that rejoins.
+// A daemon that rejoins does not say.
 uint64_t mount_health_outlast_fence(uint64_t spare_ms)
 {
     enum { USUAL_MS = 60000 };

@@ -10,7 +10,7 @@
 //
 // No permission is checked and no symbolic link followed, so it needs CAP_SYS_ADMIN. The daemon
 // does not see what is mounted below the directory. Each answer is true at a moment of its own.
-// Errors: EPERM; EINVAL for a bad question; ENOTTY from older releases.
+// Errors: EPERM; EINVAL for a bad question.
 #pragma once
 
 #include <stdint.h>

@@ -207,7 +207,7 @@ int persistent_id_read_original(int file, const uint8_t uuid[16], struct persist
     return result == -ENODATA ? 0 : result;
 }
 
-// A daemon of release 0.3.0 lacks the attribute.
+// Another file system lacks the attribute.
 int persistent_id_read(int file, struct persistent_id *id)
 {
     uint8_t key[16];

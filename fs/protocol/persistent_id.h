@@ -34,8 +34,7 @@ struct persistent_id {
     char first[FILE_IDENTITY_TEXT_BYTES];
 };
 
-// `file` may be an O_PATH descriptor, also of another file system. 0 or -errno; -EOPNOTSUPP if the
-// daemon is too old to tell this user, or to tell birth times.
+// `file` may be an O_PATH descriptor, also of another file system. 0 or -errno.
 int persistent_id_read(int file, struct persistent_id *id);
 // The same for a path, whose symbolic links are followed.
 int persistent_id_read_path(const char *path, struct persistent_id *id);

@@ -33,50 +33,12 @@ bool contents_is_carried(const char *attribute)
 
 // --- extents -------------------------------------------------------------------------------------
 
-// The daemon is asked directly: a `lunfs stat` for each file would dominate a tree of small ones.
-static struct json_object *ask_stat(const struct replicated *replicated, int file, uint64_t from)
-{
-    struct stat status;
-    struct json_object *answer = NULL;
-    TEXT(cause, 512);
-    CLEANUP_JSON struct json_object *arguments = json_object_new_object();
-    int result = fstat(file, &status) == 0 ? 0 : -errno;
-    if (result == 0) {
-        json_add_number(arguments, "inode", status.st_ino);
-        json_add_number(arguments, "from", from);
-        json_add_flag(arguments, "no_extents", from == INT64_MAX);
-        result = control_client_call(replicated->volume.socket, "stat", arguments, &answer, &cause);
-    }
-    if (result == 0)
-        return answer;
-    replicated_refuse(replicated, "cannot read the extents of a file: %s",
-                      cause.length > 0 ? cause.bytes : strerror(-result));
-    return NULL;
-}
-
-static bool read_extents(const struct replicated *replicated, int file,
-                         struct file_extents *extents)
-{
-    int result = 1;
-    for (uint64_t from = 0; result > 0;) {
-        CLEANUP_JSON struct json_object *answer = ask_stat(replicated, file, from);
-        if (answer == NULL)
-            return false;
-        result = changes_add_extents(extents, answer, &from);
-    }
-    return result == 0 ||
-           replicated_refuse(replicated, "the daemon's list of extents does not advance");
-}
-
 bool contents_changes(const struct replicated *replicated, int before, int after,
                       struct changes *changes)
 {
     int result = changes_read(changes, before, after);
-    if (result != -ENOTTY)
-        return result == 0 || replicated_refuse(replicated, "cannot read the extents of a file: %s",
-                                                strerror(-result));
-    return (before < 0 || read_extents(replicated, before, &changes->before)) &&
-           read_extents(replicated, after, &changes->after);
+    return result == 0 || replicated_refuse(replicated, "cannot read the extents of a file: %s",
+                                            changes_error_text(result));
 }
 
 // --- digests -------------------------------------------------------------------------------------
@@ -119,6 +81,26 @@ bool contents_digest(int file, uint64_t size, uint64_t offset, struct contents_d
 
 // --- in use --------------------------------------------------------------------------------------
 
+// The daemon is asked directly: a `lunfs stat` for each file would dominate a tree of small ones.
+static struct json_object *ask_stat(const struct replicated *replicated, int file)
+{
+    struct stat status;
+    struct json_object *answer = NULL;
+    TEXT(cause, 512);
+    CLEANUP_JSON struct json_object *arguments = json_object_new_object();
+    int result = fstat(file, &status) == 0 ? 0 : -errno;
+    if (result == 0) {
+        json_add_number(arguments, "inode", status.st_ino);
+        json_add_flag(arguments, "no_extents", true);
+        result = control_client_call(replicated->volume.socket, "stat", arguments, &answer, &cause);
+    }
+    if (result == 0)
+        return answer;
+    replicated_refuse(replicated, "cannot tell whether a file is in use: %s",
+                      cause.length > 0 ? cause.bytes : strerror(-result));
+    return NULL;
+}
+
 static bool check_entry_idle(void *context, const struct tool_directory *parent, const char *name,
                              unsigned char type)
 {
@@ -133,7 +115,7 @@ static bool check_entry_idle(void *context, const struct tool_directory *parent,
     CLEANUP_CLOSE int file = path_beneath_open(parent->fd, name, O_RDONLY, 0);
     if (file < 0 || fcntl(file, F_OFD_GETLK, &lock) != 0)
         return tool_tree_fail(replicated->why, parent, name, "cannot tell whether it is in use");
-    CLEANUP_JSON struct json_object *answer = ask_stat(replicated, file, INT64_MAX);
+    CLEANUP_JSON struct json_object *answer = ask_stat(replicated, file);
     if (answer == NULL)
         return false;
     if (lock.l_type == F_UNLCK && json_number(answer, "disk_of_node") == 0)

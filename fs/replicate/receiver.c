@@ -358,7 +358,6 @@ static bool receive_states(struct receiver *receiver)
     struct wire_frame frame;
     receiver->wire.goes_on = goes_on;
     receiver->wire.context = receiver;
-    receiver->wire.sends_busy = json_flag(receiver->hello, "takes_busy");
     while (wire_receive(&receiver->wire, &frame)) {
         if (frame.type != WIRE_BEGIN)
             return frame.type == WIRE_END ||
@@ -377,6 +376,8 @@ static bool converse(struct receiver *receiver)
     bool sends = strcmp(request, "send") == 0;
     if (json_number(receiver->hello, "version") != WIRE_VERSION)
         return wire_refuse(&receiver->wire, "unknown protocol version; upgrade the target");
+    if (!wire_check_release(receiver->hello, "takes_busy", "the source site", receiver->wire.why))
+        return false;
     if (!mount_health_check_path(json_text(receiver->hello, "directory"), receiver->wire.why))
         return false;
     if (strcmp(request, "status") == 0)

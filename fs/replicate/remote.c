@@ -97,7 +97,8 @@ static bool greet(struct ssh_session *session, void *context, struct text *why)
     remote->wire.bytes_per_s = json_number(greeting->source->record, "bandwidth");
     remote->wire.silence_s = changes_role ? SILENCE_S : GREETING_S;
     if (!wire_send_json(&remote->wire, WIRE_HELLO, json_object_get(hello)) ||
-        !remote_read_answer(remote)) {
+        !remote_read_answer(remote) ||
+        !wire_check_release(remote->answer, "takes_origins", "the target site", why)) {
         remote_close(remote, true);
         return false;
     }

@@ -243,21 +243,6 @@ static bool load_locked(struct replicated *replicated)
                               "another directory's job has just moved here; try again"));
 }
 
-// Earlier releases look only under the hash of the path. What is there is of another directory,
-// whose record is found by its ID. The lock moves with its folder.
-static void move_to_key(struct replicated *replicated)
-{
-    char key[40];
-    struct stat named;
-    int records = replicated->records.fd;
-    make_key(relative_path(replicated), key);
-    if (strcmp(key, replicated->key) != 0 && fstatat(records, replicated->key, &named, 0) == 0 &&
-        named.st_ino == replicated->control.status.st_ino &&
-        (renameat2(records, replicated->key, records, key, RENAME_NOREPLACE) == 0 ||
-         renameat2(records, replicated->key, records, key, RENAME_EXCHANGE) == 0))
-        text_copy(replicated->key, sizeof(replicated->key), key);
-}
-
 bool replicated_is_settled(const struct replicated *replicated)
 {
     return replicated_is(replicated, ROLE_NONE) || replicated_is_copied(replicated->record) ||
@@ -424,8 +409,6 @@ bool replicated_save(struct replicated *replicated)
         json_record_encode(replicated->record, JSON_C_TO_STRING_PRETTY, &content.length);
     if (draft_replace(control->fd, RECORD, &content) != 0)
         return tool_tree_fail(replicated->why, control, RECORD, "cannot write it");
-    if (replicated->directory.fd >= 0)
-        move_to_key(replicated);
     return true;
 }
 

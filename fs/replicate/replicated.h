@@ -46,7 +46,7 @@ struct replicated_home {
 struct replicated {
     char path[PATH_MAX]; // absolute, without symbolic links
     char key[40];
-    struct persistent_id id; // of the directory; "" if that is missing, or the daemon too old
+    struct persistent_id id; // of the directory; "" if that is missing
     struct tool_target volume;
     struct replicated_home home;
     struct tool_directory directory, snapshots, top, records, control; // fd -1: there is none

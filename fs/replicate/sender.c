@@ -36,7 +36,6 @@ static bool send_state(struct replicated *source, struct remote *remote, struct 
         .replicated = source,
         .wire = &remote->wire,
         .compares = json_flag(plan, "compares"),
-        .names_origins = json_flag(remote->answer, "takes_origins"),
         .resume = {json_number(plan, "entry"), json_number(plan, "offset")},
     };
     TOOL_DIRECTORY(state);

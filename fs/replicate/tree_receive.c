@@ -77,12 +77,9 @@ static bool finish(struct tree_receiver *receiver, const struct entry *entry, in
     while (frame->type == WIRE_ATTRIBUTE) {
         const char *name = (const char *)frame->payload;
         size_t length = strlen(name) + 1;
-        // Release 0.3.0 sends those of IDs too.
-        if (length > frame->length ||
-            !(contents_is_carried(name) || persistent_id_is_attribute(name)))
+        if (length > frame->length || !contents_is_carried(name))
             return wire_refuse(receiver->wire, "an extended attribute is not allowed");
-        bool is_dropped = persistent_id_is_attribute(name) ||
-                          (receiver->is_confined && strncmp(name, "trusted.", 8) == 0);
+        bool is_dropped = receiver->is_confined && strncmp(name, "trusted.", 8) == 0;
         if (!entry->is_done && !is_dropped &&
             fsetxattr(fd, name, name + length, frame->length - length, 0) != 0)
             return fail(receiver, entry, "cannot set an extended attribute");

@@ -141,11 +141,10 @@ static bool find_changes(struct tree_sender *sender, const struct source *source
 {
     if (!contents_changes(sender->replicated, namesake, source->fd, changes))
         return false;
-    const char *origin = sender->names_origins &&
-                                 !annex_is_link(source->parent->fd, source->name) &&
-                                 sender->entry > sender->resume.entry
-                             ? origins_find(sender->origins, changes)
-                             : NULL;
+    const char *origin =
+        !annex_is_link(source->parent->fd, source->name) && sender->entry > sender->resume.entry
+            ? origins_find(sender->origins, changes)
+            : NULL;
     CLEANUP_CLOSE int old =
         origin != NULL ? path_beneath_open(sender->origins->base->fd, origin, O_RDONLY, 0) : -1;
     if (old < 0)

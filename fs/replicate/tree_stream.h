@@ -16,8 +16,7 @@ struct tree_position {
 struct tree_sender {
     const struct replicated *replicated;
     struct wire *wire;
-    bool compares;      // there is no base: files are compared with the receiver's seed by digests
-    bool names_origins; // the receiver can clone another file of the base than the namesake
+    bool compares; // there is no base: files are compared with the receiver's seed by digests
     struct tree_position resume;
     uint64_t read_bytes;
     // Private.

@@ -11,7 +11,9 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "base/error.h"
 #include "base/host/clock.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 
@@ -203,8 +205,7 @@ bool wire_send(struct wire *wire, uint32_t type, uint64_t number, const void *pa
 
 bool wire_keep_alive(struct wire *wire)
 {
-    return !is_call_due(wire) ||
-           (call(wire) && (!wire->sends_busy || wire_send(wire, WIRE_BUSY, 0, NULL, 0)));
+    return !is_call_due(wire) || (call(wire) && wire_send(wire, WIRE_BUSY, 0, NULL, 0));
 }
 
 bool wire_send_json(struct wire *wire, uint32_t type, struct json_object *message)
@@ -237,4 +238,13 @@ struct json_object *wire_expect_json(struct wire *wire, uint32_t type)
 {
     struct wire_frame frame;
     return wire_expect(wire, type, &frame) ? wire_json(wire, &frame) : NULL;
+}
+
+bool wire_check_release(struct json_object *message, const char *flag, const char *peer,
+                        struct text *why)
+{
+    if (json_flag(message, flag))
+        return true;
+    text_add(why, "LUNFS-%d: %s: %s", ERROR_OLD_RELEASE, peer, error_text(-ERROR_OLD_RELEASE));
+    return false;
 }

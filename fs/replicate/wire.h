@@ -36,7 +36,7 @@ enum wire_type {
     WIRE_COMMIT,    // answered when the state is durable
     WIRE_ANSWER,    // JSON
     WIRE_ERROR,     // a sentence; the last frame
-    WIRE_BUSY,      // empty: the receiver is at work and does not read; only if HELLO has asked
+    WIRE_BUSY,      // empty: the receiver is at work and does not read
 };
 
 struct wire_frame {
@@ -53,7 +53,7 @@ struct wire {
     // NULL, or called about once a second while reading. False ends the conversation.
     bool (*goes_on)(void *context);
     void *context;
-    bool sends_busy, takes_busy; // only a receiver does the first, and only a sender the second
+    bool takes_busy; // a sender, after the greeting
     uint64_t sent_bytes;
     bool has_heard, has_heard_error; // a valid frame has arrived; an ERROR has
     // Private.
@@ -81,3 +81,7 @@ struct json_object *wire_json(struct wire *wire, const struct wire_frame *frame)
 struct json_object *wire_expect_json(struct wire *wire, uint32_t type);
 // "invalid replication stream: WHAT". Returns false.
 bool wire_refuse(struct wire *wire, const char *what);
+// The protocol's version has never changed, so an old peer is recognised by a `flag` that its first
+// message lacks. False then, with a refusal that names it as `peer`.
+bool wire_check_release(struct json_object *message, const char *flag, const char *peer,
+                        struct text *why);

@@ -81,7 +81,7 @@ static enum fit find_fit(const struct schedule *schedule, const char *directory,
     return schedule_find_tie(schedule) == SCHEDULE_ASTRAY ? FIT_ASTRAY : FIT_PATH;
 }
 
-// Earlier releases look for a schedule only under the hash of its path. The keys that follow it are
+// A new schedule is stored under the hash of its path. The keys that follow that one are
 // fixed too, and one may have been filled since the listing, so two commands end at the same
 // record.
 static bool choose_free(struct schedule *schedule, struct schedule_store *store,

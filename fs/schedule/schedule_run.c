@@ -96,14 +96,23 @@ static enum outcome run_program(const struct run *run, const char *const *argume
     return child.status == 0 ? SUCCEEDED : FAILED;
 }
 
+static bool read_id(const struct run *run, struct persistent_id *id)
+{
+    int result = persistent_id_read(run->folder, id);
+    if (result != 0)
+        text_add(run->message, "%scannot read the directory's ID: %s",
+                 run->message->length > 0 ? "; " : "", strerror(-result));
+    return result == 0;
+}
+
 static bool ask_lunfs(const struct run *run, const char *action, const char *name)
 {
     TEXT(said, MESSAGE_BYTES);
-    struct persistent_id id; // a daemon of an older release may not tell it
+    struct persistent_id id;
+    if (!read_id(run, &id))
+        return false;
     const char *const *arguments =
-        persistent_id_read(run->folder, &id) == 0
-            ? CHILD_ARGUMENTS("lunfs", "snapshot", action, "--id", id.text, "--", run->path, name)
-            : CHILD_ARGUMENTS("lunfs", "snapshot", action, "--", run->path, name);
+        CHILD_ARGUMENTS("lunfs", "snapshot", action, "--id", id.text, "--", run->path, name);
     if (run_program(run, arguments, &said) == SUCCEEDED)
         return true;
     text_add(run->message, "%s%s", run->message->length > 0 ? "; " : "", said.bytes);
@@ -181,17 +190,17 @@ static bool create(const struct run *run)
 {
     TEXT(name, NAME_MAX + 1);
     choose_name(run, &name);
+    struct persistent_id id;
+    if (!read_id(run, &id))
+        return false;
     json_add_text(run->record, "pending", name.bytes);
     json_add_number(run->record, "last_attempt", run->now);
     if (!schedule_save(run->schedule, run->message)) {
         json_object_object_del(run->record, "pending");
         return false;
     }
-    struct persistent_id id; // a daemon of an older release may not tell it
     const char *const *of_vm =
-        persistent_id_read(run->folder, &id) == 0
-            ? CHILD_ARGUMENTS("lunvm", "snapshot", "create", run->path, name.bytes, "--id", id.text)
-            : CHILD_ARGUMENTS("lunvm", "snapshot", "create", run->path, name.bytes);
+        CHILD_ARGUMENTS("lunvm", "snapshot", "create", run->path, name.bytes, "--id", id.text);
     enum outcome outcome = run->is_vm ? run_program(run, of_vm, run->message) : NOT_INSTALLED;
     if (outcome == NOT_INSTALLED && run->is_vm)
         text_add(run->message, ", so the snapshot is crash-consistent");

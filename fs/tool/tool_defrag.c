@@ -35,20 +35,6 @@ static bool look(const struct tool_file *file, struct text *text, struct json_ob
     return true;
 }
 
-// A daemon of 0.3.0 would ignore the options.
-static bool knows_options(const struct tool_file *file)
-{
-    struct json_object *answer = tool_file_ask(file, "defrag", "look");
-    bool knows = json_object_object_get(answer, "left") != NULL;
-    if (answer != NULL && !knows)
-        tool_fail(
-            0,
-            "%s: the running daemon is too old for --rate and --unshare: run `lunfs restart` first",
-            file->name);
-    json_object_put(answer);
-    return knows;
-}
-
 static void describe_left(struct text *text, struct json_object *figures, const char *reason)
 {
     unsigned long long count = json_number(figures, "extent_count");
@@ -86,8 +72,6 @@ static bool defragment(const struct cli_call *call, const struct tool_file *file
     TEXT(before, 64);
     TEXT(after, 64);
     TEXT(left, 512);
-    if ((unshares || bytes_per_s != 0) && !knows_options(file))
-        return false;
     if (!look(file, &before, result, "before"))
         return false;
     bool is_good = work(file, bytes_per_s, unshares, &left, result);

@@ -21,7 +21,6 @@
 #include "fs/format/format_decode.h"
 #include "fs/guard/guard_commands.h"
 #include "fs/probe/volume_probe.h"
-#include "fs/protocol/reply_states.h"
 
 enum { STEP_MS = 250, BEATS_WATCHED = 3, PATIENCE_MS = 120000 };
 
@@ -120,7 +119,7 @@ static int may_still_write(const struct test *test)
         struct json_object *row = json_element(answer, "nodes", i);
         if (json_number(row, "slot") == test->victim.slot &&
             json_number(row, "incarnation") == test->victim.incarnation)
-            is_listed = json_flag(row, "member") || reply_node_is_being_fenced(row);
+            is_listed = json_flag(row, "member") || json_flag(row, "fencing");
     }
     json_object_put(answer);
     return is_listed;

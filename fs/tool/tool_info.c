@@ -81,8 +81,7 @@ static int run_info(const struct cli_call *call)
         return TOOL_EXIT_FAILURE;
     if (cli_has(call, "json")) {
         TEXT(why, 256);
-        bool may_be_direct = !target.is_mounted || json_flag(info, "knows_direct_path");
-        json_add_flag(info, "block_exports", tool_export_block_is_available(may_be_direct, &why));
+        json_add_flag(info, "block_exports", tool_export_block_is_available(true, &why));
         return tool_print_json(info);
     }
     print_volume(info);

@@ -82,11 +82,10 @@ static int ask(const struct cli_call *call, const struct tool_target *target)
     snprintf(path, sizeof(path), "%.*s%s", stem, target->socket, SUPERVISOR_SOCKET_SUFFIX);
     CLEANUP_CLOSE int socket = local_socket_connect(path);
     if (socket == -ENOENT || socket == -ECONNREFUSED)
-        return tool_fail(
-            TOOL_EXIT_FAILURE,
-            "%s cannot be restarted: it was mounted with norejoin or norecovery, or by "
-            "an earlier release; unmount it and mount it again",
-            target->name);
+        return tool_fail(TOOL_EXIT_FAILURE,
+                         "%s cannot be restarted: it was mounted with norejoin or norecovery, or "
+                         "by lunfs 0.1.0; unmount it and mount it again",
+                         target->name);
     if (socket < 0)
         return tool_fail(TOOL_EXIT_FAILURE, "%s: %s", path, strerror(-socket));
     const char *request = cli_has(call, "force") ? SUPERVISOR_REQUEST_FORCED : SUPERVISOR_REQUEST;
@@ -127,8 +126,7 @@ static const struct cli_option restart_options[] = {
     {.name = "force",
      .help = "Restart even if open files may return EIO afterwards",
      .details = "Without it, the restart is refused while I/O is suspended on any node, the "
-                "cluster waits or the volume is frozen, while a deleted file is open, or while "
-                "locks are held and a node of an earlier release is mounted."},
+                "cluster waits or the volume is frozen, or while a deleted file is open."},
     {0},
 };
 

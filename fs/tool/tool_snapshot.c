@@ -324,9 +324,7 @@ static bool look_at(const struct snapshot *snapshot, const char *name, time_t *m
         (snapshot->only != NULL && fstatat(place, snapshot->only, &inside, AT_SYMLINK_NOFOLLOW)) ||
         persistent_id_read_first(place, &found) != 0)
         return false;
-    // A daemon of an older release may not tell it. The directory was last changed when it was
-    // made.
-    *made = file_identity_has_birth(&found) ? found.born.tv_sec : status.st_ctim.tv_sec;
+    *made = found.born.tv_sec;
     return true;
 }
 

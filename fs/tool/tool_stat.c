@@ -64,7 +64,6 @@ static struct json_object *ask_attributes(const struct tool_target *target, uint
     CLEANUP_JSON struct json_object *arguments = json_object_new_object();
     json_add_number(arguments, "inode", inode);
     json_add_flag(arguments, "no_extents", true);
-    json_add_number(arguments, "from", TOOL_EXTENTS_NO_ROWS); // for an older daemon
     return tool_target_ask(target, "stat", arguments);
 }
 

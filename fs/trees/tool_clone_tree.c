@@ -253,9 +253,7 @@ static bool join_group(const struct level *level, const struct tool_clone_entry 
     if (ioctl(entry->to, LUNFS_IOC_CLONE_ADD, &part) == 0)
         return true;
     return tool_tree_refuse(level->clone->why, entry->directory, entry->name, "cannot clone it: %s",
-                            errno == ENOTTY
-                                ? "the daemon is older than this program; run `lunfs restart`"
-                                : tool_clone_error_text());
+                            tool_clone_error_text());
 }
 
 static bool add_clone(const struct level *level, struct tool_clone_entry *entry, int from)

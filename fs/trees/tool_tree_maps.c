@@ -86,7 +86,7 @@ static void run(const struct tool_directory *directory, struct walk walk)
 static int prepare(int file, struct tool_maps *maps)
 {
     (void)maps;
-    return ioctl(file, LUNFS_IOC_CLONE_PREPARE) == 0 || errno == ENOTTY ? 0 : -errno;
+    return ioctl(file, LUNFS_IOC_CLONE_PREPARE) == 0 ? 0 : -errno;
 }
 
 void tool_maps_prepare(const struct tool_directory *directory, struct tool_maps *maps)

@@ -314,17 +314,7 @@ orphan_is_removed() {
     mount_volume
 }
 
-older_release_is_refused() {
-    begin 1M
-    mount --bind "$BUILD/release-8e960478/build/lunfsd" "$BUILD/lunfsd"
-    says "cannot take over" lunfs restart "$MOUNT"
-    umount "$BUILD/lunfsd"
-    io n1 "$link" "write 0 4k"
-    finish
-}
-
 block_case orphan_is_removed "a device whose volume is away is reported, and can be removed"
-block_case older_release_is_refused "a restart does not go back to a release without the direct path"
 block_case needs_no_daemon_but_a_lease "direct I/O continues without the daemon, until the lease ends"
 block_case clones_read_directly "shared blocks are read directly, and a discard frees space"
 block_case discard_keeps_other_routes "a discard waits for a slow write, and leaves the other routes"

@@ -9,11 +9,10 @@
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
+#include "base/cli/version.h"
 #include "fs/csi/node/device.h"
 #include "fs/csi/node/mounts.h"
 #include "fs/csi/store/wish.h"
-
-#define DAEMON_VERSION_MIN "0.4.0"
 
 // Orders the calls of this host, also those of two drivers during an upgrade, without the volume.
 static bool begin(struct csi_claim *claim, const char *id, struct text *why)
@@ -33,11 +32,12 @@ static bool check_daemon(const struct csi_volume *volume, struct text *why)
 {
     struct json_object *info = csi_volume_ask(volume, "info", NULL, why);
     const char *version = json_text(info, "version");
-    return info != NULL && (strverscmp(version, DAEMON_VERSION_MIN) >= 0 ||
-                            csi_fail(why, GRPC_STATUS_FAILED_PRECONDITION,
-                                     "this host runs lunfsd %s, and claims need " DAEMON_VERSION_MIN
-                                     ": upgrade it, and run `lunfs restart %s`",
-                                     version, volume->mount));
+    return info != NULL &&
+           (strverscmp(version, LUNFS_PEER_VERSION_MIN) >= 0 ||
+            csi_fail(why, GRPC_STATUS_FAILED_PRECONDITION,
+                     "this host runs lunfsd %s, and claims need " LUNFS_PEER_VERSION_MIN
+                     ": upgrade it, and run `lunfs restart %s`",
+                     version, volume->mount));
 }
 
 // The shared lock keeps a deletion away.

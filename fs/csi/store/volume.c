@@ -51,7 +51,7 @@ size_t csi_volume_list(struct csi_volume **volumes)
 }
 
 // The full list takes longer with each published claim. The driver makes it every few seconds, so
-// the index also has the volumes of older daemons.
+// the index also has the volumes of daemons without a supervisor.
 static bool choose_only(struct csi_volume *volume, struct text *why)
 {
     uint8_t(*uuids)[16];

@@ -10,8 +10,7 @@
 #define DIRECT_NAME         "lunfs-direct"
 #define DIRECT_CONTROL_PATH "/dev/" DIRECT_NAME
 #define DIRECT_IOCTL_TYPE   0xdf
-// Raised with each release that changes the module. That of 0.3.0 states none, and counts as 1. It
-// answers ENOTTY to the commands that are marked "since 2".
+// Raised with each release that changes the module. That of 0.3.0 states none, and is refused.
 #define DIRECT_VERSION      2
 
 enum {
@@ -48,7 +47,7 @@ struct direct_use {
     __u32 number, open_count;
 };
 
-#define DIRECT_COUNT_USERS _IOWR(DIRECT_IOCTL_TYPE, 0x05, struct direct_use) // since 2
+#define DIRECT_COUNT_USERS _IOWR(DIRECT_IOCTL_TYPE, 0x05, struct direct_use)
 
 // --- a session: one descriptor that serves one device --------------------------------------------
 //
@@ -71,7 +70,7 @@ enum { DIRECT_READ, DIRECT_WRITE, DIRECT_FLUSH, DIRECT_DISCARD, DIRECT_ZERO };
 enum {
     DIRECT_NO_UNMAP = 1,
     DIRECT_NO_ROUTE = 2,
-    // Since 2. A write from a cache or a file system, which would lose it after an error.
+    // A write from a cache or a file system, which would lose it after an error.
     DIRECT_CACHED = 4,
     DIRECT_OTHER_WRITER = 8,   // see struct direct_settings
     DIRECT_ROUTE_FOLLOWS = 16, // with DIRECT_NO_ROUTE: one begins within the next MiB
@@ -167,7 +166,7 @@ struct direct_other_counts {
     struct direct_count flushes, hole_reads, hole_discards;
 };
 
-// --- first writes (since 2) ----------------------------------------------------------------------
+// --- first writes --------------------------------------------------------------------------------
 //
 // An offer is a route for one write of each block. The kernel adds a note to a ring in the
 // session's memory before it acknowledges that write, and the disk is then not settled. Only whole
@@ -226,7 +225,7 @@ struct direct_offers {
 // After DIRECT_DRAINED: closes the LUNs, drops their counts, and allows new routes.
 #define DIRECT_RELEASE        _IO(DIRECT_IOCTL_TYPE, 0x18)
 // Asks for DIRECT_PASSED, unless DIRECT_RELEASE comes first. Routes stay, and new transfers start.
-// EBUSY: the last one is not reported yet. Since 2, as are all that follow.
+// EBUSY: the last one is not reported yet.
 #define DIRECT_BARRIER        _IO(DIRECT_IOCTL_TYPE, 0x19)
 #define DIRECT_CONFIGURE      _IOW(DIRECT_IOCTL_TYPE, 0x1a, struct direct_settings)
 // It needs no route, and checks no lease. The request cannot be answered until its result is

@@ -19,6 +19,12 @@ bool direct_driver_is_available(void)
     return access(DIRECT_CONTROL_PATH, F_OK) == 0;
 }
 
+bool direct_driver_is_outdated(void)
+{
+    return access("/sys/module/lunfs_direct", F_OK) == 0 &&
+           access("/sys/module/lunfs_direct/version", F_OK) != 0;
+}
+
 static unsigned long command_of(enum blockdev_action action)
 {
     switch (action) {

@@ -10,9 +10,10 @@ extern const struct blockdev_driver direct_driver;
 
 // Whether the module is loaded. Works without privileges.
 bool direct_driver_is_available(void);
+// Whether the loaded module is of a release before 0.4.0, which cannot serve an export.
+bool direct_driver_is_outdated(void);
 
-// How often /dev/lunfsN is open, or -errno: also for another device, the module of 0.3.0, and
-// without root.
+// How often /dev/lunfsN is open, or -errno: also for another device, and without root.
 int direct_driver_count_users(const char *node);
 
 // An orphan is a device that no daemon serves, so its requests wait. `path` is the device or a link

@@ -11,6 +11,7 @@
 
 #include "base/block/block_device.h"
 #include "base/check.h"
+#include "base/error.h"
 #include "base/memory.h"
 #include "fs/export/blockdev/blockdev_queue.h"
 #include "fs/export/blockdev/blockdev_transport.h"
@@ -46,7 +47,6 @@ struct direct_queue {
     struct pass_routes *routes;
     int session;
     int start_result;
-    bool is_recent; // the module is of version 2 or later
     bool is_active; // the kernel has counts that are not collected
     pid_t writer;
     bool was_unmapped[DIRECT_TAGS];  // a write for which the grant had no extent of its own
@@ -167,8 +167,7 @@ static void collect(struct direct_queue *queue)
     struct io_meter of_disk = {0};
     bool has_lun = ioctl(queue->session, DIRECT_COLLECT, &counts) == 0;
     queue->is_active = false;
-    if (queue->is_recent)
-        CHECK(ioctl(queue->session, DIRECT_COLLECT_OTHERS, &others) == 0);
+    CHECK(ioctl(queue->session, DIRECT_COLLECT_OTHERS, &others) == 0);
     note_count(queue, false, &others.hole_reads, &of_disk.of[IO_READ]);
     fill_meter(&of_disk.of[IO_FLUSH], &others.flushes);
     counter_add(&queue->routes->flushes, histogram_count(&of_disk.of[IO_FLUSH].latency));
@@ -252,15 +251,6 @@ static bool reap(struct direct_queue *queue)
 
 // --- requests ------------------------------------------------------------------------------------
 
-static enum export_sender sender_of(const struct direct_queue *queue,
-                                    const struct direct_request *request)
-{
-    if ((request->flags & DIRECT_CACHED) != 0)
-        return EXPORT_SENDER_CACHE;
-    return queue->is_recent || request->operation != DIRECT_WRITE ? EXPORT_SENDER_PROGRAM
-                                                                  : EXPORT_SENDER_UNKNOWN;
-}
-
 static void receive(struct direct_queue *queue, const struct direct_request *request)
 {
     static const enum virtio_block_kind kinds[] = {
@@ -284,12 +274,11 @@ static void receive(struct direct_queue *queue, const struct direct_request *req
     // In standby the hand-over must see every write, and perhaps every read (rule 63).
     bool may_route = !common->is_failing && (common->is_open || (common->serves_reads && is_read));
     const struct blockdev_origin origin = {
-        .sender = sender_of(queue, request),
+        .sender =
+            (request->flags & DIRECT_CACHED) != 0 ? EXPORT_SENDER_CACHE : EXPORT_SENDER_PROGRAM,
         .is_other_writer = (request->flags & DIRECT_OTHER_WRITER) != 0,
-        .has_pages = queue->is_recent && block.length >= SEND_BYTES_MIN,
-        .routes = may_route && queue->is_recent && (unmaps || (is_read && has_no_route))
-                      ? queue->routes
-                      : NULL};
+        .has_pages = block.length >= SEND_BYTES_MIN,
+        .routes = may_route && (unmaps || (is_read && has_no_route)) ? queue->routes : NULL};
     CHECK(request->tag < BLOCKDEV_QUEUE_DEPTH);
     bool is_unmapped =
         has_no_route && may_route &&
@@ -343,7 +332,7 @@ static void prepare_for_neighbours(const struct direct_queue *queue,
 {
     struct pass *pass = queue->common.requests->disk->pass;
     if (!pass_routes_add(queue->routes, pass, slot->block.offset, true, true, 1) &&
-        slot->origin.sender == EXPORT_SENDER_PROGRAM && queue->is_recent)
+        slot->origin.sender == EXPORT_SENDER_PROGRAM)
         pass_routes_add_offers(queue->routes, pass, slot->block.offset);
 }
 
@@ -357,11 +346,10 @@ static void answer(struct blockdev_slot *slot, int error)
     CHECK(ioctl(queue->session, DIRECT_ANSWER, &result) == 0);
 }
 
-// False: the module is that of 0.3.0.
-static bool configure(const struct direct_queue *queue)
+static bool configure(int session, pid_t writer)
 {
-    const struct direct_settings settings = {.sends_flushes = 1, .writer_pid = queue->writer};
-    return ioctl(queue->session, DIRECT_CONFIGURE, &settings) == 0;
+    const struct direct_settings settings = {.sends_flushes = 1, .writer_pid = writer};
+    return ioctl(session, DIRECT_CONFIGURE, &settings) == 0;
 }
 
 static void expect_writer(struct blockdev_queue *common, pid_t writer)
@@ -370,7 +358,7 @@ static void expect_writer(struct blockdev_queue *common, pid_t writer)
     if (queue->writer == writer)
         return;
     queue->writer = writer;
-    configure(queue);
+    configure(queue->session, writer);
 }
 
 // --- life ----------------------------------------------------------------------------------------
@@ -413,9 +401,10 @@ static int attach(const struct blockdev_queue_config *config)
     for (unsigned i = 0; i < DIRECT_BOUNDS; i++)
         attachment.bounds_ns[i] = histogram_bounds_ns[i];
     int session = open(DIRECT_CONTROL_PATH, O_RDWR | O_CLOEXEC);
-    if (session >= 0 && ioctl(session, DIRECT_ATTACH, &attachment) == 0)
+    if (session >= 0 && ioctl(session, DIRECT_ATTACH, &attachment) == 0 &&
+        configure(session, DIRECT_SAME_WRITER))
         return session;
-    int error = -errno;
+    int error = errno == ENOTTY ? -ERROR_OLD_RELEASE : -errno;
     if (session >= 0)
         close(session);
     return error;
@@ -452,7 +441,6 @@ int direct_queue_start(const struct blockdev_queue_config *config, struct blockd
     queue->routes->table = &queue->table;
     queue->session = session;
     queue->writer = DIRECT_SAME_WRITER;
-    queue->is_recent = configure(queue);
     blockdev_queue_init(&queue->common, &transport, config->requests, config->attention);
     export_lane_call(config->requests->lane, start_step, queue);
     int result = queue->start_result;

@@ -51,8 +51,8 @@ struct vhost_session {
     struct vhost_mappings memory;
     struct vhost_mapping log, inflight;
     // The inflight region has an area of inflight_size entries for each queue. A second part, which
-    // a region from an older daemon lacks, has an area of the largest size for each: QEMU 10.0.13
-    // announces rings of 128 entries, but offers the guest 1024.
+    // a VM that runs since release 0.2.0 lacks, has an area of the largest size for each:
+    // QEMU 10.0.13 announces rings of 128 entries, but offers the guest 1024.
     uint16_t inflight_queues, inflight_size;
     int back_channel; // for what we tell the front end unasked; -1: none
     struct vhost_ring rings[VHOST_QUEUES_MAX];

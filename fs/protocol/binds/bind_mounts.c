@@ -103,8 +103,7 @@ static pid_t find_daemon(const uint8_t volume_id[16])
     return getsockopt(link, SOL_SOCKET, SO_PEERCRED, &peer, &length) == 0 ? peer.pid : -errno;
 }
 
-// A copy of one of its descriptors of /dev/fuse, or -errno. It is taken and not asked for, so that
-// this also works with the daemon of an earlier release.
+// A copy of one of its descriptors of /dev/fuse, or -errno.
 static int copy_channel(pid_t daemon)
 {
     CLEANUP_CLOSE int process = pidfd_open(daemon, 0);

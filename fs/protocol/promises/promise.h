@@ -9,7 +9,7 @@ struct due_jobs;
 struct text;
 
 // Whether a host has the ability and the volume of `path`, or with NULL any volume of this host.
-// A host of release 0.3.0 does not tell. Otherwise `warning` gets a sentence with the remedy.
+// Otherwise `warning` gets a sentence with the remedy.
 bool promise_is_kept(const char *ability, const char *path, struct text *warning);
 
 // Set for a run-due that is a child of lunvm's service, and so is no sign of a timer.

@@ -326,7 +326,7 @@ sub _release {
     my ($class, $scfg, $volname) = @_;
     return if !$class->_can_be_exported($volname);
     my $path = $class->filesystem_path($scfg, $volname);
-    return eval { _run_lunfs('export', 'release', '--', $path) };    # an older daemon refuses it
+    return eval { _run_lunfs('export', 'release', '--', $path) };    # a failure shows when the disk is opened
 }
 
 # Returns the device's link, or nothing if the file serves better on this node.

@@ -87,10 +87,7 @@ struct json_object *tool_export_block_ask(const struct tool_target *target, cons
         if (error == -ENOENT && is_repeated && strcmp(verb, "export-delete") == 0)
             return json_object_new_object();
         if ((!is_unfinished && error != -EALREADY) || time(NULL) >= deadline) {
-            tool_fail(0, "%s: %s", target->name,
-                      error == -ENOSYS
-                          ? "the running daemon is too old for --block: run `lunfs restart`"
-                          : why.bytes);
+            tool_fail(0, "%s: %s", target->name, why.bytes);
             return NULL;
         }
         usleep(REPEAT_US);

@@ -52,10 +52,7 @@ static int ask_page(const struct event_source *source, bool refreshes, struct js
     int error = control_client_call(source->socket, "events", arguments, page, &reason);
     json_object_put(arguments);
     if (error != 0)
-        text_add(why, "%s: %s\n", source->mount,
-                 error == -ENOSYS ? "its daemon is an older version without an event history; "
-                                    "mount the volume again to upgrade it"
-                                  : reason.bytes);
+        text_add(why, "%s: %s\n", source->mount, reason.bytes);
     return error;
 }
 

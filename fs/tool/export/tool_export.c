@@ -148,21 +148,6 @@ static struct json_object *ask_for_foreign(struct request *request)
     return ask(request, "export-foreign");
 }
 
-static bool has_access(struct json_object *object)
-{
-    return json_object_object_get_ex(object, "socket_owner", NULL) ||
-           json_object_object_get_ex(object, "socket_mode", NULL);
-}
-
-// An older daemon ignores the option, and would keep the disk when its VM has left.
-static int undo_unmigratable(struct request *request)
-{
-    json_object_put(ask(request, "export-delete"));
-    return tool_fail(TOOL_EXIT_FAILURE,
-                     "%s: the running daemon is too old for --migratable: run `lunfs restart`",
-                     request->what);
-}
-
 static bool check_paths(const struct request *request)
 {
     struct tool_target target;
@@ -183,7 +168,6 @@ static bool check_writers(const struct request *request)
            tool_export_check_unused(request->file);
 }
 
-// An older daemon would ignore the member `block` of export-create.
 static struct json_object *ask_to_create(struct request *request)
 {
     if (request->foreign != NULL)
@@ -210,21 +194,6 @@ static int create(struct request *request)
                          "%s: another export has taken the disk since that generation",
                          request->what);
     }
-    if (json_flag(request->arguments, "migratable") && !json_flag(result, "migratable")) {
-        json_object_put(result);
-        return undo_unmigratable(request);
-    }
-    if (has_access(request->arguments) && !has_access(result)) {
-        tool_fail(0,
-                  "%s is exported at %s, but the running daemon is too old for --owner and --mode: "
-                  "use chown and chmod, or `lunfs restart`",
-                  request->what, json_text(result, "socket"));
-        json_object_put(result);
-        return TOOL_EXIT_FAILURE;
-    }
-    if (cli_has(request->call, "shares") && json_number(result, "shares") == 0)
-        tool_warn("the running daemon is too old for --shares: run `lunfs restart`, "
-                  "then `lunfs export set`");
     if (!cli_has(request->call, "format") && request->block == NULL)
         tool_export_warn_of_format(request->file);
     if (cli_has(request->call, "json"))
@@ -364,13 +333,7 @@ static int set(struct request *request)
         return cli_refuse(request->call, "export set needs --shares, --iops or --bandwidth");
     CLEANUP_JSON struct json_object *result =
         name_file(request) ? ask(request, "export-set") : NULL;
-    if (result == NULL || !sets_limits || json_flag(result, "limits_set"))
-        return result != NULL ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
-    tool_fail(
-        0,
-        "%s: the daemon is of an earlier release, which cannot change limits; run `lunfs restart`",
-        request->what);
-    return TOOL_EXIT_FAILURE;
+    return result != NULL ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 
 static int offer(struct request *request)

@@ -32,10 +32,7 @@ struct json_object *answers_ask(const char *socket, const char *question, struct
     json_add_text(arguments, "question", question);
     int error = control_client_call(socket, "query", arguments, &result, &said);
     json_object_put(arguments);
-    if (error == -ENOSYS)
-        text_add(why, "the daemon is an older version of lunfs; `lunfs restart` replaces it, or "
-                      "mount the volume again");
-    else if (error == -ENOENT || error == -ECONNREFUSED || error == -ECONNRESET)
+    if (error == -ENOENT || error == -ECONNREFUSED || error == -ECONNRESET)
         text_add(why, "the daemon has stopped or is rejoining the cluster");
     else if (error != 0)
         text_add(why, "%s", said.bytes);

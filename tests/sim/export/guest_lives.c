@@ -507,7 +507,6 @@ static void live(struct guest *guest, struct sim_disk *lun, unsigned lives_left)
     CHECK(ring2_mount(&guest->node, 1, &guest->world, lun, false) == 0);
     kernel_routes_start(&guest->kernel, guest->node.path, guest->node.volume->scheduler,
                         guest->node.volume->environment);
-    guest->kernel.is_old = lives_left == 3;
     if (guest->inode == 0)
         ring2_run(&guest->world, make_disk, guest);
     ring2_run(&guest->world, write_other, guest);

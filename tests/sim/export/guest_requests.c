@@ -113,7 +113,7 @@ static ssize_t write_in_core(struct guest *guest, const struct request *request)
 
 static void route_hole(struct guest *guest, uint64_t offset)
 {
-    if (guest->is_direct && !guest->kernel.is_old)
+    if (guest->is_direct)
         operation_route_hole(guest->node.volume, guest->disk, offset, &guest->kernel.routes);
 }
 

@@ -36,7 +36,7 @@ static void forget(struct route_table *table, uint64_t offset, uint64_t length)
 static void add_hole(struct route_table *table, const struct route *hole)
 {
     struct kernel_routes *kernel = (struct kernel_routes *)table;
-    CHECK(!kernel->is_recalled && !kernel->is_old);
+    CHECK(!kernel->is_recalled);
     for (uint64_t at = hole->offset; at < hole->offset + hole->length; at += BLOCK_BYTES) {
         kernel->blocks[at / BLOCK_BYTES].is_hole = true;
         kernel->blocks[at / BLOCK_BYTES].is_writable_hole = hole->is_writable;
@@ -54,7 +54,7 @@ static void offer(struct route_table *table, struct receipt_ring *ring,
                   const struct route_offer *offers, size_t count)
 {
     struct kernel_routes *kernel = (struct kernel_routes *)table;
-    CHECK(!kernel->is_recalled && !kernel->is_old);
+    CHECK(!kernel->is_recalled);
     kernel->ring = ring;
     kernel->has_lun = true;
     for (const struct route_offer *each = offers; each < offers + count; each++) {
@@ -120,8 +120,6 @@ static bool barrier(struct route_table *table)
 {
     struct kernel_routes *kernel = (struct kernel_routes *)table;
     CHECK(!kernel->has_barrier);
-    if (kernel->is_old)
-        return false;
     kernel->has_barrier = true;
     kernel->epoch++;
     kernel->earlier_count = kernel->transfer_count;
@@ -190,7 +188,7 @@ bool kernel_routes_take_forced(const struct kernel_routes *kernel, uint64_t offs
         if (kernel->blocks[block].is_pending)
             return false;
     }
-    return !kernel->is_old && find(kernel, true, offset, bytes) != 0;
+    return find(kernel, true, offset, bytes) != 0;
 }
 
 bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, bool is_write,
@@ -231,7 +229,7 @@ bool kernel_routes_transfer(struct kernel_routes *kernel, struct pass *pass, boo
 
 void kernel_routes_follow_write(struct kernel_routes *kernel, struct pass *pass, uint64_t offset)
 {
-    if (!pass_routes_add(&kernel->routes, pass, offset, true, true, 1) && !kernel->is_old)
+    if (!pass_routes_add(&kernel->routes, pass, offset, true, true, 1))
         pass_routes_add_offers(&kernel->routes, pass, offset);
 }
 
@@ -262,8 +260,7 @@ uint64_t kernel_routes_fetch(struct kernel_routes *kernel, bool is_change)
 void kernel_routes_answer(struct kernel_routes *kernel, bool is_change, uint64_t mark)
 {
     kernel->changes_in_progress -= is_change;
-    kernel->is_settled |=
-        mark == kernel->change_count && !kernel->is_old && !kernel->is_recalled && kernel->has_lun;
+    kernel->is_settled |= mark == kernel->change_count && !kernel->is_recalled && kernel->has_lun;
 }
 
 bool kernel_routes_has_write_before(const struct kernel_routes *kernel, uint64_t write_count)

@@ -44,7 +44,6 @@ struct kernel_routes {
     unsigned transfer_count;
     LIST_HEAD(, kernel_write) writes; // in flight
     bool is_recalled;
-    bool is_old; // it has no barriers, holes or offers, and sends no flush
     bool has_barrier;
     bool has_lun, is_settled; // as in the module, and so are the next two
     uint64_t change_count;

@@ -340,17 +340,9 @@ static bool has_lease(struct json_object *nodes)
     return reply_has_fence_method(nodes, "lease");
 }
 
-static void test_only_old_daemons_have_states_in_sentences(void **state)
+static void test_fence_methods_are_whole_words(void **state)
 {
     (void)state;
-    assert_true(has_state(reply_is_unfinished, "{'error': 'other words', 'unfinished': true}"));
-    assert_true(
-        has_state(reply_is_unfinished, "{'error': 'the daemon did not answer in time: x'}"));
-    assert_false(has_state(reply_is_unfinished, "{'error': 'the disk is in use'}"));
-    assert_true(has_state(reply_node_is_being_fenced, "{'state': 'dead', 'fencing': true}"));
-    assert_true(has_state(reply_node_is_being_fenced, "{'state': 'dead, being fenced'}"));
-    assert_false(
-        has_state(reply_node_is_being_fenced, "{'state': 'being fenced', 'fencing': false}"));
     assert_true(has_state(has_lease, "{'fenced_by': 'command, lease'}"));
     assert_false(has_state(has_lease, "{'fenced_by': 'command, released'}"));
     assert_false(has_state(has_lease, "{}"));
@@ -454,7 +446,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_busy_core, setup, teardown),
         cmocka_unit_test_setup_teardown(test_only_unfinished_requests_are_repeated, setup,
                                         teardown),
-        cmocka_unit_test(test_only_old_daemons_have_states_in_sentences),
+        cmocka_unit_test(test_fence_methods_are_whole_words),
         cmocka_unit_test_setup_teardown(test_places_are_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(test_only_root, setup, teardown),
     };

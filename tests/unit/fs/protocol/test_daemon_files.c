@@ -193,7 +193,7 @@ static void expect_only_indexed(const uint8_t id[16])
     free(listed);
 }
 
-// The daemon of an older release takes the lock, but does not add it to the index.
+// A lock is found also before it is added to the index.
 static void test_run_lock_index(void **state)
 {
     uint8_t older[16] = {0xac}, newer[16] = {0xad}, found[16], (*listed)[16];

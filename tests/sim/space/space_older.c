@@ -57,8 +57,13 @@ static void mount_old_node(void *argument)
 
 static void expect_answer(struct space_world *w, int result)
 {
-    if (result != (w->has_old_node ? -ERROR_OLD_RELEASE : 0))
-        space_fail(w, "a mount got %d %s an old node", result,
+    unsigned logged = 0;
+    for (unsigned i = 0; i < w->node_count; i++) {
+        logged += w->nodes[i].log.error_count;
+        w->nodes[i].log.error_count = 0;
+    }
+    if (result != (w->has_old_node ? -ERROR_OLD_RELEASE : 0) || logged != w->has_old_node)
+        space_fail(w, "a mount got %d and logged %u errors %s an old node", result, logged,
                    w->has_old_node ? "beside" : "without");
     w->tally.old_node_refusals += result != 0;
 }

@@ -47,14 +47,17 @@ enum { TESTS_MAX = 9 };
 #define WHOLE 0xffffffffu // arguments of type int: what stands above them is not looked at
 
 struct condition {
-    bool is_missing;      // said not to be there
+    int error;            // 0, or the filter itself fails the call with this
     bool of_this_process; // the test's value is its number
     unsigned test_count;  // each is enough; 0: always
     struct test tests[TESTS_MAX];
 };
 
 static const struct condition ALWAYS = {0};
-static const struct condition SAID_TO_BE_MISSING = {.is_missing = true};
+static const struct condition SAID_TO_BE_MISSING = {.error = ENOSYS};
+__attribute__((unused)) static const struct condition FAILS = {.error = EPERM};
+__attribute__((unused)) static const struct condition PROCESSES_FAIL = {
+    .error = EPERM, .test_count = 1, .tests = {{0, CLONE_THREAD, 0}}};
 static const struct condition KNOWN_REQUESTS = {
     .test_count = 9,
     .tests = {{1, WHOLE, BLKGETSIZE64},
@@ -120,26 +123,25 @@ static const struct call calls[] = {
 
 // --- the filter ------------------------------------------------------------------------------
 
-static int allow_tested(scmp_filter_ctx filter, int number, const struct test *test)
+static int add_tested(scmp_filter_ctx filter, uint32_t action, int number, const struct test *test)
 {
     struct scmp_arg_cmp compare =
         SCMP_CMP64(test->argument, SCMP_CMP_MASKED_EQ, test->mask, test->value);
-    return seccomp_rule_add_array(filter, SCMP_ACT_ALLOW, number, 1, &compare);
+    return seccomp_rule_add_array(filter, action, number, 1, &compare);
 }
 
 static int add_call(scmp_filter_ctx filter, const struct call *call)
 {
     const struct condition *condition = call->condition;
-    if (condition->is_missing)
-        return seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), call->number, 0);
+    uint32_t action = condition->error != 0 ? SCMP_ACT_ERRNO(condition->error) : SCMP_ACT_ALLOW;
     if (condition->test_count == 0)
-        return seccomp_rule_add(filter, SCMP_ACT_ALLOW, call->number, 0);
+        return seccomp_rule_add(filter, action, call->number, 0);
     int result = 0;
     for (unsigned i = 0; i < condition->test_count && result == 0; i++) {
         struct test test = condition->tests[i];
         if (condition->of_this_process)
             test.value = (uint64_t)getpid();
-        result = allow_tested(filter, call->number, &test);
+        result = add_tested(filter, action, call->number, &test);
     }
     return result;
 }

@@ -70,7 +70,9 @@ static void header_comes_back(void **state)
     struct journal_header back;
     journal_header_encode(&disk, &header);
     assert_true(journal_header_decode(&disk, 256, &back));
-    assert_memory_equal(&header, &back, sizeof(header));
+    assert_memory_equal(&header, &back, offsetof(struct journal_header, tail_chain));
+    assert_int_equal(back.tail_chain, header.tail_chain); // padding follows it
+    assert_int_equal(back.version_max, header.version_max);
     assert_false(journal_header_decode(&disk, 257, &back));
     disk.reserved1[100] = 1;
     assert_false(journal_header_decode(&disk, 256, &back));

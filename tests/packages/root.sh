@@ -44,6 +44,20 @@ root_create() {
     cp -a "$CACHE/archives/." "$ROOT/var/cache/apt/archives/"
 }
 
+# root_bind FOLDER PLACE [ro]: shows a folder of this host in the root.
+root_bind() {
+    mkdir -p "$ROOT$2"
+    mount --bind -o "${3:-rw}" "$1" "$ROOT$2"
+}
+
+# What the tests need inside the root: this host's devices, and a /tmp with all that an overlay lacks.
+root_share_hardware() {
+    mount --rbind /dev "$ROOT/dev"
+    mount --rbind /sys "$ROOT/sys"
+    mkdir -m 1777 "$ROOT.tmp"
+    root_bind "$ROOT.tmp" /tmp
+}
+
 root_keep_downloads() {
     find "$ROOT/var/cache/apt/archives" -name '*.deb' -exec cp --update -t "$CACHE/archives" {} +
 }

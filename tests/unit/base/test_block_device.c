@@ -265,5 +265,7 @@ int main(void)
         OVER_FILE(test_aio_that_shrank_gives_eio),
         OVER_FILE(test_aio_request_may_be_submitted_again_when_it_completes),
     };
+    if (chdir(getenv("RUN_DIR") ?: ".") != 0) // the source tree may be read-only
+        return 1;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

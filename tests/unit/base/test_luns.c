@@ -405,5 +405,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_lun_is_found_by_its_label, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_block_devices_are_looked_at, set_up, tear_down),
     };
+    if (chdir(getenv("RUN_DIR") ?: ".") != 0) // the source tree may be read-only
+        return 1;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

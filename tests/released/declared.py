@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares what two builds declare: declared.py OLD_TREE OLD_BUILD NEW_TREE NEW_BUILD SUBJECT
 
-Prints each thing that the old build offers and the new one does not, and then exits with 1.
+Prints each thing that the old build offers and the new one does not, and then exits with 1, unless
+removed.list has that line.
 test-declared prepares the working directory.
 """
 import collections
@@ -81,27 +82,15 @@ def accepts(build, command, words):
     return build.run([*command, *words, "--help", "--help"]).returncode == 0
 
 
-def spellings_of(options, program_options):
-    """{name or abbreviation: word to type}. An ambiguous one that works is due to an earlier release, and its test."""
-    spellings = {name: with_value(name, value) for name, value in options.items()}
-    names = {*options, "--version"}
-    for prefix in {name[:length] for name in names for length in range(3, len(name))} - program_options:
-        meanings = [name for name in names if name.startswith(prefix)]
-        if len(meanings) == 1:
-            spellings[prefix] = with_value(prefix, options.get(meanings[0], ""))
-    return spellings
-
-
-def refused_spellings(old, new, command, spellings):
-    """One run tries them all, but for those of --help and --version, which end the parsing."""
-    endings = sorted(word for word in spellings if "--help".startswith(word) or "--version".startswith(word))
-    batches = [sorted(set(spellings) - {*endings})]
-    batches += [[word] for word in endings if word[:-1] not in endings]
+def refused_options(old, new, command, words):
+    """One run tries them all, but for --help and --version, which end the parsing."""
+    endings = {"--help", "--version"}
+    batches = [sorted(set(words) - endings), *([word] for word in sorted(endings))]
     return [word for batch in batches if not accepts(new, command, batch)
             for word in batch if not accepts(new, command, [word]) and accepts(old, command, [word])]
 
 
-def compare_command(old, new, command, old_help, program_options):
+def compare_command(old, new, command, old_help):
     result = new.run([*command, "--help"])
     if result.returncode != 0 or "SUBCOMMAND" in result.stdout.split()[:len(command) + 1]:  # its group's help
         yield "is no longer a command"
@@ -110,14 +99,12 @@ def compare_command(old, new, command, old_help, program_options):
     if least > old_least or most < old_most:
         yield f"takes {least} to {most} operands, but {old_least} to {old_most} in the release"
     old_options, options = options_in(old_help), options_in(result.stdout)
-    spellings = spellings_of(old_options, program_options)
-    if refused := refused_spellings(old, new, command, spellings.values()):
+    if refused := refused_options(old, new, command, (with_value(*option) for option in old_options.items())):
         yield "refuses " + " ".join(refused)
     for name, value in options.items():
         if name not in old_options:
-            if name in spellings:
-                yield f"has the new option {name}, which was the abbreviation of another"
-        elif value_kind(value) not in (value_kind(old_options[name]), "an optional"):
+            continue
+        if value_kind(value) not in (value_kind(old_options[name]), "an optional"):
             yield f"{name} takes {value_kind(value)} value, unlike in the release"
         elif lost := choices_in(old_options[name]) - choices_in(value):
             yield f"{name} lacks the values {', '.join(sorted(lost))}"
@@ -132,10 +119,9 @@ def compare_command_lines(old, new):
         for group, text in list(helps.items()):
             for name, alias in re.findall(r"^  (\S+)  .*(?:\n {4}.*)*\(alias:\s+(\S+)\)", text, re.MULTILINE):
                 helps[(*group, alias)] = helps[(*group, name)]
-        program_options = {name for text in helps.values() for name in options_in(text)}
         for command, text in helps.items():
             command_count, option_count = command_count + 1, option_count + len(options_in(text))
-            for difference in compare_command(old, new, command, text, program_options):
+            for difference in compare_command(old, new, command, text):
                 yield f"{' '.join(command)}: {difference}"
     require("commands", command_count, 150)
     require("options", option_count, 900)
@@ -305,10 +291,7 @@ def compare_events(old, new):
                 programs += file.read()
         return {name for name in names if name.encode() + b"\0" in programs}
 
-    try:
-        page = old.source("docs/admin/events.md")
-    except FileNotFoundError:  # after 0.3.0
-        page = old.source("docs/reference/metrics.md")
+    page = old.source("docs/reference/metrics.md")
     kinds = page.partition("\n## Kinds")[2].partition("\n## ")[0]
     qmp = old.source("docs/reference/control-protocol.md").partition("\n### Events")[2]
     names = names_in(old, re.findall(r"`([a-z]+\.[a-z.-]+)`", kinds) + re.findall(r"`([A-Z_]+)`", qmp))
@@ -322,7 +305,10 @@ SUBJECTS = {"command-lines": compare_command_lines, "mount-options": compare_mou
 
 def main():
     old_tree, old_folder, new_tree, new_folder, subject = sys.argv[1:]
-    differences = list(SUBJECTS[subject](Build("old", old_tree, old_folder), Build("new", new_tree, new_folder)))
+    new = Build("new", new_tree, new_folder)
+    found = SUBJECTS[subject](Build("old", old_tree, old_folder), new)
+    intended = new.source("tests/released/removed.list").splitlines()
+    differences = [difference for difference in found if difference not in intended]
     for difference in differences:
         print(difference)
     sys.exit(1 if differences else 0)

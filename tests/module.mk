@@ -88,7 +88,7 @@ $(foreach test,$(POSIX_TESTS),$(eval $(call posix_test,$(test))))
 
 # These install what is missing first and build in a second make, so that they work on a machine
 # that has nothing but make.
-.PHONY: packages test-packages demo demo-web check check-ci check-release check-long check-changed check-slice slices lint bench torture
+.PHONY: packages test-packages demo demo-web check check-ci check-release check-long check-changed lint bench torture
 .PHONY: torture-vm hosts sabotage-programs
 packages:
 	@tests/lib/install-packages $(or $(FOR),build run)
@@ -107,22 +107,17 @@ demo-web:
 	@BUILD=$(BUILD) exec tests/demo/demo-web
 
 # PARTS="NAME..." runs those parts of tests/parts.table instead, and RECORD=1 writes the measured times to it.
-# check-changed compares with SINCE=COMMIT. TURN=N chooses what check-ci and check-slice run instead of the commit.
-turn                 = $(if $(TURN),--turn '$(TURN)')
+# check-changed compares with SINCE=COMMIT.
 suite_check         := check
-suite_check-ci       = ci $(turn)
-suite_check-slice    = slice $(turn)
+suite_check-ci      := ci
 suite_check-release := release
 suite_check-long    := long
 suite_check-changed  = changed --since '$(or $(SINCE),HEAD)'
-check check-ci check-slice check-release check-long check-changed: test-packages
+check check-ci check-release check-long check-changed: test-packages
 	@$(MAKE) --no-print-directory -s -j$$(nproc) tests
 	@printf '%s\n' $(addprefix $(BUILD)/,$(UNIT_TESTS)) > $(BUILD)/unit-tests
 	@printf '%s\n' $(call objects,$(PURE)) > $(BUILD)/pure-objects
 	@set -f; BUILD=$(BUILD) SAN=$(SAN) exec tests/runner/main.py $(suite_$@) $(PARTS) $(if $(filter 1,$(RECORD)),--record)
-
-slices:
-	@BUILD=$(BUILD) tests/runner/main.py slices $(turn)
 
 lint:
 	@tests/lib/install-packages build lint console

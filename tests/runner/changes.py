@@ -7,8 +7,6 @@ import subprocess
 
 import table
 
-BASELINE = pathlib.Path(".ci/baseline")
-
 
 def tree_files():
     """Works without git, as in a release archive."""
@@ -37,23 +35,6 @@ def changed_since(commit):
     """Also what is not committed, or not added yet. A renamed file counts under both names."""
     names = _git("diff", "-z", "--name-only", "--no-renames", "--end-of-options", commit, "--")
     return [pathlib.Path(name) for name in names + _git("ls-files", "-z", "--others", "--exclude-standard")]
-
-
-def changed_since_baseline() -> list[pathlib.Path] | None:
-    """None if this checkout lacks that commit."""
-    try:
-        return changed_since(BASELINE.read_text().splitlines()[-1])
-    except (table.UsageError, OSError, IndexError):
-        return None
-
-
-def commit_count() -> int:
-    """0 without git."""
-    try:
-        done = subprocess.run(["git", "rev-list", "--count", "HEAD"], capture_output=True, check=True)
-    except (subprocess.CalledProcessError, OSError):
-        return 0
-    return int(done.stdout)
 
 
 def _covers(part, folder):
@@ -107,8 +88,7 @@ def covering(parts, paths):
 def uncovered_folders(parts, skips):
     """The folders of the product that no part of CI covers, also without KVM. A module.mk is not the product."""
     need_kvm = {skip.part for skip in skips if "/dev/kvm" in skip.reason}
-    in_ci = [part for part in parts.values() if part.name not in need_kvm
-             and (part.kind in ("check", "ci") or "watched" in part.flags)]
+    in_ci = [part for part in parts.values() if part.name not in need_kvm and part.kind in table.GATE]
     folders = {path.parent for path in tree_files()
                if len(path.parts) > 1 and path.parts[0] not in ("tests", "docs", ".ci") and path.name != "module.mk"}
     return sorted(str(folder) for folder in folders if not any(_covers(part, folder) for part in in_ci))

@@ -7,13 +7,12 @@ import sys
 
 import changes
 import results
-import rotation
 import table
 import work
 
 # On two cores. CI has 55 minutes, of which the packages, the build and `make check` take about 15.
 # Its host can be a quarter slower than the table's.
-MINUTES_MAX = {"check": 10, "ci": 31}
+MINUTES_MAX = {"check": 10, "ci": 33, "release": 120}
 
 
 def scripts_in_no_part(parts):
@@ -35,9 +34,8 @@ def folders_not_described() -> list[str]:
 
 
 def overlong_suites(parts):
-    runs = {"check": [table.of_suite(parts, "check")], "ci": rotation.longest_turns(parts)}
     for suite, limit in MINUTES_MAX.items():
-        minutes = max(work.expected_seconds(table.with_needs(parts, chosen), 2) for chosen in runs[suite]) / 60
+        minutes = work.expected_seconds(table.with_needs(parts, table.of_suite(parts, suite)), 2) / 60
         print(f"# {suite}: {minutes:.1f} of {limit} minutes")
         if minutes > limit:
             yield f"the suite {suite} takes {minutes:.0f} minutes"
@@ -52,7 +50,7 @@ def main():
         "tests/README.md describes every folder": folders_not_described(),
         "what the parts cover exists": missing_paths(parts),
         "the skips name parts that exist": [skip.part for skip in skips if not fnmatch.filter(parts, skip.part)],
-        "check and check-ci fit their time limits": list(overlong_suites(parts)),
+        "check, check-ci and check-release fit their time limits": list(overlong_suites(parts)),
     }
     for name, wrong in checks.items():
         print(*wrong, f"{'not ok' if wrong else 'ok'} house: {name}", sep="\n")

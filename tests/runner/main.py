@@ -4,7 +4,7 @@
 
 The last line is `N passed, N failed, N skipped`. Exit status: 0 nothing failed, 1 something did, 2 it could not run.
 Environment: BUILD and SAN as make has them; SLACK, the multiple of its usual time after which a part is stopped;
-HOST_KERNEL_LOG, a file to read instead of /dev/kmsg.
+COVERAGE, as make has it; SEED, for all parts; HOST_KERNEL_LOG, a file to read instead of /dev/kmsg.
 """
 import argparse
 import contextlib
@@ -18,16 +18,17 @@ import time
 import changes
 import progress
 import results
-import rotation
 import table
 import work
 
 TABLE = pathlib.Path("tests/parts.table")
 SKIPS = pathlib.Path("tests/skips.list")
+GATE_SEED = "1"
 
 
 class Settings:
-    def __init__(self):
+    def __init__(self, suite):
+        self._is_gate = suite in table.GATE
         self.build = pathlib.Path(os.environ["BUILD"])
         self.logs = self.build / "test-logs"
         self.cpus = len(os.sched_getaffinity(0))
@@ -41,6 +42,11 @@ class Settings:
             raise table.UsageError(f"invalid SLACK '{slack}' (example: 20)")
         self._slack = int(slack) * (4 if self.is_sanitized else 1)
 
+    def environment(self, part: table.Part) -> dict[str, str]:
+        """Every commit meets the same random choices in the gate. The other suites draw new ones."""
+        is_fixed = self._is_gate and part.kind in table.GATE and not os.environ.get("SEED")
+        return {**os.environ, "PART": part.name, **({"SEED": GATE_SEED} if is_fixed else {})}
+
     def limit_seconds(self, part):
         # The constant also covers what a part downloads on its first run.
         return part.seconds * self._slack + int(os.environ.get("GRACE_SECONDS", 300))
@@ -48,17 +54,12 @@ class Settings:
 
 def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("suite", choices=[*table.SUITES, "changed", "slice", "slices"],
-                        help="`slice` is the share of `release` that `ci` includes at this turn; `slices` prints all")
+    parser.add_argument("suite", choices=[*table.SUITES, "changed"])
     parser.add_argument("parts", nargs="*", help="run only these, of any suite; * is a wildcard")
     parser.add_argument("--since", default="HEAD", help="the commit for the suite `changed`")
-    parser.add_argument("--turn", type=int, help="for `ci` and `slice`, instead of the number of commits")
     parser.add_argument("--list", action="store_true", help="print the parts instead of running them")
     parser.add_argument("--record", action="store_true", help="write the times of the parts that pass to the table")
-    arguments = parser.parse_intermixed_args()
-    if arguments.turn is None:
-        arguments.turn = changes.commit_count()
-    return arguments
+    return parser.parse_intermixed_args()
 
 
 def choose(parts, arguments, settings):
@@ -66,10 +67,6 @@ def choose(parts, arguments, settings):
         return table.named(parts, arguments.parts)
     if arguments.suite == "changed":
         chosen = changes.covering(parts, changes.changed_since(arguments.since))
-    elif arguments.suite == "ci":
-        chosen = rotation.of_turn(parts, arguments.turn)
-    elif arguments.suite == "slice":
-        chosen = rotation.slice_of(parts, arguments.turn)
     else:
         chosen = table.of_suite(parts, arguments.suite)
     return [part for part in chosen if not (part.is_plain and settings.is_sanitized)]
@@ -106,18 +103,17 @@ def record(finished):
 
 
 def run(arguments):
-    settings, parts = Settings(), table.read(TABLE)
-    if arguments.suite == "slices":
-        print(*rotation.describe(parts, arguments.turn), sep="\n")
-        return 0
+    settings, parts = Settings(arguments.suite), table.read(TABLE)
     chosen = table.with_needs(parts, choose(parts, arguments, settings))
     if arguments.list:
         print(*(part.name for part in chosen), sep="\n")
         return 0
     settings.logs.mkdir(parents=True, exist_ok=True)
-    kept = None
+    kept, digest = None, changes.tree_digest()
     if arguments.suite == "release" and not arguments.parts:
-        kept = progress.Progress(settings.logs / "check-release.json", changes.tree_digest())
+        kept = progress.Progress(settings.logs / "check-release.json", digest)
+        if kept.is_outdated:
+            print("The source has changed since the last run was stopped, so this one starts again.")
     finished = dict(kept.results) if kept else {}
     # Steps are not kept: they run again for the parts that are left, in case their output was removed.
     left = chosen if not finished else table.with_needs(
@@ -125,14 +121,17 @@ def run(arguments):
     print(f"{arguments.suite}: {len(left)} parts, about {math.ceil(work.expected_seconds(left, settings.cpus) / 60)}"
           f" min on {settings.cpus} CPUs" + (f"; {len(finished)} were run before a stop" if finished else ""))
 
-    if arguments.suite in ("ci", "slice") and not arguments.parts:
-        print(f"TURN={arguments.turn} repeats this choice. Its slice of the release suite:",
-              *(part.name for part in rotation.slice_of(parts, arguments.turn)))
-
     def report(part, result):
         finished[part.name] = result
-        if kept and part.kind != "step" and result.was_run:
-            kept.add(part.name, result)
+        if part.kind != "step" and result.was_run:
+            try:
+                progress.judge_repeat(settings.logs, digest, part.name, result)
+            except OSError as error:
+                if not result.failures:
+                    raise
+                print(f"{part.name}: its failure cannot be remembered: {error}")
+            if kept:
+                kept.add(part.name, result)
         print_result(part, result)
 
     began = time.monotonic()

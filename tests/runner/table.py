@@ -12,7 +12,8 @@ SUITES = {
     "long": ("long",),
 }
 KINDS = ("step", "check", "ci", "release", "long")
-FLAGS = ("plain", "batch", "odd", "even", "watched")
+GATE = ("check", "ci")  # what every commit passes
+FLAGS = ("plain", "batch")
 
 
 class UsageError(Exception):
@@ -37,10 +38,6 @@ class Part:
     @property
     def is_batch(self) -> bool:
         return "batch" in self.flags or self.kind == "step"
-
-    @property
-    def is_always_in_ci(self) -> bool:
-        return self.kind in ("check", "ci") and self.flags.isdisjoint(("odd", "even"))
 
     @property
     def load(self):

@@ -68,7 +68,7 @@ class Job:
             ["setpriv", "--pdeathsig", "KILL", "tests/lib/contain", part.name, *self.watch.launcher, *settings.launcher,
              "bash", "-c", part.command],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, bufsize=0,
-            env={**os.environ, **self.watch.environment, "PART": part.name}, pass_fds=[self.watch.descriptor],
+            env={**settings.environment(part), **self.watch.environment}, pass_fds=[self.watch.descriptor],
             start_new_session=True, preexec_fn=self._prepare)
         self.pid = self._process.pid
         os.set_blocking(self._process.stdout.fileno(), False)

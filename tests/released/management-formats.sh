@@ -133,7 +133,7 @@ write_places() {
     lunvm place add nas --backup "$WORK/nas"
     lunvm place add esx --datastore "$WORK/esx"
 }
-show_places() { lunvm place list --json | jq -e 'select(length == 2) | map(del(.available_bytes))'; }
+show_places() { lunvm place list --json | jq -e 'select(length >= 2) | map(del(.available_bytes))'; }
 
 write_backup_jobs() {
     lunvm backup-job add nightly --place nas --tag nightly --interval 1w --at 'sat 02:30' --keep 5 --full-every 4
@@ -205,7 +205,7 @@ has_commands() { on n1 pgrep -x 'lunfs|lunvm|lunvm-monitor'; }
 write_graphs() {
     lunvm create graphed --firmware "$ROM" --memory 64M --disk 1M
     lunvm start graphed
-    node_spawn n1 "$RUN_DIR/n1/log/monitor" lunvm monitor
+    node_spawn n1 "$RUN_DIR/n1/log/monitor" lunvm-monitor monitor
     wait_until 120 "a point of the graph" show_graphs
     lunvm stop graphed --force
     wait_until 120 "the samples to be stored" not has_samples

@@ -11,14 +11,20 @@ import sys
 HEADER = "fs/export/direct/direct_abi.h"
 
 
+def _flatten(array: re.Match[str]) -> str:
+    """An array of unnamed structures, and the members of its first element."""
+    return re.sub(r"(\w+)(?=[,;])", rf"{array[2]}[0].\1", array[1]) + f" {array[2]};"
+
+
 def expressions_of(header: str) -> list[str]:
     """Each command and constant, and the size and offset of each member."""
     header = re.sub(r"//.*", "", header)
     texts = set(re.findall(r'#define (\w+) +"', header))
     expressions = sorted(set(re.findall(r"\bDIRECT_\w+", header)) - texts)
-    for name, body in re.findall(r"^(struct \w+) \{(.*?)\};", header, re.M | re.S):
+    for name, body in re.findall(r"^(struct \w+) \{(.*?)^\};", header, re.M | re.S):
         expressions.append(f"sizeof({name})")
-        for member in re.findall(r"(\w+)(?:\[[^]]*\])?[,;]", body):
+        body = re.sub(r"struct \{(.*?)\} (\w+)(\[\w+\]);", _flatten, body, flags=re.S)
+        for member in re.findall(r"((?:\w+\[0\]\.)?\w+)(?:\[[^]]*\])?[,;]", body):
             expressions += [f"offsetof({name}, {member})", f"sizeof((({name} *)0)->{member})"]
     return expressions
 

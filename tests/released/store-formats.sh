@@ -39,13 +39,13 @@ read_shared_maps() {
 
 # The file fills whole groups, whose reference trees then need more nodes than their margins hold.
 write_borrowed_nodes() {
-    truncate --size 256M "$WORK/borrowing"
+    truncate --size 600M "$WORK/borrowing"
     mkdir "$WORK/full"
     on n1 mkfs.lunfs -q -N 2 -J 8M "$WORK/borrowing"
     on n1 mount.lunfs "$WORK/borrowing" "$WORK/full" -o "local,log=$RUN_DIR/n1/log/borrowing"
-    on n1 dd if=/dev/urandom of="$WORK/full/disk" bs=1M count=64 conv=fsync status=none
+    on n1 dd if=/dev/urandom of="$WORK/full/disk" bs=1M count=136 conv=fsync status=none
     lunfs clone "$WORK/full/disk" "$WORK/full/clone"
-    every_other "$WORK/full/clone" 8192 punch
+    every_other "$WORK/full/clone" 17408 punch
     sums "$WORK/full" disk clone > "$WORK/borrowed"
     on n1 umount.fuse.lunfs "$WORK/full"
 }
@@ -103,7 +103,7 @@ read_ids() {
 # --- the store and backups -------------------------------------------------------------------------
 
 write_settings() { lunvm settings save "$WORK/settings.json"; }
-show_settings() { lunvm settings show --json; }
+show_settings() { lunvm settings show --json | jq 'del(.volumes[].records.tokens)'; } # read_tokens adds one
 read_settings() {
     lunvm place remove esx
     lunvm settings restore "$WORK/settings.json"

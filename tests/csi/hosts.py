@@ -14,7 +14,7 @@ import client
 
 MIB = 1 << 20
 RUN_DIR = pathlib.Path(os.environ["RUN_DIR"])
-MOUNT = RUN_DIR / "mount"
+MOUNT = RUN_DIR / os.environ.get("MOUNT_NAME", "mount")
 SHARED = {"mount": {}, "access_mode": {"mode": "MULTI_NODE_MULTI_WRITER"}}
 EXT4 = {"mount": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
 XFS = {**EXT4, "mount": {"fs_type": "xfs"}}

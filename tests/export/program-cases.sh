@@ -125,7 +125,7 @@ mount_is_a_user() {
     begin 16M
     mkfs.ext4 -q "$link"
     mkfifo /run/go
-    unshare --mount sh -ec "umount -il $MOUNT; mount $link $inner; echo kept > $inner/file
+    unshare --mount sh -ec "umount -il '$MOUNT'; mount $link $inner; echo kept > $inner/file
         echo > /run/go; read -r _ < /run/go; umount $inner" &
     holder=$!
     read -r _ < /run/go

@@ -18,6 +18,15 @@ ROOT = os.environ["RUN_DIR"]  # has the mount points one, two, site and vault
 MIB = 1 << 20
 DEADLINE_S = 120
 CONTENT_AT = MIB // 2  # beyond what the guest writes
+VM_NAMES, FOLDERS = ["a", "bé", "müller 2"], ["prod", "büro süd"]
+MOUNT_NAME = os.environ.get("MOUNT_NAME", "mount")
+
+
+def words_of(line: str) -> list[str]:
+    """The lines have no quotes, although some names have a space."""
+    for name in (*VM_NAMES, *FOLDERS, MOUNT_NAME):
+        line = line.replace(name, name.replace(" ", "\0"))
+    return [word.replace("\0", " ") for word in line.split()]
 
 
 @functools.cache
@@ -31,7 +40,7 @@ class Process:
         self.node, self.line, self.began = node, line, time.monotonic()
         self.process = subprocess.Popen(
             ["nsenter", "--target", pid_of(node), "--mount", "--net", "--uts", "--ipc", "--pid", "--wdns=/", "--",
-             *line.split()],
+             *words_of(line)],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, start_new_session=True)
 
     def kill(self):

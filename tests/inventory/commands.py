@@ -8,10 +8,10 @@ import glob
 import os
 from dataclasses import dataclass, replace
 
-from cluster import MIB, NODES, ROOT, seen_by, write_disk
+from cluster import FOLDERS, MIB, NODES, ROOT, VM_NAMES, seen_by, write_disk
 from model import (BACKUPS_IN_CHAIN, BACKUPS_KEPT, VOLUMES, Backup, Disk, Impossible, Vm, copies_of, need, unknown)
 
-NAMES, SNAPSHOTS = ["a", "b", "c"], ["x", "y"]
+SNAPSHOTS = ["x", "y"]
 VMS_MAX, DISKS_MAX, DELETED_MAX = 3, 4, 2
 ALL_STEPS = ("one", "two", "killed", "full")
 COPYING = ("snapshot", "back_up", "replicate", "clone")  # they copy a VM's disks as these are at one moment
@@ -76,7 +76,7 @@ class Choice:
 
     def new_name(self):
         need(len(self.world.vms) < VMS_MAX)
-        return self.of(NAMES)
+        return self.of(VM_NAMES)
 
     def spare_guest(self):
         """The snapshot of a running VM waits 5 s for a guest agent, so most of them are left out."""
@@ -132,7 +132,7 @@ def delete(choice):
 
 @command(6)
 def rename(choice):
-    volume, name = choice.vm.volume, choice.of(NAMES)
+    volume, name = choice.vm.volume, choice.of(VM_NAMES)
 
     def effect(world):
         vm = world.vm(choice.vm.id)
@@ -143,7 +143,7 @@ def rename(choice):
 
 @command(6)
 def relocate(choice):
-    volume, name = other(choice.vm.volume), choice.of(NAMES)
+    volume, name = other(choice.vm.volume), choice.of(VM_NAMES)
 
     def effect(world):
         vm = world.vm(choice.vm.id)
@@ -189,7 +189,7 @@ def copy_directory(choice):
 
 @command(3)
 def label(choice):
-    folder, tag, untag = choice.of(["prod", "test"]), *choice.random.sample(["red", "green", "blue"], 2)
+    folder, tag, untag = choice.of(FOLDERS), *choice.random.sample(["red", "green", "blue"], 2)
 
     def change(vm):
         vm.folder, vm.tags = folder, sorted({tag, *vm.tags} - {untag})

@@ -3,13 +3,14 @@
 # lunfs on the nodes of cluster.sh: source this file after it.
 #
 # One LUN file, $LUN, and one mount point path, $MOUNT, which each node sees in its own mount
-# namespace. The programs are those of $BUILD. Where a node's guard and worker are is found inside
+# namespace. The runner's MOUNT_NAME has a space and a letter outside ASCII, and so has the path of
+# every VM, folder and file on the volume. The programs are those of $BUILD. Where a node's guard and worker are is found inside
 # the node's process namespace, so that nothing outside can be hit by mistake.
 # shellcheck disable=SC2016
 
 LUN=${LUN:-$RUN_DIR/lun}
 export MOUNT_OPTIONS=${MOUNT_OPTIONS:-}
-MOUNT=$RUN_DIR/mount
+MOUNT=$RUN_DIR/${MOUNT_NAME:-mount}
 PATH=$BUILD:$PATH
 export PATH
 mkdir -p "$MOUNT"

@@ -24,6 +24,7 @@ import work
 TABLE = pathlib.Path("tests/parts.table")
 SKIPS = pathlib.Path("tests/skips.list")
 GATE_SEED = "1"
+MOUNT_NAME = "vm é"  # see tests/lib/lunfs.sh
 
 
 class Settings:
@@ -43,9 +44,13 @@ class Settings:
         self._slack = int(slack) * (4 if self.is_sanitized else 1)
 
     def environment(self, part: table.Part) -> dict[str, str]:
-        """Every commit meets the same random choices in the gate. The other suites draw new ones."""
-        is_fixed = self._is_gate and part.kind in table.GATE and not os.environ.get("SEED")
-        return {**os.environ, "PART": part.name, **({"SEED": GATE_SEED} if is_fixed else {})}
+        variables = {**os.environ, "PART": part.name}
+        if part.kind != "long":
+            variables.setdefault("MOUNT_NAME", MOUNT_NAME)
+        # Every commit meets the same random choices in the gate. The other suites draw new ones.
+        if self._is_gate and part.kind in table.GATE and not variables.get("SEED"):
+            variables["SEED"] = GATE_SEED
+        return variables
 
     def limit_seconds(self, part):
         # The constant also covers what a part downloads on its first run.

@@ -127,7 +127,7 @@ FLEET_SOCKETS=$RUN_DIR/s
 
 # exports_create NODE COUNT [SIZE]: thin disks.
 exports_create() {
-    seq -f "$MOUNT/disk%.0f" "$2" | node_exec "$1" xargs truncate --size "${3:-1M}"
+    seq -f "$MOUNT/disk%.0f" "$2" | node_exec "$1" xargs -d '\n' truncate --size "${3:-1M}"
     seq "$2" | node_exec "$1" xargs -P 4 -I @ lunfs export create "$MOUNT/disk@" --socket "$FLEET_SOCKETS@" > /dev/null
 }
 

@@ -103,7 +103,7 @@ find_ended() {
 # What still runs of a node that has ended goes, it is unmounted.
 node_clear() {
     load_kill "$1"
-    if lunfs_is_gone "$1" && ! node_exec "$1" grep -q " $MOUNT fuse" /proc/self/mounts; then return; fi
+    if lunfs_is_gone "$1" && ! node_exec "$1" grep -qF " ${MOUNT// /\\040} fuse" /proc/self/mounts; then return; fi
     within 120 "umount on $1" lunfs_umount "$1"
 }
 

@@ -87,7 +87,7 @@ _web_accounts() {
     for user in viewer operator admin; do _web_account "$user" --gid nogroup --groups "lunvm-$user"; done
     _web_account guest --gid nogroup
     for user in viewer operator admin guest; do
-        echo "$user:$(head -c 12 /dev/urandom | base64 | tr '+/' 'xy')"
+        echo "$user:süß $(head -c 12 /dev/urandom | base64 | tr '+/' 'xy')"
     done | install -m 600 /dev/stdin "$RUN_DIR/passwords"
     chpasswd --crypt-method SHA512 < "$RUN_DIR/passwords"
 }

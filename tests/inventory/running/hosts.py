@@ -3,10 +3,10 @@
 import subprocess
 from pathlib import Path
 
-from cluster import NODES, ROOT, pid_of
+from cluster import MOUNT_NAME, NODES, ROOT, pid_of
 from model import Fault
 
-MOUNT = f"{ROOT}/mount"
+MOUNT = f"{ROOT}/{MOUNT_NAME}"
 
 
 def call(line):

@@ -102,7 +102,7 @@ await testCase("snapshot schedules are set, listed and removed", async () => {
     assert.deepEqual(rows, [["hourly", 3600, 1]]);
     assert.equal((await admin.get("/schedules")).length, 2);
     await admin.expect(200, "DELETE", `${route}?wait=60&name=hourly`);
-    await admin.expect(200, "DELETE", `/schedules?wait=60&directory=${mount}/vms/mail`);
+    await admin.expect(200, "DELETE", `/schedules?wait=60&directory=${encodeURIComponent(`${mount}/vms/mail`)}`);
     assert.deepEqual(JSON.parse(await on("n2", "lunfs", "schedule", "list", "--json")), []);
 });
 

@@ -93,6 +93,23 @@ async function testTokens(): Promise<void> {
         await waitFor("the end of the stream", () => stream.hasEnded, 15);
     });
 
+    await testCase("an account whose name has a space and an umlaut logs in, and its token and its events bear that name", async () => {
+        const user = "jörg müller";
+        await on("n1", "useradd", "--badname", "--system", "--no-log-init", "--gid", "nogroup", "--groups", "lunvm-operator", user);
+        try {
+            await on("n1", "sh", "-c", 'echo "$0:süß 1" | chpasswd --crypt-method SHA512', user);
+            const reply = await new Client("n1").expect(200, "POST", "/session", { user, password: "süß 1" });
+            assert.equal(reply.json.user, user);
+            const token = JSON.parse(await on("n1", "lunvm-web", "token", "create", "büro 2", "--user", user, "--role", "operator", "--json"));
+            const elsewhere = Client.withToken("n2", token.secret);
+            await elsewhere.expect(201, "POST", "/files/directories", { path: `${mount}/by ${user}` });
+            assert.equal((await elsewhere.get("/events?kind=file.create&last=1"))[0].user, user);
+            await admin.expect(204, "DELETE", `/tokens/${token.id}`);
+        } finally {
+            await on("n1", "sed", "-i", `/^${user}:/d; s/,${user}//`, "/etc/passwd", "/etc/shadow", "/etc/group");
+        }
+    });
+
     await testCase("a token revokes no token above its own role, and a viewer's only itself", async () => {
         const [looks, alsoLooks, operates, deploys] = await Promise.all(["viewer", "viewer", "operator", "administrator"].map((role) => newToken(admin, { name: role, role })));
         const [looking, operating] = [Client.withToken("n1", looks.secret), Client.withToken("n1", operates.secret)];

@@ -15,7 +15,7 @@ async function testVolumes(admin: Client): Promise<void> {
         const viewer = await Client.login("n2", "viewer");
         const disk = `${mount}/vms/mover/disk0.raw`;
         assert.deepEqual((await viewer.get("/status")).volumes, [{ mount, state: "running", reason: null }]);
-        assert.equal((await viewer.get("/volumes/mount")).label, "web");
+        assert.equal((await viewer.get(`/volumes/${encodeURIComponent(mount.split("/").pop()!)}`)).label, "web");
         assert.deepEqual((await viewer.get(`${volume}/nodes`)).nodes.map((n: Json) => n.name), ["n1", "n2", "n3"]);
         assert.ok((await viewer.get(`${volume}/space?all`)).vm_promised_bytes >= 16 * MIB);
         assert.equal((await viewer.get(`${volume}/space?all=false`)).vm_promised_bytes, undefined);

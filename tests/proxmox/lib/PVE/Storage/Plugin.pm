@@ -6,6 +6,7 @@ package PVE::Storage::Plugin;
 use strict;
 use warnings;
 
+use File::Glob ();
 use File::Basename qw(dirname);
 use File::Path qw(make_path);
 
@@ -78,7 +79,7 @@ sub status {
 sub list_images {
     my (undef, $storeid, $scfg, $vmid) = @_;
     my @names = map { m{/images/(\d+/[^/]+[.](?:raw|qcow2|vmdk))\z} }
-        glob "$scfg->{path}/images/" . ($vmid // '*') . '/*';
+        File::Glob::bsd_glob("$scfg->{path}/images/" . ($vmid // '*') . '/*');
     return [map { { volid => "$storeid:$_" } } @names];
 }
 

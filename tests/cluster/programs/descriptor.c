@@ -96,7 +96,7 @@ static int run(int file, const char *line)
         return store(file, first, letter);
     if (sscanf(line, "cached %lld", &first) == 1)
         return is_cached(file, first);
-    if (sscanf(line, "clone %4095s", block) == 1)
+    if (sscanf(line, "clone %4095[^\n]", block) == 1)
         return clone_group(file, block);
     return strcmp(line, "sync\n") == 0 ? fsync(file) : -1;
 }

@@ -12,7 +12,7 @@ import work
 
 # On two cores. CI has 55 minutes, of which the packages, the build and `make check` take about 15.
 # Its host can be a quarter slower than the table's.
-MINUTES_MAX = {"check": 10, "ci": 33, "release": 120}
+MINUTES_MAX = {"check": 10, "ci": 37, "release": 120}
 
 
 def scripts_in_no_part(parts):

@@ -36,6 +36,8 @@ is_before_0_3() { is_first_release || [ "$RELEASE" = 8e960478 ]; }
 # Those up to 5ac02559 have no shared maps, IDs or store.
 is_before_0_4() { is_before_0_3 || [ "$RELEASE" = 5ac02559 ]; }
 
+is_last_release() { [ "$RELEASE" = "$LAST_RELEASE" ]; }
+
 has_release() {
     git -C "$REPOSITORY" cat-file -e "$RELEASE^{commit}" 2> /dev/null
 }

@@ -435,8 +435,7 @@ static bool prepare(struct keeper *keeper, struct text *why)
     vm->machine.stands_by = arrival->is_standby;
     vm->machine.is_lazy = arrival->may_be_lazy && engine_can(engine_of(&vm->machine), &vm->machine,
                                                              ENGINE_LAZY_RESTORE, NULL);
-    disk_exports_expect(&keeper->exports, vm, vm->machine.arrives);
-    return true;
+    return disk_exports_expect(&keeper->exports, vm, vm->machine.arrives, why);
 }
 
 static void unprepare(struct keeper *keeper)

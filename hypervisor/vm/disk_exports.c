@@ -221,6 +221,27 @@ static bool serve_foreign(const struct disk_exports *exports, const char *disk, 
     return false;
 }
 
+static size_t socket_number(const struct disk_exports *exports, unsigned index)
+{
+    return (size_t)(exports->used[index] - (const char *)exports->sockets) / VM_RUN_PATH_BYTES;
+}
+
+static bool note_serial(struct disk_exports *exports, unsigned index, struct text *why)
+{
+    return disk_serials_find(exports->vm, exports->vm->disks[index],
+                             exports->serials[socket_number(exports, index)], why);
+}
+
+void disk_exports_serial(const struct disk_exports *exports, unsigned index,
+                         char serial[DISK_SERIAL_BYTES])
+{
+    TEXT(why, PATH_MAX + 200);
+    if (disk_serials_find(exports->vm, exports->vm->disks[index], serial, &why))
+        return;
+    vm_log("%s", why.bytes);
+    text_copy(serial, DISK_SERIAL_BYTES, exports->serials[socket_number(exports, index)]);
+}
+
 bool disk_exports_resume(struct disk_exports *exports, unsigned index, struct text *why)
 {
     const char *disk = exports->vm->disks[index], *socket = exports->used[index];
@@ -228,8 +249,9 @@ bool disk_exports_resume(struct disk_exports *exports, unsigned index, struct te
     struct disk_export_options options;
     disk_exports_choose_options(&exports->vm->machine.hardware, index, &options);
     enum vm_access access = vm_access_check(exports->vm, disk, why);
-    if (access == VM_ACCESS_DENIED || !disk_serials_find(exports->vm, disk, serial, why))
+    if (access == VM_ACCESS_DENIED)
         return false;
+    disk_exports_serial(exports, index, serial);
     const char *const arguments[] = {"lunfs",
                                      "export",
                                      "create",
@@ -256,7 +278,8 @@ bool disk_exports_add(struct disk_exports *exports, struct text *why)
     disk_serials_record(exports->vm, &ignored);
     disk_exports_end_leftovers(exports);
     exports->used[exports->count] = choose_socket(exports);
-    bool is_done = disk_exports_resume(exports, exports->count, why);
+    bool is_done = note_serial(exports, exports->count, why) &&
+                   disk_exports_resume(exports, exports->count, why);
     if (is_done)
         set_leftover(exports, exports->used[exports->count], NULL);
     else if (why->code == CODE_DAEMON_SLOW) // lunfsd goes on creating it
@@ -308,8 +331,8 @@ static void prepare(struct disk_exports *exports, const struct vm *vm)
     }
 }
 
-void disk_exports_expect(struct disk_exports *exports, struct vm *vm,
-                         const struct machine_slots *slots)
+bool disk_exports_expect(struct disk_exports *exports, struct vm *vm,
+                         const struct machine_slots *slots, struct text *why)
 {
     prepare(exports, vm);
     for (unsigned i = 0; i < MACHINE_DISKS_MAX; i++)
@@ -318,6 +341,11 @@ void disk_exports_expect(struct disk_exports *exports, struct vm *vm,
         exports->used[exports->count] =
             exports->sockets[slots->disks[exports->count] - MACHINE_DISK_SLOT];
     vm->machine.disk_count = exports->count;
+    for (unsigned i = 0; i < exports->count; i++) {
+        if (!note_serial(exports, i, why))
+            return false;
+    }
+    return true;
 }
 
 bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struct text *why)

@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 
+#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/vm.h"
 
 struct json_object;
@@ -22,20 +23,26 @@ struct disk_exports {
     // For each socket whose disk was removed while lunfsd could not end its export, or had not yet
     // created it: a path on its volume, else NULL.
     char *leftovers[MACHINE_DISKS_MAX];
+    char serials[MACHINE_DISKS_MAX][DISK_SERIAL_BYTES]; // for each socket, when it got its disk
 };
 
 // All disks of `vm`. False: `why` has what lunfs says, and what was exported so far still is.
 bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struct text *why);
 // In its place, for a machine that arrives: the sockets have their names, also in vm->machine, and
-// nothing is exported yet (hypervisor/link/moving/hand_over.h).
-void disk_exports_expect(struct disk_exports *exports, struct vm *vm,
-                         const struct machine_slots *slots);
+// nothing is exported yet (hypervisor/link/moving/hand_over.h). False if the serial numbers cannot
+// be read.
+bool disk_exports_expect(struct disk_exports *exports, struct vm *vm,
+                         const struct machine_slots *slots, struct text *why);
 void disk_exports_end(struct disk_exports *exports);
 // The disk that has been added to vm->disks. False: `why` has what lunfs says.
 bool disk_exports_add(struct disk_exports *exports, struct text *why);
 // Nobody serves the disk in between, and vm->disks[index] may become another file. The same.
 bool disk_exports_suspend(const struct disk_exports *exports, unsigned index, struct text *why);
 bool disk_exports_resume(struct disk_exports *exports, unsigned index, struct text *why);
+// The recorded serial number of a disk that the guest has. If the record cannot be read now, that
+// is logged, and it is the one that the disk came with: the guest must get its disk back.
+void disk_exports_serial(const struct disk_exports *exports, unsigned index,
+                         char serial[DISK_SERIAL_BYTES]);
 // Whether this node could export that file, or one in that directory; else `why` says so.
 bool disk_exports_can_serve(const char *path, struct text *why);
 

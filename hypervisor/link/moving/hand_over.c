@@ -12,7 +12,6 @@
 #include "fs/protocol/control_client.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/moving/step.h"
-#include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/program.h"
 
@@ -61,11 +60,7 @@ void hand_over_init(struct hand_over *hand_over, const struct disk_exports *expo
         struct disk_export_options options;
         TEXT(generation, 24);
         disk_exports_choose_options(&exports->vm->machine.hardware, i, &options);
-        TEXT(why, PATH_MAX + 200);
-        if (!disk_serials_find(exports->vm, exports->vm->disks[i], serial, &why)) {
-            vm_log("%s", why.bytes);
-            continue;
-        }
+        disk_exports_serial(exports, i, serial);
         text_add(&generation, "%" PRIu64, generations[i]);
         hand_over->disks[i] = program_ask((const char *const[]){
             "lunfs", "export", "resolve", exports->vm->disks[i], "--socket", exports->used[i],

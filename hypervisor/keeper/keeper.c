@@ -428,7 +428,7 @@ static bool prepare(struct keeper *keeper, struct text *why)
         !keeper_tpm_begin(keeper, why))
         return false;
     vm->machine.expects_standby =
-        (arrival != NULL && arrival->is_standby) || vm_tolerance_is_enabled(vm);
+        (arrival != NULL && arrival->is_standby) || vm_tolerance_may_be_enabled(vm);
     if (arrival == NULL)
         return disk_exports_begin(&keeper->exports, vm, why);
     vm->machine.arrives = &arrival->manifest.slots;

@@ -247,7 +247,7 @@ static struct json_object *look(const void *agent)
     struct json_object *seen = json_object_new_object();
     json_add_text(seen, "node", runner.is_running ? runner.node : "");
     json_add_flag(seen, "saved", vm_is_saved(&vm));
-    json_add_flag(seen, "tolerant", vm_tolerance_is_enabled(&vm));
+    json_add_flag(seen, "tolerant", vm_tolerance_may_be_enabled(&vm));
     // Release 0.1.0 has stored no record, so its last run may have ended in a crash.
     json_add_number(seen, "end", record.since_s != 0 ? record.end : RUN_OPEN);
     json_add_number(seen, "by", record.by);

@@ -91,7 +91,7 @@ struct json_object *standby_status_describe(const struct vm *vm)
 void standby_status_summarize(const struct vm *vm, struct json_object *object)
 {
     TEXT(ignored, 1);
-    if (!vm_tolerance_is_enabled(vm))
+    if (!vm_tolerance_may_be_enabled(vm))
         return;
     CLEANUP_JSON struct json_object *answer = standby_query(vm, &ignored);
     json_add_flag(object, "fault_tolerant", true);

@@ -54,13 +54,6 @@ bool vm_tolerance_read(const struct vm *vm, struct vm_tolerance *wish, struct te
     return decode(vm, bytes, (size_t)count, wish, why);
 }
 
-bool vm_tolerance_is_enabled(const struct vm *vm)
-{
-    struct vm_tolerance wish;
-    TEXT(ignored, 1);
-    return vm_tolerance_read(vm, &wish, &ignored) && wish.is_enabled;
-}
-
 bool vm_tolerance_may_be_enabled(const struct vm *vm)
 {
     struct vm_tolerance wish;

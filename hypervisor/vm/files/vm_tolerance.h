@@ -28,8 +28,7 @@ struct vm_tolerance {
 // A VM without the file is not fault tolerant. A file that cannot be read or parsed is a failure,
 // with a sentence in `why`; an invalid member has its default. `vm` need only have been found.
 bool vm_tolerance_read(const struct vm *vm, struct vm_tolerance *wish, struct text *why);
-// After such a failure the first is false, and the second true.
-bool vm_tolerance_is_enabled(const struct vm *vm);
+// True also after such a failure.
 bool vm_tolerance_may_be_enabled(const struct vm *vm);
 // Replaces the file atomically. Hold vm_labels_lock. False with a sentence in `why`.
 bool vm_tolerance_write(const struct vm *vm, const struct vm_tolerance *wish, struct text *why);

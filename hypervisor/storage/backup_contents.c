@@ -43,7 +43,7 @@ static bool find_excluded(const struct backup_contents *contents, const char *sn
     if (file < 0 && file != -ENOENT)
         return fail(contents, VM_DISK_LIST, why);
     CLEANUP_JSON struct json_object *list = NULL;
-    if (!vm_disks_parse_list(contents->vm, file, &list, why) ||
+    if (!vm_disks_parse_list(contents->vm, snapshot, file, &list, why) ||
         !vm_id_read(contents->vm, &vm_id, why))
         return false;
     text_copy(owner.vm_id, sizeof(owner.vm_id), vm_id.text);

@@ -46,7 +46,7 @@ static bool read_list(const struct vm *vm, const char *snapshot, struct json_obj
                       struct text *why)
 {
     CLEANUP_CLOSE int file = snapshot_open(vm, snapshot, VM_DISK_LIST, O_RDONLY);
-    return vm_disks_parse_list(vm, file, list, why);
+    return vm_disks_parse_list(vm, snapshot, file, list, why);
 }
 
 static bool is_annexed(const struct vm *vm, const char *snapshot, const char *member)

@@ -43,9 +43,18 @@ void vm_disks_deinit(struct vm_disks *disks)
 
 // --- one disk ------------------------------------------------------------------------------------
 
-bool vm_disks_parse_list(const struct vm *vm, int file, struct json_object **list, struct text *why)
+bool vm_disks_parse_list(const struct vm *vm, const char *snapshot, int file,
+                         struct json_object **list, struct text *why)
 {
     int result = json_record_read(file, VM_RECORD_BYTES_MAX, list);
+    if (result == -EBADMSG && snapshot != NULL) {
+        text_fail(why, CODE_FILE,
+                  "%s: the " VM_DISK_LIST
+                  " of its snapshot %s is damaged; use another snapshot, or "
+                  "copy the disks out of this one",
+                  vm->directory, snapshot);
+        return false;
+    }
     // A link or a special file is no list, and whoever may not read it cannot change the VM.
     return result == 0 || result == -ENOENT || result == -ELOOP || result == -ENXIO ||
            result == -EMLINK || result == -EACCES || vm_record_fail(vm, VM_DISK_LIST, result, why);
@@ -54,7 +63,7 @@ bool vm_disks_parse_list(const struct vm *vm, int file, struct json_object **lis
 static bool load(const struct vm *vm, struct json_object **list, struct text *why)
 {
     CLEANUP_CLOSE int file = vm_open(vm, VM_DISK_LIST, O_RDONLY, 0);
-    return vm_disks_parse_list(vm, file, list, why);
+    return vm_disks_parse_list(vm, NULL, file, list, why);
 }
 
 static const char *name_of(const struct vm *vm, const char *path)

@@ -86,10 +86,11 @@ struct vm_disks_change {
 // Stores the list, with the description that is on the volume now.
 bool vm_disks_record(const char *directory, const struct vm_disks_change *change, struct text *why);
 
-// Reads a list from `file`, which is -errno if it could not be opened. One that is missing gives
-// NULL. Damage or an I/O error fails, because the disks would then get the IDs of others.
-bool vm_disks_parse_list(const struct vm *vm, int file, struct json_object **list,
-                         struct text *why);
+// Reads the list of a snapshot, or with NULL the VM's own, from `file`, which is -errno if it could
+// not be opened. One that is missing gives NULL.
+// Damage or an I/O error fails, because the disks would then get the IDs of others.
+bool vm_disks_parse_list(const struct vm *vm, const char *snapshot, int file,
+                         struct json_object **list, struct text *why);
 // The ID that the disk `name` has in a snapshot whose list is `list`, which may be NULL. False if
 // the list lacks it.
 bool vm_disks_id_in(const struct vm_disks *disks, struct json_object *list, const char *name,

@@ -134,13 +134,27 @@ int supervisor_read_handover(int descriptor, struct supervisor_handover *handove
     return state_version == FUSE_STATE_VERSION ? 0 : -EPROTO;
 }
 
-// Only a daemon of release 0.4.0 can have such hosts beside it.
+static bool is_running(const char *socket)
+{
+    CLEANUP_JSON struct json_object *nodes = NULL;
+    TEXT(no_answer, 1);
+    return control_client_call(socket, "nodes", NULL, &nodes, &no_answer) == 0 &&
+           json_flag(nodes, "running");
+}
+
+// Only a daemon of release 0.4.0 can have such hosts beside it. One that does not run cannot tell,
+// and is restarted only with --force.
 static int check_hosts(const char *socket, struct text *why)
 {
     CLEANUP_JSON struct json_object *state = NULL;
-    TEXT(no_answer, 1);
-    if (control_client_call(socket, "upgrade-state", NULL, &state, &no_answer) != 0 ||
-        json_count(state, "older_hosts") == 0)
+    TEXT(problem, 160);
+    if (control_client_call(socket, "upgrade-state", NULL, &state, &problem) != 0) {
+        if (!is_running(socket))
+            return 0;
+        text_add(why, "cannot tell the releases of the other hosts; try again: %s", problem.bytes);
+        return -ERROR_OLD_RELEASE;
+    }
+    if (json_count(state, "older_hosts") == 0)
         return 0;
     text_add(why, "the volume is mounted on %s: %s",
              json_object_get_string(json_element(state, "older_hosts", 0)),

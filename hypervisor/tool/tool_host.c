@@ -264,7 +264,7 @@ const struct cli_command tool_host_shutdown_command = {
 
 const struct cli_command tool_host_start_command = {
     .name = "start",
-    .summary = "Restore the VMs that host-shutdown saved on this node",
+    .summary = "Restore the VMs that a shutdown of this host has saved",
     .notes = "lunvm-guests.service runs this when the host boots.",
     .examples = "lunvm host start\n",
     .options =

@@ -30,7 +30,7 @@ _wrapper() {
 }
 
 _wrapper_sum() {
-    find "$1" -maxdepth 1 \( -name 'disk?.raw' -o -name uefi-vars -o -name tpm-state \) | sort | xargs cat | cksum
+    find "$1" -maxdepth 1 \( -name 'disk?.raw' -o -name uefi-vars -o -name tpm-state \) | sort | xargs -d '\n' cat | cksum
 }
 
 _wrapper_trap() {

@@ -359,6 +359,11 @@ tests/unit/test_operation_damage_SOURCES   := tests/unit/fs/operations/test_oper
 tests/unit/test_operation_damage_LIBRARIES := $(OPERATION_LIBRARIES)
 tests/unit/test_operation_damage_LDLIBS    := -lcmocka -lz
 
+UNIT_TESTS += tests/unit/test_fsck_rescue
+tests/unit/test_fsck_rescue_SOURCES   := tests/unit/fsck/test_fsck_rescue.c tests/unit/fsck/sim_rescue.c $(OPERATION_WORLD)
+tests/unit/test_fsck_rescue_LIBRARIES := $(OPERATION_LIBRARIES)
+tests/unit/test_fsck_rescue_LDLIBS    := -lcmocka -lz -Wl,--wrap=lun_search
+
 UNIT_TESTS += tests/unit/test_fsck_rounds
 tests/unit/test_fsck_rounds_SOURCES   := tests/unit/fsck/test_fsck_rounds.c $(OPERATION_WORLD)
 tests/unit/test_fsck_rounds_LIBRARIES := $(OPERATION_LIBRARIES)

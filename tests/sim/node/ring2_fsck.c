@@ -9,17 +9,19 @@
 
 struct fsck_run {
     struct check check;
+    const struct ring2_fsck_opener *opener;
     int exit_code;
 };
 
 static void run_body(void *argument)
 {
     struct fsck_run *run = argument;
-    run->exit_code = check_run(&run->check);
+    bool is_open = run->opener == NULL || run->opener->open(run->opener->context, &run->check) == 0;
+    run->exit_code = is_open ? check_run(&run->check) : FSCK_EXIT_OPERATIONAL;
 }
 
-static int run_with(const struct fsck_options *options, struct world *world, struct sim_disk *disk,
-                    char *output, size_t output_bytes)
+static int run_with(const struct fsck_options *options, const struct ring2_fsck_opener *opener,
+                    struct world *world, struct sim_disk *disk, char *output, size_t output_bytes)
 {
     struct world_node node;
     struct log log;
@@ -29,6 +31,7 @@ static int run_with(const struct fsck_options *options, struct world *world, str
     CHECK(run != NULL);
     world_node_init(&node, world);
     log_init_null(&log);
+    run->opener = opener;
     run->check.options = options;
     run->check.device = sim_disk_attach(disk, "fsck");
     run->check.environment = &node.environment;
@@ -50,11 +53,17 @@ int ring2_fsck_run(struct world *world, struct sim_disk *disk, char *output, siz
 {
     static const struct fsck_options options = {
         .path = "disk", .no_changes = true, .is_forced = true};
-    return run_with(&options, world, disk, output, output_bytes);
+    return run_with(&options, NULL, world, disk, output, output_bytes);
 }
 
 int ring2_fsck_repair(struct world *world, struct sim_disk *disk, char *output, size_t output_bytes)
 {
+    return ring2_fsck_open_and_repair(NULL, world, disk, output, output_bytes);
+}
+
+int ring2_fsck_open_and_repair(const struct ring2_fsck_opener *opener, struct world *world,
+                               struct sim_disk *disk, char *output, size_t output_bytes)
+{
     static const struct fsck_options options = {.path = "disk", .is_yes = true, .is_forced = true};
-    return run_with(&options, world, disk, output, output_bytes);
+    return run_with(&options, opener, world, disk, output, output_bytes);
 }

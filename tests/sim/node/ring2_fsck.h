@@ -17,3 +17,12 @@ int ring2_fsck_run(struct world *world, struct sim_disk *disk, char *output, siz
 // The same with -y for -n: it puts right what it can.
 int ring2_fsck_repair(struct world *world, struct sim_disk *disk, char *output,
                       size_t output_bytes);
+
+// What precedes the check, as fsck/rescue.h does in the program. 0, or the run ends.
+struct check;
+struct ring2_fsck_opener {
+    int (*open)(void *context, struct check *check);
+    void *context;
+};
+int ring2_fsck_open_and_repair(const struct ring2_fsck_opener *opener, struct world *world,
+                               struct sim_disk *disk, char *output, size_t output_bytes);

@@ -706,6 +706,11 @@ tests/unit/test_alert_ledger_SOURCES   := tests/unit/hypervisor/test_alert_ledge
 tests/unit/test_alert_ledger_LIBRARIES := hypervisor fs/protocol vhd base
 tests/unit/test_alert_ledger_LDLIBS    := -lcmocka -lcurl
 
+UNIT_TESTS += tests/unit/test_history_archive
+tests/unit/test_history_archive_SOURCES   := tests/unit/hypervisor/test_history_archive.c
+tests/unit/test_history_archive_LIBRARIES := hypervisor/manage/history hypervisor/errors base
+tests/unit/test_history_archive_LDLIBS    := -lcmocka -lrrd
+
 UNIT_TESTS += tests/unit/test_series
 tests/unit/test_series_SOURCES   := tests/unit/hypervisor/test_series.c
 tests/unit/test_series_LIBRARIES := hypervisor/manage/history base

@@ -152,25 +152,6 @@ await testCase("it follows a rename and a revert; no clone or later namesake has
     assert.ok(!(await isStored(key)), "late samples have brought the file back");
 });
 
-await testCase("a year fits into a file of fixed size, with its gaps; a damaged file starts again", async () => {
-    await shell("web_vm_start", "n2", "new");
-    await script("lunvm stop --force new");
-    const key = await keyOf("n2", "new");
-    const file = `${MOUNT}/.lunvm/history/${key}.v1.rrd`;
-    await waitFor("its own samples to be stored", async () => !(await script(`ls ${SPOOL}`)).includes(key));
-    await script('mkdir -p "$0/.lunvm/history"; echo damaged > "$1"', file);
-    // One sample at each noon, whose CPU load is its age in days, but none from 100 to 199 days ago.
-    const noonS = nowS() - (nowS() % 86400) + 43200;
-    const ages = [...Array(380).keys()].map((index) => 380 - index).filter((age) => age < 100 || age >= 200);
-    const rows = ages.flatMap((age) => [-20, 0].map((offset) => [noonS - age * 86400 + offset, age, 1, 1, 1, 1, 1, 1]));
-    await addSamples("n2", key, `${MOUNT}/vms/new`, rows);
-    const year = await historyOf("new", "year");
-    const expected = year.times.map((time) => (ages.includes((noonS - time) / 86400) ? (noonS - time) / 86400 : null));
-    assert.deepEqual(year.cpu_percent, expected);
-    assert.deepEqual(known((await historyOf("new", "week")).cpu_percent).slice(-6), [6, 5, 4, 3, 2, 1]);
-    assert.ok(Number(await script('stat -c %s "$1"', file)) < 100 << 10);
-});
-
 await testCase("a host whose LUN hangs keeps sampling, and shows what it has", async () => {
     await shell("web_lun_stall", "n3");
     const stalledS = nowS();

@@ -74,8 +74,10 @@ lun_path_set() {
     echo "$2" > "/proc/$(node_pid "$1")/root$RUN_DIR/$1/lun-path/control"
 }
 
+# A running lunvm service has a file open there now and then.
 lunfs_umount() {
-    node_exec "$1" sh -c 'umount "$1" || { ps -e -o pid,ppid,stat,wchan,args >&2 && false; }' sh "$MOUNT"
+    wait_until 10 "$1 to unmount" node_exec "$1" umount "$MOUNT" ||
+        { node_exec "$1" ps -e -o pid,ppid,stat,wchan,args >&2 && return 1; }
     wait_until 20 "lunfsd of $1 to end" lunfs_is_gone "$1"
 }
 

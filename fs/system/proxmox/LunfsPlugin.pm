@@ -364,7 +364,7 @@ sub qemu_blockdev_options {
             or print {*STDERR} "lunfs: '$volname' is served through the mount: $@";
         return { driver => 'host_device', filename => $link } if $link;
 
-        # The VM may come from a block export. A daemon of the second release refuses this.
+        # The VM may come from a block export. If that does not end, the attachment fails.
         my $path = $class->filesystem_path($scfg, $volname);
         eval { _run_lunfs('export', 'await', '--', $path); 1 } or print {*STDERR} "lunfs: $@";
     }

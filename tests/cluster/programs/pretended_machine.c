@@ -29,8 +29,8 @@ static int handle(void *context, const struct qmp_request *request, struct json_
         json_object_object_add(*result, "status", json_object_new_string("running"));
         return 0;
     }
-    if (strcmp(request->command, "query-commands") == 0) { // as every release does
-        *result = json_object_new_array();
+    if (strcmp(request->command, "query-commands") == 0) { // by "hold", lunvm knows its release
+        *result = json_tokener_parse("[{\"name\": \"hold\"}]");
         return 0;
     }
     *why = "it only pretends";

@@ -5,7 +5,7 @@ import { testCase, waitFor } from "../lib/tap.ts";
 import { codeOf, presentStep } from "../lib/totp.ts";
 import { Client, password } from "./lib/client.ts";
 import { mount, on, runDir, shell } from "./lib/cluster.ts";
-import { PASSWORD, grant, logIn, makeToken, makeUser } from "./lib/people.ts";
+import { PASSWORD, logIn, makeUser } from "./lib/people.ts";
 
 const admin = await Client.login("n1", "admin");
 await admin.createVm("mine", { folder: "team" });

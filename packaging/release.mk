@@ -5,7 +5,7 @@
 #   make deb    build/deb, an apt repository with the packages for the Debian release of this host
 #               DEB_BUILD_PROFILES=pkg.lunfs.noweb leaves out lunvm-web and lunvm-cluster, which need Node.js and the npm registry
 
-VERSION := $(shell sed -n 's/.*LUNFS_VERSION "\(.*\)"/\1/p' base/cli/version.h)
+VERSION := $(shell sed -n 's/.*LUNFS_VERSION  *"\(.*\)"/\1/p' base/cli/version.h)
 
 .PHONY: dist deb
 dist:

@@ -108,7 +108,8 @@ class HostKernel:
     def _new_lines(self) -> Iterable[str]:
         with contextlib.suppress(OSError):
             while records := os.read(self._descriptor, 8192):
-                yield from records.decode(errors="replace").splitlines()
+                # /dev/kmsg has \xNN for each byte outside ASCII, where a console has the byte.
+                yield from records.decode("unicode_escape").encode("latin-1").decode(errors="replace").splitlines()
 
     def new_complaints(self) -> Iterator[tuple[str, set[int]]]:
         """Each with the task that has caused it and its ancestors, as far as they are known."""

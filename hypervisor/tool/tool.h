@@ -8,6 +8,7 @@
 #include "base/host/paths.h"
 #include "fs/protocol/promises/abilities.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/remarks.h"
 #include "hypervisor/tool/tool_options.h"
 #include "hypervisor/vm/vm.h"
 
@@ -56,6 +57,11 @@ int tool_refuse(const char *format, ...) __attribute__((format(printf, 1, 2)));
 int tool_fail(int code, const char *format, ...) __attribute__((format(printf, 2, 3)));
 // The same with the sentence of `why`, and with its code if it has one.
 int tool_fail_why(int fallback, const struct text *why);
+// The exit status for the result of an operation. It reports a failure as tool_fail_why does, or
+// with CODE_USAGE as tool_refuse.
+int tool_conclude(bool is_done, int fallback, const struct text *why);
+// Prints the remarks of an operation.
+extern const struct remarks tool_remarks;
 
 // --json of a verb that has nothing else to show: the sentences are kept, and printed with the exit
 // status. That is returned, or a failure if standard output could not be written.

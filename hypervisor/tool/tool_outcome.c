@@ -172,3 +172,31 @@ int tool_refuse(const char *format, ...)
     va_end(arguments);
     return TOOL_EXIT_USAGE;
 }
+
+int tool_conclude(bool is_done, int fallback, const struct text *why)
+{
+    if (is_done)
+        return TOOL_EXIT_OK;
+    return why->code == CODE_USAGE ? tool_refuse("%s", why->bytes) : tool_fail_why(fallback, why);
+}
+
+static void print_remark(void *context, enum remark_kind kind, int code, const char *sentence)
+{
+    (void)context;
+    switch (kind) {
+    case REMARK_NOTE:
+        tool_say("%s", sentence);
+        break;
+    case REMARK_WARNING:
+        tool_say_warning("warning: %s", sentence);
+        break;
+    case REMARK_PROBLEM:
+        tool_warn("warning: %s", sentence);
+        break;
+    case REMARK_CAUSE:
+        tool_fail(code, "%s", sentence);
+        break;
+    }
+}
+
+const struct remarks tool_remarks = {.take = print_remark};

@@ -32,6 +32,14 @@ void remark_warning(const struct remarks *remarks, const char *format, ...)
     va_end(arguments);
 }
 
+void remark_notice(const struct remarks *remarks, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    tell(remarks, REMARK_NOTICE, CODE_NONE, format, arguments);
+    va_end(arguments);
+}
+
 void remark_problem(const struct remarks *remarks, const char *format, ...)
 {
     va_list arguments;

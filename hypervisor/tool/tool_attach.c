@@ -98,7 +98,7 @@ static bool attach_all(struct vm *vm, const struct tool_options *options,
         if (is_done && tool_is_given(options, "disk-bus"))
             vm_pending_add_bus(vm, vm->disk_count - 1);
         if (is_done)
-            tool_cloud_init_keep_last(vm);
+            cloud_init_keep_last(vm);
     }
     for (unsigned i = 0; i < wanted->card_count && is_done; i++)
         is_done = (replaces(options) ? replace_card : vm_add_card)(vm, &wanted->cards[i], why);

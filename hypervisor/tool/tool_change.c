@@ -11,6 +11,7 @@
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/vm_presence.h"
 #include "hypervisor/manage/tolerance/standby.h"
+#include "hypervisor/operations/boot/pending.h"
 #include "hypervisor/operations/change.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
@@ -242,7 +243,7 @@ static bool check_grants(const struct vm *vm, const struct vm *next, struct text
 
 static bool postpone_firmware(struct vm *next, const struct tool_options *options, struct text *why)
 {
-    const struct tool_firmware_wish wish = tool_firmware_wish_of(options);
+    const struct firmware_wish wish = tool_firmware_wish_of(options);
     const struct hardware *hardware = &next->machine.hardware;
     bool has_code = wish.code != NULL && hardware->uefi != HARDWARE_UEFI_OFF;
     const struct {
@@ -252,7 +253,7 @@ static bool postpone_firmware(struct vm *next, const struct tool_options *option
                    {PENDING_RESET_UEFI, wish.resets_uefi},
                    {PENDING_RESET_TPM, wish.resets_tpm},
                    {PENDING_CERTIFICATES, wish.updates_certificates}};
-    if (!tool_firmware_check(next, wish, why) ||
+    if (!firmware_check(next, wish, why) ||
         (has_code &&
          (uefi_choose_code(hardware, wish.code, why) == NULL ||
           !machine_file_take_in(next->directory, wish.code, VM_PENDING_UEFI_CODE, why))))
@@ -266,7 +267,7 @@ static bool postpone_firmware(struct vm *next, const struct tool_options *option
 
 // Copies the files that the next boot needs, and adds its actions.
 static bool postpone(struct vm *next, const struct vm *vm, const struct tool_options *options,
-                     const struct tool_cloud_init *cloud_init, struct text *why)
+                     const struct cloud_init_wish *cloud_init, struct text *why)
 {
     for (unsigned i = 0; i < MACHINE_CDROMS_MAX; i++) {
         if (keeps_drive(vm, options, i))
@@ -275,7 +276,7 @@ static bool postpone(struct vm *next, const struct vm *vm, const struct tool_opt
                  !tool_insert_medium(next, i, options->machine.cdroms[i].file, why))
             return false;
     }
-    return check_grants(vm, next, why) && tool_cloud_init_postpone(cloud_init, next, why) &&
+    return check_grants(vm, next, why) && cloud_init_postpone(cloud_init, next, why) &&
            postpone_firmware(next, options, why) && take_boot_files(next, vm, options, why);
 }
 
@@ -297,7 +298,7 @@ static bool suits_standby(const struct vm *vm, const struct vm *next,
 
 // `changed` becomes `vm` with what applies at once, and with the rest pending.
 static int work_out(struct vm *changed, const struct vm *vm, bool is_running,
-                    const struct tool_options *options, const struct tool_cloud_init *cloud_init)
+                    const struct tool_options *options, const struct cloud_init_wish *cloud_init)
 {
     static struct vm next;
     TEXT(why, WHY_BYTES);
@@ -315,7 +316,7 @@ static int work_out(struct vm *changed, const struct vm *vm, bool is_running,
     if (status == TOOL_EXIT_OK) {
         tool_engine_say_change(&next, &before, true);
         if (tool_is_given(options, "uefi") || tool_is_given(options, "disk-bus"))
-            tool_firmware_warn_of_bus(&next);
+            firmware_warn_of_bus(&next, &tool_remarks);
     }
     vm_unload(&next);
     return status;
@@ -399,14 +400,14 @@ static void finish(const struct vm *vm, int status)
         return;
     vm_pending_remove_files(&stored);
     if (status == TOOL_EXIT_OK) {
-        tool_pending_say(&stored, "Pending until the next boot: ");
+        pending_note(&stored, "Pending until the next boot: ", &tool_remarks);
         tool_outcome_add("pending_settings", vm_pending_list(&stored));
     }
     vm_unload(&stored);
 }
 
 static int set_pending(const struct vm *vm, bool is_running, const struct tool_options *options,
-                       const struct tool_cloud_init *cloud_init)
+                       const struct cloud_init_wish *cloud_init)
 {
     static struct vm changed;
     TEXT(why, WHY_BYTES);
@@ -432,7 +433,7 @@ static int set_pending(const struct vm *vm, bool is_running, const struct tool_o
 
 // The lock puts commands in a row, so that each builds on what the last one has left pending.
 static int set_running(struct vm *vm, const struct tool_options *options,
-                       const struct tool_cloud_init *cloud_init)
+                       const struct cloud_init_wish *cloud_init)
 {
     const struct cli_call *call = options->call;
     CLEANUP_CLOSE int lock = -1;
@@ -479,17 +480,17 @@ static int begin_with_pending(struct vm *vm, const struct tool_options *options)
     int status = try_options(vm, options);
     if (status != TOOL_EXIT_OK)
         return status;
-    tool_pending_say(vm, "Applying what was pending: ");
+    pending_note(vm, "Applying what was pending: ", &tool_remarks);
     bool is_done = load_next(&next, vm, &why);
     if (is_done) {
-        is_done = tool_pending_carry_out(&next, &why);
+        is_done = pending_carry_out(&next, &tool_remarks, &why);
         vm_unload(&next);
     }
     return is_done && vm_reload(vm, &why) ? TOOL_EXIT_OK : tool_fail_why(CODE_CHANGE, &why);
 }
 
 static int set_stopped(struct vm *vm, const struct tool_options *options,
-                       const struct tool_cloud_init *cloud_init)
+                       const struct cloud_init_wish *cloud_init)
 {
     TEXT(why, WHY_BYTES);
     int status = begin_with_pending(vm, options);
@@ -499,23 +500,23 @@ static int set_stopped(struct vm *vm, const struct tool_options *options,
     status = tool_change_alter(vm, options);
     if (status != TOOL_EXIT_OK)
         return status;
-    bool is_done = tool_cloud_init_change(cloud_init, vm, &why) &&
+    bool is_done = cloud_init_change(cloud_init, vm, &tool_remarks, &why) &&
                    (!tool_is_given(options, "passthrough") || vm_access_grant_devices(vm, &why)) &&
                    insert_media(vm, options, &why) && take_boot_files(vm, NULL, options, &why) &&
-                   tool_firmware_change(vm, tool_firmware_wish_of(options), &why) &&
+                   firmware_change(vm, tool_firmware_wish_of(options), &tool_remarks, &why) &&
                    vm_save(vm, vm->directory, &why);
     if (!is_done)
         return tool_fail_why(CODE_CHANGE, &why);
     vm_pending_remove_files(vm);
-    tool_cloud_init_finish(cloud_init, vm);
-    tool_firmware_warn_of_bus(vm);
+    cloud_init_finish(cloud_init, vm);
+    firmware_warn_of_bus(vm, &tool_remarks);
     tool_engine_say_change(vm, &before, false);
     tool_warn_of_saved_state(vm);
     return TOOL_EXIT_OK;
 }
 
 static int set_resting(struct vm *vm, const struct tool_options *options,
-                       const struct tool_cloud_init *cloud_init)
+                       const struct cloud_init_wish *cloud_init)
 {
     const struct cli_call *call = options->call;
     TEXT(why, WHY_BYTES);
@@ -539,7 +540,7 @@ static int set_resting(struct vm *vm, const struct tool_options *options,
 
 static int set(struct vm *vm, const struct tool_options *options)
 {
-    struct tool_cloud_init cloud_init;
+    CLOUD_INIT_WISH(cloud_init);
     struct vm_runner runner;
     TEXT(why, WHY_BYTES);
     if (!tool_cloud_init_parse(&cloud_init, options->call, &why))
@@ -549,7 +550,7 @@ static int set(struct vm *vm, const struct tool_options *options)
                    (cli_has(options->call, "allow-pending") || is_all_live(vm, options->call));
     int status =
         is_live ? set_running(vm, options, &cloud_init) : set_resting(vm, options, &cloud_init);
-    tool_cloud_init_release(&cloud_init);
+    cloud_init_release(&cloud_init);
     return status;
 }
 

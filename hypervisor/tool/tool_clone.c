@@ -112,7 +112,7 @@ struct wish {
     const struct vm *vm;
     bool is_linked;
     const char *target;                       // of a clone that is not linked,
-    const struct tool_cloud_init *cloud_init; // as this
+    const struct cloud_init_wish *cloud_init; // as this
     const char *snapshot;                     // NULL: the directory is all that the VM owns
 };
 
@@ -173,7 +173,7 @@ static bool fill(void *context, const char *partial, struct text *why)
     }
     // A linked clone continues with the disks as they are.
     if (is_done && !wish->is_linked)
-        is_done = tool_cloud_init_clone(wish->cloud_init, &clone, wish->target, why);
+        is_done = cloud_init_clone(wish->cloud_init, &clone, wish->target, &tool_remarks, why);
     is_done =
         is_done && vm_save(&clone, partial, why) && label_options_begin(wish->call, partial, why);
     vm_unload(&clone);
@@ -237,7 +237,7 @@ static int clone_linked(struct vm *vm, const struct cli_call *call, const char *
 }
 
 static int clone_with(struct vm *vm, const struct tool_options *options,
-                      const struct tool_cloud_init *cloud_init)
+                      const struct cloud_init_wish *cloud_init)
 {
     TEXT(why, PATH_MAX + 200);
     if (!machine_directory_check_unreserved(options->second, &why))
@@ -249,14 +249,14 @@ static int clone_with(struct vm *vm, const struct tool_options *options,
     CLEANUP_CLOSE int state = snapshot_lock_state(vm, false);
     if (state >= 0 && !vm_reload(vm, &why))
         return tool_fail_why(CODE_STORAGE, &why);
-    tool_firmware_flush(vm);
+    firmware_flush(vm, &tool_remarks);
     return make(&(struct wish){options->call, vm, false, options->second, cloud_init, NULL},
                 options->second);
 }
 
 static int clone_it(struct vm *vm, const struct tool_options *options)
 {
-    struct tool_cloud_init cloud_init;
+    CLOUD_INIT_WISH(cloud_init);
     TEXT(why, PATH_MAX + 200);
     // Also if it fails: all who share a template see its events, but not each other's VMs.
     command_event_note_vm(options->second);
@@ -264,7 +264,7 @@ static int clone_it(struct vm *vm, const struct tool_options *options)
         !tool_cloud_init_parse(&cloud_init, options->call, &why))
         return tool_refuse("%s", why.bytes);
     int status = clone_with(vm, options, &cloud_init);
-    tool_cloud_init_release(&cloud_init);
+    cloud_init_release(&cloud_init);
     return status;
 }
 

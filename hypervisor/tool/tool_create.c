@@ -31,7 +31,7 @@ struct making {
     tool_supply *supply; // may be NULL
     void *supply_context;
     struct tool_options options;
-    struct tool_cloud_init cloud_init;
+    struct cloud_init_wish cloud_init;
     struct vm vm;
     char disk_names[MACHINE_DISKS_MAX][PATH_MAX];
     char medium_names[MACHINE_CDROMS_MAX][PATH_MAX];
@@ -74,7 +74,7 @@ static bool take_in_firmware(const char *directory, struct machine_options *mach
     machine->boot.firmware = NULL;
     if (!uefi_files_provide(directory, &machine->hardware, named, why))
         return false;
-    tool_firmware_warn_of_certificates(&machine->hardware);
+    firmware_warn_of_certificates(&machine->hardware, &tool_remarks);
     return true;
 }
 
@@ -166,7 +166,7 @@ static bool fill(void *context, const char *partial, struct text *why)
         if (!add_disk(making, making->imports, partial, making->options.disks[i], why))
             return false;
     }
-    if (!tool_cloud_init_create(&making->cloud_init, vm, partial, making->options.target, why))
+    if (!cloud_init_create(&making->cloud_init, vm, partial, making->options.target, why))
         return false;
     if (making->needs_uefi && !tool_is_given(&making->options, "uefi") && !choose_firmware(vm, why))
         return false;
@@ -261,7 +261,7 @@ static int make(const struct cli_call *call, bool imports)
         tool_defaults_show(&making.options);
     else
         status = tool_make_machine(making.options.target, fill, &making);
-    tool_cloud_init_release(&making.cloud_init);
+    cloud_init_release(&making.cloud_init);
     if (status == TOOL_EXIT_OK && imports)
         say_imported(making.options.target);
     if (status == TOOL_EXIT_OK)

@@ -6,14 +6,10 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/host/child.h"
-#include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/link/control_call.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/nvram/nvram_file.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
-#include "hypervisor/vm/vm_drives.h"
 
 const struct cli_option tool_firmware_reset_options[] = {
     {.name = "reset-uefi", .help = "Discard the UEFI variables, including the boot entries"},
@@ -24,90 +20,13 @@ const struct cli_option tool_firmware_reset_options[] = {
     {0},
 };
 
-// The file is emptied and not removed, because an incremental backup does not record a removal.
-static bool reset_tpm(const struct vm *vm, struct text *why)
+struct firmware_wish tool_firmware_wish_of(const struct tool_options *options)
 {
-    CLEANUP_CLOSE int directory = vm_open(vm, ".", O_RDONLY | O_DIRECTORY, 0);
-    int result = directory >= 0 ? nvram_file_write(directory, VM_TPM_STATE, NULL, 0) : directory;
-    if (result != 0)
-        text_fail(why, code_of_errno(result), "%s/" VM_TPM_STATE ": %s", vm->directory,
-                  path_beneath_error_text(result));
-    return result == 0;
-}
-
-static bool update_certificates(const struct vm *vm, struct text *why)
-{
-    TEXT(added, NAME_MAX);
-    if (!uefi_update_certificates(vm, &added, why))
-        return false;
-    if (added.length > 0)
-        tool_say("%s: added %s", vm->name, added.bytes);
-    else if (uefi_has_keys(vm))
-        tool_say("%s already has the 2023 certificates", vm->name);
-    else
-        tool_say("%s has no Secure Boot keys yet; it gets them at its first start with --uefi "
-                 "secure, with the 2023 certificates of that host",
-                 vm->name);
-    return true;
-}
-
-void tool_firmware_warn_of_certificates(const struct hardware *hardware)
-{
-    TEXT(why, PATH_MAX);
-    if (hardware->uefi == HARDWARE_UEFI_SECURE && !uefi_check_certificates(&why))
-        tool_say_warning(
-            "warning: %s. Without them the VM refuses boot loaders that have only the new "
-            "signature; `lunvm set --update-certificates` adds them later",
-            why.bytes);
-}
-
-struct tool_firmware_wish tool_firmware_wish_of(const struct tool_options *options)
-{
-    return (struct tool_firmware_wish){.code = options->machine.boot.firmware,
-                                       .resets_uefi = tool_is_given(options, "reset-uefi"),
-                                       .resets_tpm = tool_is_given(options, "reset-tpm"),
-                                       .updates_certificates =
-                                           tool_is_given(options, "update-certificates")};
-}
-
-bool tool_firmware_check(const struct vm *vm, struct tool_firmware_wish wish, struct text *why)
-{
-    if (!wish.updates_certificates || vm->machine.hardware.uefi != HARDWARE_UEFI_OFF)
-        return true;
-    text_fail(why, CODE_SETTING, "%s: --update-certificates needs a VM with --uefi", vm->name);
-    return false;
-}
-
-bool tool_firmware_change(const struct vm *vm, struct tool_firmware_wish wish, struct text *why)
-{
-    enum hardware_uefi uefi = vm->machine.hardware.uefi;
-    bool resets_uefi = wish.resets_uefi, resets_tpm = wish.resets_tpm;
-    bool updates = wish.updates_certificates;
-    if (!tool_firmware_check(vm, wish, why))
-        return false;
-    if ((resets_uefi || resets_tpm || updates) && vm_is_saved(vm)) {
-        text_fail(why, CODE_VM_SAVED,
-                  "%s: the VM is saved, and its guest still uses what would be %s; restore "
-                  "it and shut it down first",
-                  vm->name, updates ? "changed" : "reset");
-        return false;
-    }
-    return (uefi == HARDWARE_UEFI_OFF ||
-            uefi_files_provide(vm->directory, &vm->machine.hardware, wish.code, why)) &&
-           (!resets_uefi || uefi_files_reset(vm->directory, why)) &&
-           (!updates || update_certificates(vm, why)) && (!resets_tpm || reset_tpm(vm, why));
-}
-
-// Not an error, because the VM may boot from another drive, or have another build of OVMF.
-void tool_firmware_warn_of_bus(const struct vm *vm)
-{
-    const struct hardware *hardware = &vm->machine.hardware;
-    enum hardware_bus bus = hardware_disk_bus(hardware, 0);
-    if (hardware->uefi != HARDWARE_UEFI_OFF && vm->disk_count > 0 && !uefi_can_boot_from(bus))
-        tool_say_warning(
-            "warning: Debian's OVMF cannot boot from %s, which the first disk is on; put the "
-            "boot disk on ahci, nvme, virtio or virtio-scsi with `lunvm set --disk-bus`",
-            vm_bus_names[bus]);
+    return (struct firmware_wish){.code = options->machine.boot.firmware,
+                                  .resets_uefi = tool_is_given(options, "reset-uefi"),
+                                  .resets_tpm = tool_is_given(options, "reset-tpm"),
+                                  .updates_certificates =
+                                      tool_is_given(options, "update-certificates")};
 }
 
 static bool load_default_variables(struct machine_options *machine, struct text *why)
@@ -137,29 +56,4 @@ bool tool_firmware_prepare_run(struct machine_options *machine, struct text *why
         return true;
     machine->boot.uefi_code = uefi_choose_code(&machine->hardware, machine->boot.firmware, why);
     return machine->boot.uefi_code != NULL && load_default_variables(machine, why);
-}
-
-// In a child, because a process has only one line to another node, and ending it takes a moment.
-static bool ask_for_flush(const struct vm *vm)
-{
-    TEXT(why, VM_PATH_BYTES);
-    pid_t child = fork();
-    if (child != 0)
-        return child_reap(child) == 0;
-    int socket = vm_connect(vm, "control", &why);
-    _exit(socket >= 0 && control_call(socket, "nvram-flush", NULL, NULL, &why) ? 0 : 1);
-}
-
-void tool_firmware_flush(const struct vm *vm)
-{
-    const struct hardware *hardware = &vm->machine.hardware;
-    struct vm_runner runner;
-    if (hardware->uefi == HARDWARE_UEFI_OFF && !hardware->has_tpm)
-        return;
-    vm_find_runner(vm, &runner);
-    if (runner.is_running && !ask_for_flush(vm))
-        tool_say_warning(
-            "%s: warning: the guest's latest changes to its UEFI variables or TPM may be "
-            "missing; see the VM's log in /run/lunvm on %s",
-            vm->name, runner.node);
 }

@@ -60,16 +60,6 @@ bool tool_insert_medium(struct vm *vm, unsigned drive, const char *wish, struct 
 bool tool_change_medium(struct vm *vm, unsigned drive, const char *wish, struct text *why);
 extern const struct cli_command tool_cdrom_command;
 
-// tool_pending.c: what a boot does about pending changes (hypervisor/vm/files/vm_pending.h).
-// Carries out the actions, and saves the description without them. False with one sentence in
-// `why`.
-bool tool_pending_carry_out(struct vm *next, struct text *why);
-bool tool_pending_settle(struct vm *next, struct text *why); // for struct keeper_upcalls
-// A line for each change, after `prefix`.
-void tool_pending_say(const struct vm *vm, const char *prefix);
-// After a start: tells if it has done without the changes that `vm` had.
-void tool_pending_warn(const struct vm *vm);
-
 // tool_option_sets.c
 extern const struct cli_option tool_hardware_options[];  // boot files, memory, vCPUs, vsock
 extern const struct cli_option tool_policy_options[];    // memory overcommit, loss of a disk

@@ -190,6 +190,9 @@ static void print_remark(void *context, enum remark_kind kind, int code, const c
     case REMARK_WARNING:
         tool_say_warning("warning: %s", sentence);
         break;
+    case REMARK_NOTICE:
+        tool_say_warning("%s", sentence);
+        break;
     case REMARK_PROBLEM:
         tool_warn("warning: %s", sentence);
         break;

@@ -10,6 +10,7 @@
 #include "hypervisor/manage/cluster/vm_state.h"
 #include "hypervisor/manage/ha/vm_status.h"
 #include "hypervisor/manage/tolerance/standby_status.h"
+#include "hypervisor/operations/boot/pending.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/storage/mirror.h"
 #include "hypervisor/tool/tool.h"
@@ -180,7 +181,7 @@ static int show(struct vm *vm, const struct tool_options *options)
         print(vm, &runner, state.bytes);
         print_tolerance(vm, &runner);
         vm_labels_print(&labels);
-        tool_pending_say(vm, "pending  ");
+        pending_note(vm, "pending  ", &tool_remarks);
         if (vm->pending != NULL && *vm->pending_problem != '\0')
             escape_printf("warning  it has booted without its pending changes: %s\n",
                           vm->pending_problem);

@@ -70,7 +70,7 @@ static int take(struct vm *vm, const struct tool_options *options, struct stop_r
     SNAPSHOT_ORDER(order);
     if (!snapshot_order_make(&order, vm, options->second, &why))
         return tool_fail_why(CODE_SNAPSHOT, &why);
-    tool_firmware_flush(vm);
+    firmware_flush(vm, &tool_remarks);
     vm_find_runner(vm, &runner);
     if (runner.is_running && !tool_is_given(options, "as-state"))
         return create_frozen(vm, &order);

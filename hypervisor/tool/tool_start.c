@@ -19,6 +19,7 @@
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/host/systemd_scope.h"
 #include "hypervisor/manage/memory/pool.h"
+#include "hypervisor/operations/boot/pending.h"
 #include "hypervisor/store/locks.h"
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_firmware.h"
@@ -35,6 +36,11 @@
 #include "hypervisor/vm/vm.h"
 
 enum { LOG_BYTES = 4096 }; // how much of a failed start's log is shown
+
+static bool settle_pending(struct vm *next, struct text *why)
+{
+    return pending_settle(next, &tool_remarks, why);
+}
 
 // What the keeper says goes to a file that outlives this terminal.
 static int open_log(const struct vm *vm)
@@ -58,7 +64,7 @@ _Noreturn static void keep(struct vm *vm, struct arrival *arrival, int log, int 
     local_vm_register(vm);
     if (!systemd_scope_enter(vm, &why))
         vm_log("the VM has no systemd scope, so a host shutdown may cut its power: %s", why.bytes);
-    static const struct keeper_upcalls upcalls = {memory_pool_admit, tool_pending_settle};
+    static const struct keeper_upcalls upcalls = {memory_pool_admit, settle_pending};
     keeper_run(vm, arrival, started, &upcalls);
 }
 
@@ -154,7 +160,7 @@ int tool_boot(struct vm *vm, const struct tool_options *options)
     if (!vm_remove_file(vm, VM_STATE) || !vm_remove_file(vm, VM_SPOOL))
         return tool_fail(code_of_errno(errno), "%s: %s", vm->directory, strerror(errno));
     if (vm->machine.hardware.uefi == HARDWARE_UEFI_SECURE && !uefi_has_keys(vm))
-        tool_firmware_warn_of_certificates(&vm->machine.hardware);
+        firmware_warn_of_certificates(&vm->machine.hardware, &tool_remarks);
     warn_of_bridges(&vm->machine);
     record_lost_run(vm);
     stale_claims_ask_last_host(vm);
@@ -206,7 +212,7 @@ static int start(struct vm *vm, const struct tool_options *options)
         return tool_fail(code_or(&why, CODE_START), "%s; or start it with --force", why.bytes);
     int status = tool_protected_start(vm, options, take_and_start, true);
     if (status == TOOL_EXIT_OK)
-        tool_pending_warn(vm);
+        pending_warn(vm, &tool_remarks);
     return status;
 }
 

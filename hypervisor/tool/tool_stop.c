@@ -19,6 +19,7 @@
 #include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/host/local_vms.h"
 #include "hypervisor/manage/tolerance/standby.h"
+#include "hypervisor/operations/boot/pending.h"
 #include "hypervisor/operations/reboot.h"
 #include "hypervisor/tool/tool_protected.h"
 #include "hypervisor/vm/catalog/vm_id.h"
@@ -225,7 +226,7 @@ static int reboot_guest(struct vm *vm, const struct tool_options *options)
         return tool_refuse("%s", why.bytes);
     if (!reboot_run(vm, timeout_ms, &why))
         return tool_fail_why(CODE_FAILED, &why);
-    tool_pending_warn(vm);
+    pending_warn(vm, &tool_remarks);
     return TOOL_EXIT_OK;
 }
 

@@ -129,7 +129,7 @@ int tool_make_machine(const char *target,
         vm_id_note(&vm);
         tool_outcome_add("vm_id", vm.id[0] != '\0' ? json_object_new_string(vm.id) : NULL);
         tool_warn_if_hidden(&vm);
-        tool_firmware_warn_of_bus(&vm);
+        firmware_warn_of_bus(&vm, &tool_remarks);
     } else {
         machine_directory_remove(vm.directory, &ignored);
     }

@@ -93,7 +93,7 @@ void declaration_add_labels(struct json_object *to, const struct vm_labels *labe
 }
 
 bool declaration_add_cloud_init(struct json_object *to, const struct vm *vm,
-                                const struct tool_cloud_init *wish, struct text *why)
+                                const struct cloud_init_wish *wish, struct text *why)
 {
     static const struct {
         const char *member, *setting;
@@ -103,7 +103,7 @@ bool declaration_add_cloud_init(struct json_object *to, const struct vm *vm,
                 {"gateway", "gateway", true},     {"dns", "dns", true},
                 {"user_data", "user-data", false}};
     CLEANUP_JSON struct json_object *settings = NULL;
-    if (!tool_cloud_init_foresee(wish, vm, &settings, why))
+    if (!cloud_init_foresee(wish, vm, &settings, why))
         return false;
     json_add_flag(to, "cloud_init", settings != NULL);
     for (size_t i = 0; settings != NULL && i < sizeof(rows) / sizeof(rows[0]); i++) {
@@ -186,7 +186,7 @@ struct json_object *declaration_read(const struct vm *next, struct text *why)
     declaration_add_settings(all, next);
     add_files(all, next);
     if (!add_devices(all, next, why) ||
-        !declaration_add_cloud_init(all, next, &(struct tool_cloud_init){.changes = NULL}, why))
+        !declaration_add_cloud_init(all, next, &(struct cloud_init_wish){.changes = NULL}, why))
         return NULL;
     json_object_object_del(all, "user_data");
     json_object_object_del(all, "passthrough"); // the API gives no VM a host's devices

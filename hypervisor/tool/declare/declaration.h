@@ -5,7 +5,7 @@
 
 #include "hypervisor/vm/vm_labels.h"
 
-struct tool_cloud_init;
+struct cloud_init_wish;
 struct vm_disk;
 struct vm_disks;
 
@@ -17,7 +17,7 @@ void declaration_add_settings(struct json_object *to, const struct vm *vm);
 void declaration_add_labels(struct json_object *to, const struct vm_labels *labels);
 // As they would be with `wish`. This includes "user_data", which may be secret.
 bool declaration_add_cloud_init(struct json_object *to, const struct vm *vm,
-                                const struct tool_cloud_init *wish, struct text *why);
+                                const struct cloud_init_wish *wish, struct text *why);
 
 // An item of "disk". A size of 0 is left out.
 void declaration_add_disk(struct text *to, const struct vm_disks *disks, const struct vm_disk *disk,

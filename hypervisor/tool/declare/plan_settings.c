@@ -87,13 +87,13 @@ static bool note_cloud_init(struct steps *steps, const struct vm *next, const st
 {
     CLEANUP_JSON struct json_object *from = json_object_new_object();
     CLEANUP_JSON struct json_object *to = json_object_new_object();
-    struct tool_cloud_init wish;
+    CLOUD_INIT_WISH(wish);
     if (!tool_cloud_init_parse(&wish, steps->call, why))
         return false;
     bool is_valid =
-        declaration_add_cloud_init(from, next, &(struct tool_cloud_init){.changes = NULL}, why) &&
+        declaration_add_cloud_init(from, next, &(struct cloud_init_wish){.changes = NULL}, why) &&
         declaration_add_cloud_init(to, wanted, &wish, why);
-    tool_cloud_init_release(&wish);
+    cloud_init_release(&wish);
     *differs = is_valid && steps_note_differences(steps, from, to);
     return is_valid;
 }

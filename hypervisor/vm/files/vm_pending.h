@@ -14,7 +14,7 @@
 #define PENDING_RESET_TPM    "reset_tpm"
 #define PENDING_CERTIFICATES "update_certificates"
 #define PENDING_UEFI_CODE    "uefi_code"  // take it from VM_PENDING_UEFI_CODE
-#define PENDING_CLOUD_INIT   "cloud_init" // an object: hypervisor/tool/tool_cloud_init.h
+#define PENDING_CLOUD_INIT   "cloud_init" // an object: storage/cloud_init/cloud_init.h
 
 #define VM_PENDING_UEFI_CODE "uefi-code.pending"
 #define VM_PENDING_USER_DATA "cloud-init.user-data.pending"

@@ -24,6 +24,14 @@ void remark_note(const struct remarks *remarks, const char *format, ...)
     va_end(arguments);
 }
 
+void remark_hint(const struct remarks *remarks, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    tell(remarks, REMARK_HINT, CODE_NONE, format, arguments);
+    va_end(arguments);
+}
+
 void remark_warning(const struct remarks *remarks, const char *format, ...)
 {
     va_list arguments;

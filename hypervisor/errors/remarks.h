@@ -5,6 +5,7 @@
 
 enum remark_kind {
     REMARK_NOTE,    // what was done or chosen
+    REMARK_HINT,    // for a person who watches: it is no result, and is recorded nowhere
     REMARK_WARNING, // the result is as asked, but has a consequence that the user may not expect
     REMARK_NOTICE,  // the same, in a sentence that is shown without the label "warning"
     REMARK_PROBLEM, // a side step has failed, and the work continues
@@ -18,6 +19,8 @@ struct remarks {
 };
 
 void remark_note(const struct remarks *remarks, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void remark_hint(const struct remarks *remarks, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void remark_warning(const struct remarks *remarks, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

@@ -20,6 +20,7 @@
 #include "hypervisor/manage/health/health.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/memory/pool.h"
+#include "hypervisor/operations/power/launch.h"
 #include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/vm.h"
 
@@ -71,8 +72,7 @@ static bool serve_other(struct section_stream *from)
     return true;
 }
 
-int incoming_serve(int socket, const struct sockaddr *address, socklen_t length,
-                   incoming_launcher *launch)
+int incoming_serve(int socket, const struct sockaddr *address, socklen_t length)
 {
     static struct arrival arrival;
     static struct vm vm;
@@ -97,10 +97,13 @@ int incoming_serve(int socket, const struct sockaddr *address, socklen_t length,
         vm_log_failure(&arrival.why);
         return EXIT_FAILURE;
     }
-    int status = launch(&vm, &arrival);
-    if (status == EXIT_SUCCESS)
-        vm_log(arrival.is_standby ? "%s: standing by for %s"
-                                  : "%s: incoming migration from %s completed",
-               vm.directory, peer);
-    return status;
+    TEXT(why, PATH_MAX);
+    if (!launch_supervisor(&vm, &arrival, &vm_log_remarks, &why)) {
+        vm_log_failure(&why);
+        return EXIT_FAILURE;
+    }
+    vm_log(arrival.is_standby ? "%s: standing by for %s"
+                              : "%s: incoming migration from %s completed",
+           vm.directory, peer);
+    return EXIT_SUCCESS;
 }

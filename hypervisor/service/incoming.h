@@ -5,12 +5,5 @@
 
 #include <sys/socket.h>
 
-struct arrival;
-struct vm;
-
-// Leaves a supervisor with the VM, ends `arrival`, and returns an exit status.
-typedef int incoming_launcher(struct vm *vm, struct arrival *arrival);
-
 // Returns the exit status of the process, and has logged a failure.
-int incoming_serve(int socket, const struct sockaddr *address, socklen_t length,
-                   incoming_launcher *launch);
+int incoming_serve(int socket, const struct sockaddr *address, socklen_t length);

@@ -26,6 +26,7 @@
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/manage/records/record_folder.h"
 #include "hypervisor/manage/tolerance/standby_service.h"
+#include "hypervisor/service/incoming.h"
 #include "hypervisor/service/job_starter.h"
 #include "hypervisor/store/home.h"
 #include "hypervisor/store/store.h"
@@ -289,8 +290,7 @@ static void accept_one(struct service *service, int listener)
         return;
     pid_t child = socket >= 0 ? fork_helper(service, socket) : -errno;
     if (child == 0)
-        _exit(incoming_serve(HELPER_FILE, (struct sockaddr *)&address, length,
-                             service->config->launch));
+        _exit(incoming_serve(HELPER_FILE, (struct sockaddr *)&address, length));
     if (child > 0) {
         service->refusal = (struct vm_log_once){0};
         return;

@@ -12,15 +12,12 @@
 
 #include <stdbool.h>
 
-#include "hypervisor/service/incoming.h"
-
 struct text;
 
 struct service_config {
     // Runs no jobs, and fails unless it can listen at once. Otherwise it listens whenever this host
     // is in a cluster that has a key.
     bool is_listener_only;
-    incoming_launcher *launch;
     void (*execute_helper)(char **arguments); // returns only with errno
 };
 

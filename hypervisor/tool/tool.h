@@ -70,8 +70,6 @@ int tool_outcome_end(int status);
 // Adds a member to that result, and takes `value` over. False without --json.
 bool tool_outcome_add(const char *name, struct json_object *value);
 
-// tool_cpu.c: cpu_baseline_settle, with a note about nodes that a new baseline could not count.
-bool tool_settle_baseline(struct vm *vm, struct text *why);
 extern const struct cli_command tool_cpu_command;
 
 // False: the host has no random numbers.
@@ -110,25 +108,9 @@ int tool_import_disks(const struct cli_call *call);
 typedef bool tool_supply(void *context, const char *partial, struct vm *vm, struct text *why);
 int tool_create_supplied(const struct tool_options *options, tool_supply *supply, void *context);
 
-// Leaves a keeper with `vm`, which has been taken and has settled here (keeper_run), and waits
-// until the guest runs: the exit status. `arrival`, or NULL, is ended here.
-struct arrival;
-int tool_launch(struct vm *vm, struct arrival *arrival);
-// The machine, which has been taken, goes on from its state, or from that of `snapshot`: the same.
-int tool_go_on(struct vm *vm, const char *snapshot, const struct tool_options *options);
-// The work of `lunvm restore`, for tool_on_target.
-int tool_restore(struct vm *vm, const struct tool_options *options);
 // tool_backup.c: `lunvm restore NAME FILE...`.
 int tool_restore_backup(const struct cli_call *call);
 extern const struct cli_command tool_verify_command;
-// Has its memory copied to the node or snapshot `name`, or "", and says how it went: the exit
-// status. It is cancelled when `stop` comes.
-struct stop_request;
-enum tool_way { TOOL_TO_NODE, TOOL_TO_STATE, TOOL_TO_SNAPSHOT };
-int tool_move_to(const struct vm *vm, enum tool_way way, const char *name,
-                 const struct tool_options *options, struct stop_request *stop);
-// Bytes of its memory that the guest writes to in a second; 0 also if nobody tells.
-uint64_t tool_measure(const struct vm *vm);
 
 extern const struct cli_command tool_host_shutdown_command, tool_host_start_command,
     tool_link_command, tool_rename_command;

@@ -214,44 +214,6 @@ static void print_json(const struct survey *survey)
     json_object_put(json);
 }
 
-// --- nodes without a record ----------------------------------------------------------------------
-
-// Such a node may be one that runs no VMs, so this is no error.
-static void note_unrecorded(const struct cpu_nodes *recorded)
-{
-    static struct nodes cluster;
-    bool is_recorded[NODES_MAX + 1] = {false};
-    TEXT(ignored, 1);
-    if (!nodes_read(&cluster, &ignored))
-        return;
-    is_recorded[cluster.own] = true;
-    for (unsigned i = 0; i < recorded->count; i++)
-        is_recorded[nodes_find_host(&cluster, recorded->each[i].name)] = true;
-    for (unsigned i = 0; i < cluster.count; i++) {
-        if (!is_recorded[i])
-            escape_fprintf(stderr,
-                           "lunvm: node %s has not recorded its CPU and does not count for a "
-                           "baseline; if it runs VMs, run `lunvm host cpu` there\n",
-                           cluster.each[i].name);
-    }
-}
-
-bool tool_settle_baseline(struct vm *vm, struct text *why)
-{
-    static struct cpu_nodes nodes;
-    const struct hardware *hardware = &vm->machine.hardware;
-    bool is_new =
-        hardware->cpu > HARDWARE_CPU_HOST && hardware->cpu_features.baseline != hardware->cpu;
-    char volume[PATH_MAX];
-    TEXT(ignored, 1);
-    if (!cpu_baseline_settle(vm, why))
-        return false;
-    if (is_new && cpu_baseline_applies(&vm->machine) && cpu_volume_of(vm->directory, volume) &&
-        cpu_volume_read_nodes(volume, &nodes, &ignored))
-        note_unrecorded(&nodes);
-    return true;
-}
-
 // --- the default ---------------------------------------------------------------------------------
 
 // A default is for the whole volume, so every node must be able to run it.
@@ -356,7 +318,7 @@ static int run_cpu(const struct cli_call *call)
         !(name != NULL ? set_default(&survey, wanted.cpu, &why)
                        : cpu_volume_read_default(survey.volume, &survey.standard, &why)))
         return tool_fail_why(CODE_HOST_STEP, &why);
-    note_unrecorded(&survey.nodes);
+    cpu_nodes_hint_unrecorded(&survey.nodes, &tool_remarks);
     if (cli_has(call, "json"))
         print_json(&survey);
     else

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/tool/tool_engine.h"
 
-#include <elf.h>
 #include <fcntl.h>
 #include <libgen.h>
 #include <string.h>
@@ -15,9 +14,9 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/host_kvm.h"
-#include "hypervisor/manage/cluster/vm_state.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/manage/host/default_engine.h"
+#include "hypervisor/operations/target.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_defaults.h"
 #include "hypervisor/vm/hardware/engine_settings.h"
@@ -181,54 +180,10 @@ bool tool_engine_check(const struct machine_options *machine, struct text *why)
 int tool_engine_require(const struct vm *vm, enum engine_ability ability)
 {
     TEXT(why, WHY_BYTES);
-    return engine_can_with_vm(engine_of(&vm->machine), vm, ability, &why)
-               ? TOOL_EXIT_OK
-               : tool_fail(CODE_UNSUPPORTED, "%s: %s", vm->name, why.bytes);
+    return tool_conclude(target_require(vm, ability, &why), CODE_UNSUPPORTED, &why);
 }
 
 // --- what is shown -------------------------------------------------------------------------------
-
-bool tool_engine_is_emulated(const struct vm *vm)
-{
-    struct vm_runner runner = {.is_running = false};
-    if (engine_of(&vm->machine)->emulates)
-        vm_find_runner(vm, &runner);
-    CLEANUP_JSON struct json_object *status =
-        runner.is_running ? vm_state_ask(NULL, vm, runner.node, "query-status") : NULL;
-    return json_flag(status, "emulated");
-}
-
-static void warn_of_emulation(const struct vm *vm)
-{
-    const struct hardware *hardware = &vm->machine.hardware;
-    tool_warn("warning: %s was booted on a host without KVM, so its vCPUs are emulated "
-              "and it runs many times slower%s%s; enable virtualization in that host's firmware",
-              vm->name, hardware->has_hyperv ? "; --hyperv has no effect" : "",
-              hardware->has_pmu ? "; --pmu has no effect" : "");
-}
-
-// QEMU loads the initrd of an ELF kernel 160 KiB below the top of the low memory. With a TPM's log,
-// SeaBIOS has put the ACPI tables there. The loader of a bzImage asks the BIOS first.
-static bool may_lose_acpi(const struct machine_options *machine)
-{
-    char magic[SELFMAG];
-    if (machine->hardware.engine != HARDWARE_ENGINE_QEMU || !machine->hardware.has_tpm ||
-        machine->boot.kernel == NULL || machine->boot.initrd == NULL)
-        return false;
-    CLEANUP_CLOSE int kernel = path_named_open(machine->boot.kernel, O_RDONLY, 0);
-    return kernel >= 0 && read(kernel, magic, SELFMAG) == SELFMAG &&
-           memcmp(magic, ELFMAG, SELFMAG) == 0;
-}
-
-void tool_engine_warn_after_start(const struct vm *vm)
-{
-    if (tool_engine_is_emulated(vm))
-        warn_of_emulation(vm);
-    if (may_lose_acpi(&vm->machine))
-        tool_warn("warning: the guest of %s may find neither ACPI nor its TPM, because QEMU loads "
-                  "the initrd of an ELF kernel over their tables; give --kernel a bzImage",
-                  vm->name);
-}
 
 void tool_engine_add_lacks(struct json_object *object, const struct vm *vm)
 {

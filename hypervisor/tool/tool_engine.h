@@ -24,9 +24,5 @@ bool tool_engine_check(const struct machine_options *machine, struct text *why);
 // TOOL_EXIT_OK, or it has reported that the VM's engine cannot do that.
 int tool_engine_require(const struct vm *vm, enum engine_ability ability);
 
-// Asks the supervisor of a VM whose engine can emulate.
-bool tool_engine_is_emulated(const struct vm *vm);
-// Of emulation, and of settings that the guest does not get.
-void tool_engine_warn_after_start(const struct vm *vm);
 // Adds the array "lacks" with the abilities that the VM does not have, if there are any.
 void tool_engine_add_lacks(struct json_object *object, const struct vm *vm);

@@ -8,20 +8,15 @@
 
 #include "base/cleanup.h"
 #include "base/cli/value.h"
-#include "base/host/child.h"
 #include "base/host/clock.h"
-#include "base/host/paths.h"
 #include "base/text.h"
 #include "hypervisor/link/members.h"
-#include "hypervisor/manage/cluster/autostart.h"
+#include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/host_steps.h"
-#include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/manage/host/host_shutdown.h"
-#include "hypervisor/manage/host/local_vms.h"
-#include "hypervisor/manage/host/resume_list.h"
-#include "hypervisor/manage/tolerance/standby.h"
-#include "hypervisor/tool/tool.h"
+#include "hypervisor/operations/power/host_guests.h"
+#include "hypervisor/tool/tool_power.h"
 #include "hypervisor/vm/log/vm_log.h"
 
 enum { TIMEOUT_MS = 600000, TIMEOUT_MS_MIN = 1000, TIMEOUT_MS_MAX = 86400000 };
@@ -125,84 +120,7 @@ static int run_host_shutdown(const struct cli_call *call)
                               timeout_ms,
                               "No VM runs on the hosts that are up. Power them off, in any order.");
     vm_log_begin();
-    if (!host_shutdown_begin())
-        return TOOL_EXIT_FAILURE;
-    uint64_t begun_ms = clock_now_ms(CLOCK_MONOTONIC);
-    standby_end_all_here(timeout_ms / 2);
-    timeout_ms -= MIN(clock_now_ms(CLOCK_MONOTONIC) - begun_ms, timeout_ms / 2);
-    return host_shutdown_run(timeout_ms, extension_ms, protection_may_migrate) ? TOOL_EXIT_OK
-                                                                               : TOOL_EXIT_FAILURE;
-}
-
-// In a child, so that the supervisor inherits nothing of the VMs before it.
-static bool restore(struct tool_options *options, const char *directory)
-{
-    options->target = directory;
-    pid_t child = fork();
-    if (child == 0)
-        _exit(tool_on_target(options, tool_restore));
-    bool is_restored = child_reap(child) == TOOL_EXIT_OK;
-    vm_log("%s: %s", directory, is_restored ? "restored" : "not restored; the VM stays saved");
-    return is_restored;
-}
-
-// Pacemaker restores a protected VM, where there is a host for it. But one that it takes for
-// stopped, as release 0.2.0 has left a VM that it saved, is restored here.
-static enum resume_state ask_ha(const char *directory)
-{
-    static struct vm vm;
-    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
-    struct run_record record;
-    TEXT(ignored, 1);
-    if (!vm_load(&vm, directory, &ignored))
-        return RESUME_DUE;
-    bool is_known = protection_open(&protection, &vm, &ignored);
-    run_record_read(&vm, &record);
-    vm_unload(&vm);
-    if (!is_known)
-        return RESUME_WAITING;
-    if (protection.resource == NULL)
-        return RESUME_DUE;
-    bool is_acknowledged = record.since_s == 0;
-    return resources_is_stopped(&protection.cib, protection.resource) && !is_acknowledged
-               ? RESUME_DUE
-               : RESUME_OBSOLETE;
-}
-
-// One pass over the list. Returns how many VMs still wait for their volume or for Pacemaker.
-static unsigned restore_due(struct tool_options *options, bool is_last, struct paths *failed)
-{
-    CLEANUP_PATHS struct paths entries = {.count = 0};
-    unsigned waiting = 0;
-    resume_list_read(&entries);
-    for (size_t i = 0; i < entries.count && !host_shutdown_has_begun(); i++) {
-        char directory[PATH_MAX];
-        enum resume_state state = resume_list_examine(entries.each[i], directory);
-        const char *obstacle =
-            state == RESUME_DUE ? "Pacemaker is not running" : "its volume is not mounted";
-        if (state == RESUME_DUE)
-            state = ask_ha(directory);
-        if (state == RESUME_WAITING && is_last)
-            vm_log("%s: not restored: %s", directory, obstacle);
-        if (state == RESUME_DUE && !restore(options, directory))
-            paths_add(failed, directory);
-        if (state == RESUME_WAITING)
-            waiting++;
-        else
-            unlink(entries.each[i]);
-    }
-    return waiting;
-}
-
-// For the next host-start. The failed restore has changed what an entry is compared with.
-static void record_again(const struct paths *directories)
-{
-    static struct vm vm;
-    for (size_t i = 0; i < directories->count; i++) {
-        TEXT(why, PATH_MAX + 200);
-        if (!vm_find(&vm, directories->each[i], &why) || !resume_list_add(&vm, &why))
-            vm_log("%s: will need `lunvm restore`: %s", directories->each[i], why.bytes);
-    }
+    return host_guests_stop(timeout_ms, extension_ms) ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
 }
 
 static int run_host_start(const struct cli_call *call)
@@ -218,25 +136,10 @@ static int run_host_start(const struct cli_call *call)
         return run_everywhere(call, (const char *[]){"ready", "resume", NULL}, timeout_ms,
                               "All hosts take VMs again. HA restores the protected ones.");
     vm_log_begin();
-    host_shutdown_forget();
-    CLEANUP_PATHS struct paths failed = {.count = 0};
-    struct autostart *autostart = cli_has(call, "on-boot") ? autostart_begin(timeout_ms) : NULL;
-    bool restores = true, starts = autostart != NULL;
-    unsigned waiting = 0;
-    for (uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + timeout_ms;; sleep(1)) {
-        if (restores) {
-            bool is_last = clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms;
-            waiting = restore_due(&options, is_last, &failed);
-            restores = waiting > 0 && !is_last;
-            if (!restores)
-                record_again(&failed);
-        }
-        starts = starts && autostart_step(autostart);
-        if (!restores && !starts)
-            break;
-    }
-    bool have_started = autostart != NULL ? autostart_end(autostart) : !cli_has(call, "on-boot");
-    return waiting == 0 && failed.count == 0 && have_started ? TOOL_EXIT_OK : TOOL_EXIT_FAILURE;
+    const struct start_wish wish = tool_start_wish(&options);
+    return host_guests_start(&wish, cli_has(call, "on-boot"), timeout_ms, &tool_remarks)
+               ? TOOL_EXIT_OK
+               : TOOL_EXIT_FAILURE;
 }
 
 // --- command line --------------------------------------------------------------------------------

@@ -187,6 +187,9 @@ static void print_remark(void *context, enum remark_kind kind, int code, const c
     case REMARK_NOTE:
         tool_say("%s", sentence);
         break;
+    case REMARK_HINT:
+        escape_fprintf(stderr, "lunvm: %s\n", sentence);
+        break;
     case REMARK_WARNING:
         tool_say_warning("warning: %s", sentence);
         break;

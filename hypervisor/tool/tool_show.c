@@ -176,7 +176,7 @@ static int show(struct vm *vm, const struct tool_options *options)
         return tool_fail_why(CODE_FILE, &why);
     vm_state_find(NULL, vm, &runner, &state, &reason);
     const char *status = vm_status_find(&source, vm, state.bytes, &reason);
-    bool is_emulated = runner.is_running && tool_engine_is_emulated(vm);
+    bool is_emulated = runner.is_running && vm_state_is_emulated(vm);
     if (!options->json) {
         print(vm, &runner, state.bytes);
         print_tolerance(vm, &runner);

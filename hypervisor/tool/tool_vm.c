@@ -15,7 +15,7 @@
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/moving/saved_state.h"
 #include "hypervisor/manage/cluster/host_records.h"
-#include "hypervisor/storage/backup_stage.h"
+#include "hypervisor/operations/target.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/card_pool.h"
@@ -24,43 +24,17 @@
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_labels.h"
-#include "hypervisor/vm/vm_remains.h"
-
-// Between the search and the load, the VM that an ID has named may have left its path to another.
-static bool note_id(struct vm *vm, const struct cli_call *call, struct text *why)
-{
-    char named[PERSISTENT_ID_BYTES];
-    struct persistent_id id;
-    const char *operand = call != NULL && call->operand_count > 0 ? call->operands[0] : "";
-    bool is_by_id = persistent_id_parse(operand, named) && strcmp(operand, vm->name) != 0;
-    if (!vm_id_read(vm, &id, why))
-        return false;
-    text_copy(vm->id, sizeof(vm->id), id.text);
-    if (!is_by_id || strcmp(named, id.text) == 0)
-        return true;
-    text_fail(why, CODE_BUSY, "%s: another command has renamed this VM; try again", named);
-    return false;
-}
 
 int tool_on_target(const struct tool_options *options,
                    int (*work)(struct vm *vm, const struct tool_options *options))
 {
     static struct vm vm;
-    TEXT(why, PATH_MAX + 200);
-    TEXT(reserved, PATH_MAX + 200);
-    backup_stage_recover(options->target);
-    bool is_loaded = vm_load(&vm, options->target, &why);
-    if (!is_loaded && !machine_directory_check_unreserved(options->target, &reserved))
-        return tool_fail(code_or(&why, CODE_FAILED), "%s", reserved.bytes);
-    if (!is_loaded)
-        return tool_fail(code_or(&why, CODE_FAILED), "%s%s", why.bytes,
-                         vm_remains_exist(options->target)
-                             ? "; the VM is incomplete: if the command that was creating it was "
-                               "interrupted, remove it with `lunvm delete`"
-                             : "");
-    command_event_note_vm(vm.directory);
-    int status =
-        note_id(&vm, options->call, &why) ? work(&vm, options) : tool_fail_why(CODE_FAILED, &why);
+    const struct cli_call *call = options->call;
+    TEXT(why, 2 * PATH_MAX);
+    if (!target_load(&vm, options->target,
+                     call != NULL && call->operand_count > 0 ? call->operands[0] : "", &why))
+        return tool_fail_why(CODE_FAILED, &why);
+    int status = work(&vm, options);
     vm_unload(&vm);
     return status;
 }

@@ -17,8 +17,8 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/host_records.h"
+#include "hypervisor/manage/cluster/starter.h"
 #include "hypervisor/manage/host/autostart_progress.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/records/record_folder.h"
@@ -243,7 +243,7 @@ static void log_wait(struct autostart *autostart, const struct autostart_vm *ent
 
 // An administrator may have changed the VM, or run it elsewhere, since it was listed. NULL if it is
 // still to be started, with `subcommand`.
-static const char *find_excuse(const struct autostart_vm *entry, const char **subcommand)
+static const char *find_excuse(const struct autostart_vm *entry, bool *restores)
 {
     static struct vm vm;
     struct vm_labels labels;
@@ -252,7 +252,7 @@ static const char *find_excuse(const struct autostart_vm *entry, const char **su
     if (!vm_find(&vm, entry->directory, &ignored) || !vm_labels_read(&vm, &labels, &ignored) ||
         !labels.autostart.is_on)
         return "it was moved or changed meanwhile";
-    *subcommand = vm_is_saved(&vm) ? "restore" : "start";
+    *restores = vm_is_saved(&vm);
     autostart_find_host(&vm, &labels.autostart, host);
     return run_record_is_protected(&vm) ? "it is left to HA"
            : is_running(vm.directory)   ? "it is running already"
@@ -263,12 +263,13 @@ static const char *find_excuse(const struct autostart_vm *entry, const char **su
 // It is noted afterwards, so that a process that is killed meanwhile skips no VM.
 static void start(struct autostart *autostart, const struct autostart_vm *entry)
 {
-    const char *directory = entry->directory, *id = entry->setting.vm, *subcommand = NULL;
-    const char *excuse = find_excuse(entry, &subcommand);
+    const char *directory = entry->directory, *id = entry->setting.vm;
+    struct start_order order = {.directory = directory};
+    const char *excuse = find_excuse(entry, &order.restores);
     TEXT(why, WHY_BYTES);
     if (excuse != NULL) {
         vm_log("%s: not started: %s", directory, excuse);
-    } else if (command_run(CHILD_ARGUMENTS(CHILD_SELF, subcommand, directory), NULL, NULL, &why)) {
+    } else if (starter_run(&order, NULL, NULL, &why)) {
         vm_log("%s: started", directory);
         vm_event(directory, id, EVENT_INFO, "vm.start", "was started at its host's boot");
         autostart->delayed_until_ms =

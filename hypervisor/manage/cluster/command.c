@@ -7,12 +7,12 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 
-bool command_run_with_end(const char *const *arguments, const char *input, char **output,
-                          struct command_end *end, struct text *why)
+bool command_run_with(const char *const *arguments, struct child_options options, char **output,
+                      struct command_end *end, struct text *why)
 {
-    const struct child_options options = {.input_text = input != NULL ? input : "",
-                                          .output = CHILD_CAPTURED,
-                                          .errors = CHILD_CAPTURED};
+    if (options.input_text == NULL)
+        options.input_text = "";
+    options.output = options.errors = CHILD_CAPTURED;
     CLEANUP_CHILD struct child child;
     int result = child_start(&child, arguments, &options);
     child_wait(&child, CHILD_NO_LIMIT);
@@ -29,5 +29,6 @@ bool command_run_with_end(const char *const *arguments, const char *input, char 
 bool command_run(const char *const *arguments, const char *input, char **output, struct text *why)
 {
     struct command_end end;
-    return command_run_with_end(arguments, input, output, &end, why);
+    return command_run_with(arguments, (struct child_options){.input_text = input}, output, &end,
+                            why);
 }

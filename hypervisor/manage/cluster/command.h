@@ -16,6 +16,6 @@ struct command_end {
     struct code_set codes; // of a failure of lunvm
 };
 
-// The same, for a caller that acts on the kind of failure.
-bool command_run_with_end(const char *const *arguments, const char *input, char **output,
-                          struct command_end *end, struct text *why);
+// The same, for a caller that acts on the kind of failure. The streams of `options` do not count.
+bool command_run_with(const char *const *arguments, struct child_options options, char **output,
+                      struct command_end *end, struct text *why);

@@ -6,20 +6,21 @@
 
 #include "base/cleanup.h"
 #include "base/host/clock.h"
+#include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/errors/outdated.h"
+#include "hypervisor/errors/remarks.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/manage/cluster/background.h"
-#include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/host_report.h"
 #include "hypervisor/manage/cluster/host_steps.h"
 #include "hypervisor/manage/cluster/stale_claims.h"
+#include "hypervisor/manage/cluster/starter.h"
 #include "hypervisor/manage/cluster/vm_survey.h"
 #include "hypervisor/manage/records/record_answer.h"
-#include "hypervisor/vm/catalog/vm_id.h"
 
 enum { WORKING_EVERY_MS = 5000, WHY_BYTES = 2 * PATH_MAX };
 
@@ -122,19 +123,20 @@ struct json_object *host_request_record(const char *host, struct json_object *re
     return ask(host, json_object_get(request), false, why);
 }
 
-bool host_request_start(const char *host, const struct host_start *wish, struct text *why)
+bool host_request_start(const char *host, const struct start_order *order,
+                        const struct remarks *remarks, struct text *why)
 {
     struct json_object *request = json_object_new_object(), *error = NULL;
     json_add_text(request, "what",
-                  wish->snapshot != NULL ? "revert"
-                  : wish->restores       ? "restore"
-                                         : "start");
-    json_add_text(request, "snapshot", wish->snapshot);
-    json_add_text(request, "directory", wish->directory);
-    json_add_text(request, "id", wish->id);
-    json_add_flag(request, "force", wish->is_forced);
-    json_add_flag(request, "eager", wish->is_eager);
-    json_add_text(request, "bandwidth", wish->bandwidth);
+                  order->snapshot != NULL ? "revert"
+                  : order->restores       ? "restore"
+                                          : "start");
+    json_add_text(request, "snapshot", order->snapshot);
+    json_add_text(request, "directory", order->directory);
+    json_add_text(request, "id", order->id);
+    json_add_flag(request, "force", order->wish.is_forced);
+    json_add_flag(request, "eager", order->wish.reading.is_eager);
+    json_add_text(request, "bandwidth", order->wish.reading.bandwidth);
     struct json_object *result = ask(host, request, true, why);
     if (json_object_object_get_ex(result, "error", &error))
         text_fail(why, host_request_code_of(result), "%s: %s", host, json_object_get_string(error));
@@ -143,8 +145,8 @@ bool host_request_start(const char *host, const struct host_start *wish, struct 
         command_event_note_host(host);
     for (unsigned i = 0; i < json_count(result, "warnings"); i++) {
         const char *warning = json_object_get_string(json_element(result, "warnings", i));
-        if (warning != NULL && wish->warn != NULL)
-            wish->warn("warning: %s", warning);
+        if (warning != NULL)
+            remark_problem(remarks, "%s", warning);
     }
     json_object_put(result);
     return has_started;
@@ -174,46 +176,32 @@ void host_request_release(const char *host, const char *directory)
 
 // --- serving -------------------------------------------------------------------------------------
 
-// `subcommand` is "start", "restore" or "revert".
-static struct json_object *start(struct json_object *request, const char *subcommand)
+// `what` is "start", "restore" or "revert".
+static struct json_object *start(struct json_object *request, const char *what)
 {
-    enum { FIXED = 5, ARGUMENTS_MAX = 13 };
-    const char *directory = json_text_or(request, "directory", NULL);
-    const char *bandwidth = json_text_or(request, "bandwidth", NULL);
-    const char *operand = vm_id_to_operand(json_text(request, "id"), directory ?: "");
-    const char *arguments[ARGUMENTS_MAX] = {CHILD_SELF, subcommand, "--no-ha", "--json", operand};
-    size_t count = FIXED;
-    bool reverts = strcmp(subcommand, "revert") == 0;
-    if (reverts) {
-        arguments[1] = "snapshot";
-        arguments[2] = subcommand;
-    }
-    if (json_flag(request, "force"))
-        arguments[count++] = "--force";
-    if (json_flag(request, "eager"))
-        arguments[count++] = "--eager";
-    if (bandwidth != NULL) {
-        arguments[count++] = "--bandwidth";
-        arguments[count++] = bandwidth;
-    }
-    if (reverts) {
-        arguments[count++] = "--here";
-        arguments[count++] = "--";
-        arguments[count++] = json_text(request, "snapshot");
-    }
+    bool reverts = strcmp(what, "revert") == 0;
+    const struct start_order order = {
+        .directory = json_text(request, "directory"),
+        .id = json_text(request, "id"),
+        .snapshot = reverts ? json_text(request, "snapshot") : NULL,
+        .restores = strcmp(what, "restore") == 0,
+        .wish = {.skips_ha = !reverts,
+                 .is_forced = json_flag(request, "force"),
+                 .reading = {.is_eager = json_flag(request, "eager"),
+                             .bandwidth = json_text_or(request, "bandwidth", NULL)}}};
     struct json_object *result = json_object_new_object();
-    CLEANUP_FREE char *output = NULL;
+    CLEANUP_PATHS struct paths warnings = {.count = 0};
     TEXT(why, WHY_BYTES);
-    if (directory == NULL || directory[0] != '/')
+    if (order.directory[0] != '/')
         json_add_text(result, "error", "the request does not name a VM's directory");
     else if (!json_object_object_get_ex(request, "id", NULL))
         json_add_text(result, "error",
                       "the request is of " OUTDATED_RELEASE "; upgrade its host to 0.4.0 first");
-    else if (!command_run(arguments, NULL, &output, &why))
+    else if (!starter_run(&order, NULL, &warnings, &why))
         host_request_add_error(result, &why);
-    CLEANUP_JSON struct json_object *outcome = output != NULL ? json_tokener_parse(output) : NULL;
-    json_object_object_add(result, "warnings",
-                           json_object_get(json_object_object_get(outcome, "warnings")));
+    struct json_object *all = json_add_array(result, "warnings");
+    for (size_t i = 0; i < warnings.count; i++)
+        json_append_text(all, warnings.each[i]);
     return result;
 }
 

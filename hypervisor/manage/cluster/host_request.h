@@ -19,7 +19,9 @@
 #include <stdint.h>
 
 struct json_object;
+struct remarks;
 struct section_stream;
+struct start_order;
 struct text;
 
 enum { HOST_MEASURE_MS_MAX = 600000 };
@@ -35,20 +37,10 @@ struct json_object *host_request_survey(const char *host, const char *command);
 struct json_object *host_request_record(const char *host, struct json_object *request,
                                         struct text *why);
 
-struct host_start {
-    const char *directory;
-    const char *id;       // of the VM, or ""
-    const char *snapshot; // not NULL: `lunvm snapshot revert`, with the options of a restore
-    bool restores;        // `lunvm restore`, with the next two; else `lunvm start`
-    bool is_eager;
-    const char *bandwidth; // as the user has typed it, or NULL
-    bool is_forced;
-    // Gets each warning of that command; may be NULL.
-    void (*warn)(const char *format, ...) __attribute__((format(printf, 1, 2)));
-};
-
-// Runs that command on the host, and all but a revert with --no-ha. False with a sentence in `why`.
-bool host_request_start(const char *host, const struct host_start *wish, struct text *why);
+// starter_run on that host. It always leaves Pacemaker to the caller, except in a revert. False
+// with a sentence in `why`.
+bool host_request_start(const char *host, const struct start_order *order,
+                        const struct remarks *remarks, struct text *why);
 // host_step_run on that host. False with a sentence in `why`.
 bool host_request_step(const char *host, const char *step, const char *argument, struct text *why);
 // stale_claims_release on that host, if it can be reached.

@@ -7,6 +7,7 @@
 #include "base/host/node_name.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/engine/engine.h"
 #include "hypervisor/link/control_call.h"
 #include "hypervisor/link/vm_presence.h"
 #include "hypervisor/manage/cluster/background.h"
@@ -108,4 +109,14 @@ void vm_state_find(struct json_object *survey, const struct vm *vm, struct vm_ru
         text_add(trouble, "its host has left the volume, and has not taken the VM back yet");
     else
         add_unfinished(answer, trouble);
+}
+
+bool vm_state_is_emulated(const struct vm *vm)
+{
+    struct vm_runner runner = {.is_running = false};
+    if (engine_of(&vm->machine)->emulates)
+        vm_find_runner(vm, &runner);
+    CLEANUP_JSON struct json_object *status =
+        runner.is_running ? vm_state_ask(NULL, vm, runner.node, "query-status") : NULL;
+    return json_flag(status, "emulated");
 }

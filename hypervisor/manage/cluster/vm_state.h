@@ -4,6 +4,8 @@
 // few seconds.
 #pragma once
 
+#include <stdbool.h>
+
 struct json_object;
 struct text;
 struct vm;
@@ -17,3 +19,5 @@ void vm_state_find(struct json_object *survey, const struct vm *vm, struct vm_ru
 // The caller's, or NULL.
 struct json_object *vm_state_ask(struct json_object *survey, const struct vm *vm, const char *host,
                                  const char *command);
+// Asks the supervisor of a VM whose engine can emulate.
+bool vm_state_is_emulated(const struct vm *vm);

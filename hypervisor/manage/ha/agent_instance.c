@@ -22,6 +22,7 @@
 #include "hypervisor/link/nodes.h"
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/command.h"
+#include "hypervisor/manage/cluster/starter.h"
 #include "hypervisor/manage/ha/agent_private.h"
 #include "hypervisor/manage/ha/ha_update.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
@@ -317,18 +318,18 @@ bool agent_record_host(const struct agent *agent, const struct sighting *seen, b
 bool agent_start_here(const struct agent *agent, bool is_saved, struct command_end *end,
                       struct text *why)
 {
-    return command_run_with_end(
-        (const char *[]){CHILD_SELF, is_saved ? "restore" : "start", "--no-ha", agent->key, NULL},
-        NULL, NULL, end, why);
+    const struct start_order order = {
+        .directory = agent->key, .restores = is_saved, .wish.skips_ha = true};
+    return starter_run(&order, end, NULL, why);
 }
 
 // The host may be about to shut down, which is worse than a long pause.
 bool agent_migrate(const struct agent *agent, const char *host, struct command_end *end,
                    struct text *why)
 {
-    return command_run_with_end((const char *[]){CHILD_SELF, "migrate", "--no-ha",
-                                                 "--if-busy=force", "--", agent->key, host, NULL},
-                                NULL, NULL, end, why);
+    return command_run_with((const char *[]){CHILD_SELF, "migrate", "--no-ha", "--if-busy=force",
+                                             "--", agent->key, host, NULL},
+                            (struct child_options){0}, NULL, end, why);
 }
 
 // The image is on the VM's volume, which has just answered, so its absence is no outage.

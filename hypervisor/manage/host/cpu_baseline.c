@@ -20,6 +20,8 @@
 #include "base/text.h"
 #include "hypervisor/engine/engine.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/remarks.h"
+#include "hypervisor/link/nodes.h"
 #include "hypervisor/vm/hardware/cpu_features.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_settings.h"
@@ -268,4 +270,24 @@ bool cpu_baseline_settle(struct vm *vm, struct text *why)
         return true;
     hardware->cpu_features = features;
     return vm_save(vm, vm->directory, why);
+}
+
+// Such a node may be one that runs no VMs, so this is no error.
+void cpu_nodes_hint_unrecorded(const struct cpu_nodes *recorded, const struct remarks *remarks)
+{
+    CLEANUP_FREE struct nodes *cluster = memory_new(sizeof(*cluster));
+    bool is_recorded[NODES_MAX + 1] = {false};
+    TEXT(ignored, 1); // without corosync there is no other node
+    if (!nodes_read(cluster, &ignored))
+        return;
+    is_recorded[cluster->own] = true;
+    for (unsigned i = 0; i < recorded->count; i++)
+        is_recorded[nodes_find_host(cluster, recorded->each[i].name)] = true;
+    for (unsigned i = 0; i < cluster->count; i++) {
+        if (!is_recorded[i])
+            remark_hint(remarks,
+                        " node %s has not recorded its CPU and does not count for a "
+                        "baseline; if it runs VMs, run `lunvm host cpu` there",
+                        cluster->each[i].name);
+    }
 }

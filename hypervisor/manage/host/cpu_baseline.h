@@ -16,6 +16,7 @@
 #include "hypervisor/vm/hardware/hardware.h"
 
 struct machine_options;
+struct remarks;
 struct text;
 struct vm;
 
@@ -58,3 +59,5 @@ bool cpu_baseline_applies(const struct machine_options *machine);
 // Before a VM that is locked starts here: gives it the features of its baseline if it does not
 // have them yet, and saves them in vm.json. If it has a baseline, this node is recorded too.
 bool cpu_baseline_settle(struct vm *vm, struct text *why);
+// Tells of each other node of the cluster that is not among those.
+void cpu_nodes_hint_unrecorded(const struct cpu_nodes *recorded, const struct remarks *remarks);

@@ -28,7 +28,7 @@ static struct xml *read_output(const char *const *arguments, struct text *why)
     CLEANUP_FREE char *output = NULL;
     TEXT(problem, WHY_BYTES);
     struct command_end end;
-    if (command_run_with_end(arguments, NULL, &output, &end, &problem))
+    if (command_run_with(arguments, (struct child_options){0}, &output, &end, &problem))
         return xml_parse(output, why);
     if (geteuid() != 0)
         text_fail(why, CODE_PERMISSION, "permission denied: run as root");
@@ -193,8 +193,8 @@ bool cib_renew_coordinator(const char *coordinator, struct text *why)
     // that have a later version by now refuse it.
     struct command_end end;
     TEXT(problem, WHY_BYTES);
-    if (command_run_with_end((const char *[]){"cibadmin", "--replace", "--xml-pipe", NULL}, copy,
-                             NULL, &end, &problem) ||
+    if (command_run_with((const char *[]){"cibadmin", "--replace", "--xml-pipe", NULL},
+                         (struct child_options){.input_text = copy}, NULL, &end, &problem) ||
         (end.has_run && end.status == CIBADMIN_OLD))
         return true;
     text_fail(why, problem.code, "%s", problem.bytes);
@@ -319,7 +319,9 @@ static enum cib_outcome commit(struct cib *cib, bool is_exact, struct text *why)
     CLEANUP_FREE char *patch = print_patch(cib, is_exact);
     struct command_end end = {.has_run = false};
     TEXT(problem, WHY_BYTES);
-    bool is_done = patch == NULL || command_run_with_end(apply, patch, NULL, &end, &problem);
+    bool is_done =
+        patch == NULL ||
+        command_run_with(apply, (struct child_options){.input_text = patch}, NULL, &end, &problem);
     bool is_outdated =
         end.has_run && ((end.status == CIBADMIN_PATCH_FAILED && has_changed_since(cib)) ||
                         end.status == CIBADMIN_OLD);

@@ -7,6 +7,7 @@
 #include "base/host/paths.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/cluster/starter.h"
 #include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/manage/plan/child.h"
 #include "hypervisor/manage/plan/copies.h"
@@ -52,8 +53,9 @@ bool power_start(const struct site *site, const struct plan_member *member, stru
     }
     if (!vm_load(&vm, path, why))
         return false;
-    bool is_started =
-        is_running(&vm) || plan_child_run(CHILD_ARGUMENTS("lunvm", "start", path, "--any"), why);
+    const struct start_order order = {
+        .directory = path, .wish.is_anywhere = true, .ends_with_caller = true};
+    bool is_started = is_running(&vm) || starter_run(&order, NULL, NULL, why);
     vm_find_runner(&vm, &runner);
     vm_unload(&vm);
     if (is_started)

@@ -14,6 +14,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/cluster/starter.h"
 #include "hypervisor/manage/plan/child.h"
 #include "hypervisor/manage/plan/copies.h"
 #include "hypervisor/manage/plan/isolation.h"
@@ -213,7 +214,9 @@ static bool start_clone(const struct site *site, const struct plan_member *membe
     clone_path(site, member, path);
     if (vm_is_template(path))
         return true;
-    if (!plan_child_run(CHILD_ARGUMENTS("lunvm", "start", path, "--force", "--no-ha"), why))
+    const struct start_order order = {
+        .directory = path, .wish = {.is_forced = true, .skips_ha = true}, .ends_with_caller = true};
+    if (!starter_run(&order, NULL, NULL, why))
         return false;
     site_say(site, "%s: started the clone %s", member->name, path);
     return true;

@@ -219,8 +219,10 @@ static int obey_rules(struct change *change, size_t vm, const struct tool_option
     int host = find_home(change, vm, &why);
     if (host == MODEL_NOWHERE)
         return tool_fail(code_or(&why, CODE_HA), "%s; nothing was changed", why.bytes);
-    int status =
-        tool_gather_group(change->inventory, &change->protection.cib, vm, host, options, NULL);
+    const struct migration migration = tool_migration(options, NULL);
+    int status = tool_conclude(migration_gather_group(change->inventory, &change->protection.cib,
+                                                      vm, host, &migration, &why),
+                               CODE_HA, &why);
     return status == TOOL_EXIT_OK ? status : tool_fail(CODE_HA, "no setting was changed");
 }
 
@@ -235,7 +237,7 @@ static int commit(struct change *change, size_t vm)
         return tool_fail_why(CODE_HA, &why);
     if (runs && protection_is_outdated(cib, change->protection.resource))
         inventory->has_moved[vm] = true;
-    if (!tool_announce_moves(inventory, cib, &why))
+    if (!migration_announce(inventory, cib, &tool_remarks, &why))
         return tool_fail_why(CODE_HA, &why);
     run_record_set_protected(change->vm, true);
     if (runs && resources_wants_running(cib, change->protection.resource) &&

@@ -213,6 +213,7 @@ static int apply(struct plan *plan, const struct tool_options *options)
 {
     static struct vm vm;
     struct stop_request stop;
+    const struct migration migration = tool_migration(options, &stop);
     int status = TOOL_EXIT_OK;
     stop_request_init(&stop);
     for (size_t i = 0; i < plan->count;) {
@@ -221,10 +222,9 @@ static int apply(struct plan *plan, const struct tool_options *options)
         if (stop_request_has_come(&stop))
             return tool_fail(CODE_CANCELLED, "interrupted; the remaining migrations were not made");
         bool is_loaded = vm_load(&vm, plan->inventory->directories.each[move->vm], &why);
-        int outcome = is_loaded
-                          ? tool_protected_migrate(&vm, plan->inventory->model.hosts[move->to].name,
-                                                   options, &stop)
-                          : tool_fail_why(CODE_HA, &why);
+        const char *host = plan->inventory->model.hosts[move->to].name;
+        int outcome =
+            tool_conclude(is_loaded && migration_run(&vm, host, &migration, &why), CODE_HA, &why);
         if (is_loaded)
             vm_unload(&vm);
         if (outcome == TOOL_EXIT_OK) {

@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/operations/empty.h"
-#include "hypervisor/tool/tool_protected.h"
+#include "hypervisor/tool/tool_power.h"
 
 enum { WHY_BYTES = 3 * PATH_MAX, OTHERS_NAMED = 5 };
 

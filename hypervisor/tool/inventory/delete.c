@@ -12,7 +12,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/operations/delete.h"
 #include "hypervisor/storage/disk_capacity.h"
-#include "hypervisor/tool/tool_protected.h"
+#include "hypervisor/tool/tool_power.h"
 #include "hypervisor/vm/catalog/delete_protection.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/machine_files.h"

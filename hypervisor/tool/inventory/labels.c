@@ -8,7 +8,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/link/vm_presence.h"
-#include "hypervisor/tool/tool_protected.h"
+#include "hypervisor/tool/tool_power.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/files/label_options.h"
 

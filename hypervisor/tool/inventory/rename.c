@@ -15,7 +15,7 @@
 #include "hypervisor/operations/jobs.h"
 #include "hypervisor/operations/relocate.h"
 #include "hypervisor/operations/rename.h"
-#include "hypervisor/tool/tool_protected.h"
+#include "hypervisor/tool/tool_power.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 
 enum { WHY_BYTES = 3 * PATH_MAX };

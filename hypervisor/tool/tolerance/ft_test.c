@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "hypervisor/manage/tolerance/standby.h"
 #include "hypervisor/tool/tolerance/ft_commands.h"
-#include "hypervisor/tool/tool_protected.h"
+#include "hypervisor/tool/tool_power.h"
 
 enum { TAKE_OVER_MS = 120000 };
 

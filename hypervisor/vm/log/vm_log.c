@@ -17,6 +17,7 @@
 #include "base/host/clock.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/remarks.h"
 
 #define TAG "lunvm: "
 
@@ -125,6 +126,17 @@ void vm_log_failure(const struct text *why)
     else
         vm_log("%s", why->bytes);
 }
+
+static void log_remark(void *context, enum remark_kind kind, int code, const char *sentence)
+{
+    (void)context;
+    if (kind == REMARK_PROBLEM)
+        vm_log("warning: %s", sentence);
+    else if (kind == REMARK_CAUSE)
+        vm_log("%s" CODE_SUFFIX, sentence, code);
+}
+
+const struct remarks vm_log_remarks = {.take = log_remark};
 
 const char *vm_log_text_of(const char *line)
 {

@@ -12,6 +12,7 @@
 #include <stdint.h>
 #include <time.h>
 
+struct remarks;
 struct text;
 
 // Makes standard error a log, in this process and its children. Call it before starting threads,
@@ -29,6 +30,8 @@ void vm_log_once(struct vm_log_once *once, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 // The sentence of `why`, and its code as a suffix if it has one.
 void vm_log_failure(const struct text *why);
+// Logs the problems and the causes of an operation, and drops its other remarks.
+extern const struct remarks vm_log_remarks;
 // The TEXT of a line that vm_log has written; any other line as a whole.
 const char *vm_log_text_of(const char *line);
 // Adds a time that is not before 1970-01-02, in the format of RFC 3339 with milliseconds.

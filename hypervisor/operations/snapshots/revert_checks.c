@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/operations/revert.h"
+#include "hypervisor/operations/snapshots/revert_checks.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,6 +12,7 @@
 #include "base/crc32c.h"
 #include "base/host/clock.h"
 #include "base/host/progress.h"
+#include "base/memory.h"
 #include "base/space/full_volume.h"
 #include "base/text.h"
 #include "hypervisor/engine/engine.h"
@@ -51,17 +52,17 @@ static bool is_intact(struct arrival *arrival)
 static bool can_continue(const struct vm *vm, const char *snapshot, const struct vm *then,
                          struct text *why)
 {
-    static struct arrival arrival;
-    arrival = (struct arrival){.is_of_snapshot = true};
-    text_init(&arrival.why, arrival.why_bytes, sizeof(arrival.why_bytes));
-    snapshot_path(vm, snapshot, SNAPSHOT_STATE, arrival.name);
-    bool can = state_file_open(&arrival.from, arrival.name, &arrival.why) &&
-               state_file_get_head(&arrival.from, &arrival.manifest, &arrival.places);
-    arrival.manifest.resident_bytes -= MIN(arrival.manifest.resident_bytes, vm_memory_bytes(vm));
-    can = can && engine_of(&then->machine)->can_receive(&arrival, then) && is_intact(&arrival);
+    CLEANUP_FREE struct arrival *arrival = memory_new(sizeof(*arrival));
+    arrival->is_of_snapshot = true;
+    text_init(&arrival->why, arrival->why_bytes, sizeof(arrival->why_bytes));
+    snapshot_path(vm, snapshot, SNAPSHOT_STATE, arrival->name);
+    bool can = state_file_open(&arrival->from, arrival->name, &arrival->why) &&
+               state_file_get_head(&arrival->from, &arrival->manifest, &arrival->places);
+    arrival->manifest.resident_bytes -= MIN(arrival->manifest.resident_bytes, vm_memory_bytes(vm));
+    can = can && engine_of(&then->machine)->can_receive(arrival, then) && is_intact(arrival);
     if (!can)
-        text_fail(why, arrival.why.code, "%s", arrival.why.bytes);
-    arrival_end(&arrival);
+        text_fail(why, arrival->why.code, "%s", arrival->why.bytes);
+    arrival_end(arrival);
     return can;
 }
 

@@ -4,13 +4,16 @@
 #include <poll.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/json.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/control_call.h"
+#include "hypervisor/link/moving/saved_state.h"
 #include "hypervisor/link/qmp.h"
+#include "hypervisor/link/vm_presence.h"
 #include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/store/locks.h"
@@ -19,19 +22,63 @@
 enum { PENDING_BYTES_MAX = QMP_REQUEST_BYTES_MAX - 1024 };
 enum { WHY_BYTES = 2 * PATH_MAX, MEMORY_PATIENCE_MS = 5000, MEMORY_LOOK_MS = 100 };
 
+bool change_is_running(const struct vm *vm)
+{
+    struct vm_runner runner;
+    vm_find_runner(vm, &runner);
+    return runner.is_running;
+}
+
+bool change_begin(struct vm *vm, struct text *why)
+{
+    return change_is_running(vm) || vm_presence_take_stopped(vm, why);
+}
+
+void change_end(struct vm *const *vm)
+{
+    cleanup_close_descriptor(&(*vm)->lock);
+    (*vm)->lock = -1;
+}
+
+bool change_refuse(struct text *why)
+{
+    why->code = CODE_USAGE;
+    return false;
+}
+
+void change_warn_of_saved_state(const struct vm *vm, const struct remarks *remarks)
+{
+    TEXT(why, PATH_MAX + 400);
+    if (!saved_state_fits(vm, &why))
+        remark_warning(remarks,
+                       "%s. The VM is saved and cannot be restored like this: undo the change, "
+                       "or boot it with `lunvm start --force`",
+                       why.bytes);
+}
+
 // --- the supervisor ------------------------------------------------------------------------------
 
-static bool call(const struct vm *vm, const char *command, struct json_object *arguments,
-                 struct json_object **result, struct text *why)
+bool change_ask(const struct vm *vm, const char *command, struct json_object *arguments,
+                struct json_object **result, struct text *why)
 {
+    CLEANUP_JSON struct json_object *owned = arguments;
     int socket = vm_connect(vm, "control", why);
-    return socket >= 0 && control_call(socket, command, arguments, result, why);
+    return socket >= 0 && control_call(socket, command, owned, result, why);
+}
+
+bool change_tell(const struct vm *vm, const char *command, struct json_object *arguments,
+                 struct text *why)
+{
+    TEXT(problem, WHY_BYTES);
+    if (change_ask(vm, command, arguments, NULL, &problem))
+        return true;
+    text_fail(why, code_or(&problem, CODE_CHANGE), "%s: %s", vm->name, problem.bytes);
+    return false;
 }
 
 static bool tell_supervisor(const struct vm *vm, const struct vm *changed, struct text *why)
 {
     CLEANUP_JSON struct json_object *arguments = json_object_new_object();
-    TEXT(problem, WHY_BYTES);
     json_object_object_add(arguments, "now", vm_changes_between(vm, changed, true));
     json_object_object_add(arguments, "pending",
                            json_object_get(changed->pending) ?: json_object_new_object());
@@ -42,19 +89,17 @@ static bool tell_supervisor(const struct vm *vm, const struct vm *changed, struc
                   vm->name, PENDING_BYTES_MAX);
         return false;
     }
-    if (call(vm, "set-settings", arguments, NULL, &problem))
-        return true;
-    text_fail(why, code_or(&problem, CODE_CHANGE), "%s: %s", vm->name, problem.bytes);
-    return false;
+    return change_tell(vm, "set-settings", json_object_get(arguments), why);
 }
 
-uint64_t change_await_memory(const struct vm *vm)
+// Waits a few seconds for the guest to take added memory. Returns what it lacks.
+static uint64_t await_memory(const struct vm *vm)
 {
     uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + MEMORY_PATIENCE_MS;
     for (;; poll(NULL, 0, MEMORY_LOOK_MS)) {
         CLEANUP_JSON struct json_object *answer = NULL;
         TEXT(ignored, 1); // the memory counts as not taken
-        call(vm, "query-balloon", NULL, &answer, &ignored);
+        change_ask(vm, "query-balloon", NULL, &answer, &ignored);
         uint64_t plugged = json_number(answer, "plugged_bytes");
         if (plugged >= vm->memory.added_bytes)
             return 0;
@@ -86,7 +131,8 @@ static bool admit(struct inventory *inventory, const struct cib *cib, const stru
 }
 
 static bool change_with_plan(struct protection *protection, const struct vm *vm,
-                             const struct vm *changed, struct text *warning, struct text *why)
+                             const struct vm *changed, const struct remarks *remarks,
+                             struct text *why)
 {
     if (!protection_reopen(protection, vm, why))
         return false;
@@ -96,13 +142,16 @@ static bool change_with_plan(struct protection *protection, const struct vm *vm,
         !tell_supervisor(vm, changed, why))
         return false;
     inventory_publish(inventory, &protection->cib);
-    protection_commit(&protection->cib, warning);
+    TEXT(untold, WHY_BYTES);
+    protection_commit(&protection->cib, &untold);
+    if (untold.length > 0)
+        remark_problem(remarks, "%s: %s", vm->name, untold.bytes);
     return true;
 }
 
 // The lock makes this count the starts and changes of other VMs, as they count this one.
-bool change_running(const struct vm *vm, const struct vm *changed, struct text *warning,
-                    struct text *why)
+static bool tell_if_admitted(const struct vm *vm, const struct vm *changed,
+                             const struct remarks *remarks, struct text *why)
 {
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     struct store_lock lock = {0};
@@ -115,7 +164,26 @@ bool change_running(const struct vm *vm, const struct vm *changed, struct text *
     if (protection.resource == NULL && !resources_are_enabled(&protection.cib))
         return tell_supervisor(vm, changed, why);
     store_lock_take(&lock, STORE_LOCK_PLACEMENT, &ignored);
-    bool is_done = change_with_plan(&protection, vm, changed, warning, why);
+    bool is_done = change_with_plan(&protection, vm, changed, remarks, why);
     store_lock_release(&lock);
     return is_done;
+}
+
+bool change_running(const struct vm *vm, const struct vm *changed, const struct remarks *remarks,
+                    struct text *why)
+{
+    if (!tell_if_admitted(vm, changed, remarks, why))
+        return false;
+    uint64_t lacking =
+        changed->memory.added_bytes != vm->memory.added_bytes ? await_memory(changed) : 0;
+    TEXT(size, 32);
+    text_add_size(&size, lacking);
+    if (lacking != 0)
+        remark_problem(
+            remarks,
+            "the guest of %s has not taken %s of the added memory yet. It needs the "
+            "driver for virtio-mem, and may leave up to 2 GiB below --memory-max unused. It "
+            "gets all of the memory at its next boot",
+            changed->name, size.bytes);
+    return true;
 }

@@ -1,14 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
-// Changes the settings of a running VM, whose supervisor owns vm.json. What returns false has put
-// one sentence into `why`.
+// What the changes of a VM share. A stopped VM is locked and its vm.json is rewritten; a running
+// one is changed by its supervisor, on whichever host that is. What returns false has put one
+// sentence into `why`.
 #pragma once
 
+#include "hypervisor/errors/remarks.h"
 #include "hypervisor/vm/vm.h"
 
+// Locks and reloads the VM, unless it runs.
+bool change_begin(struct vm *vm, struct text *why);
+// After change_begin: the change is up to the supervisor.
+static inline bool change_is_live(const struct vm *vm)
+{
+    return vm->lock < 0;
+}
+// Releases the VM's lock, if it has been taken, at the end of the block.
+#define CHANGE_SCOPE(of_vm) __attribute__((cleanup(change_end))) struct vm *const scope = (of_vm)
+void change_end(struct vm *const *vm);
+// Has the supervisor carry out a command. Takes `arguments`. Both they and `result` may be NULL.
+bool change_ask(const struct vm *vm, const char *command, struct json_object *arguments,
+                struct json_object **result, struct text *why);
+// The same, and the VM's name begins the sentence.
+bool change_tell(const struct vm *vm, const char *command, struct json_object *arguments,
+                 struct text *why);
+bool change_is_running(const struct vm *vm);
+// Makes the failure in `why` one of usage, whatever its code was. Returns false.
+bool change_refuse(struct text *why);
+// After a change of the description: warns if the saved state no longer fits.
+void change_warn_of_saved_state(const struct vm *vm, const struct remarks *remarks);
+
 // `changed` is `vm` with other values of the live settings (vm_changes.h) and other pending
-// changes. If a restart would need more memory, HA's admission control must agree. A sentence in
-// `warning` tells that Pacemaker has not learned of the change.
-bool change_running(const struct vm *vm, const struct vm *changed, struct text *warning,
+// changes. If a restart would need more memory, HA's admission control must agree.
+bool change_running(const struct vm *vm, const struct vm *changed, const struct remarks *remarks,
                     struct text *why);
-// After memory was added: waits a few seconds for the guest to take it. Returns what it lacks.
-uint64_t change_await_memory(const struct vm *vm);

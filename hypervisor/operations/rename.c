@@ -3,10 +3,15 @@
 
 #include <string.h>
 
+#include "base/cleanup.h"
+#include "base/host/clock.h"
+#include "base/host/mount_type.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/manage/records/record_answer.h"
+#include "hypervisor/operations/change.h"
 #include "hypervisor/operations/hold.h"
 #include "hypervisor/operations/jobs.h"
 #include "hypervisor/storage/disk_capacity.h"
@@ -14,9 +19,9 @@
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
-#include "hypervisor/vm/files/label_options.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/name_lock.h"
+#include "hypervisor/vm/vm_labels.h"
 
 enum { NAME_BYTES_MAX = 240 }; // leaves room for .NAME.partial
 
@@ -97,7 +102,20 @@ static bool rename_running(const struct vm *vm, const char *target, struct text 
     return hold_call(vm, "rename", arguments, why);
 }
 
-bool rename_run(struct vm *vm, const char *target, struct text *why)
+// On a full volume, only a VM without labels can be renamed.
+static bool note_rename(const struct vm *vm, struct text *why)
+{
+    struct vm_labels labels;
+    CLEANUP_CLOSE int lock = vm_labels_lock(vm, why);
+    if (lock < 0 || !vm_labels_read(vm, &labels, why))
+        return false;
+    labels.renamed_ms = (int64_t)clock_now_ms(CLOCK_REALTIME);
+    TEXT(ignored, 1); // without labels, no permission shows the events of an earlier VM
+    bool is_filed = labels.folder[0] != '\0' || labels.tag_count > 0;
+    return vm_labels_write(vm, &labels, is_filed ? why : &ignored) || !is_filed;
+}
+
+static bool rename_directory(struct vm *vm, const char *target, struct text *why)
 {
     struct name_lock lock;
     struct vm_runner runner;
@@ -112,9 +130,45 @@ bool rename_run(struct vm *vm, const char *target, struct text *why)
         !jobs_prepare(vm, why) || !vm_disks_return_all(vm, why) ||
         !name_lock_acquire(&lock, target, why))
         return false;
-    bool is_done =
-        vm_labels_note_rename(vm, why) &&
-        (is_running ? rename_running(vm, target, why) : relocation_rename(vm, target, why));
+    bool is_done = note_rename(vm, why) && (is_running ? rename_running(vm, target, why)
+                                                       : relocation_rename(vm, target, why));
     name_lock_release(&lock);
     return is_done;
+}
+
+void rename_warn_if_hidden(const struct vm *vm, const struct remarks *remarks)
+{
+    CLEANUP_PATHS struct paths volume = {.count = 0};
+    mount_type_find_volume(vm->directory, &volume);
+    size_t top = volume.count > 0 ? strlen(volume.each[0]) : 0;
+    if (top > 0 && strncmp(vm->directory, volume.each[0], top) == 0 &&
+        strstr(vm->directory + top, "/.") != NULL)
+        remark_warning(remarks,
+                       "%s is in a hidden directory, so no list has it, and no command keeps "
+                       "its files for it",
+                       vm->directory);
+}
+
+void rename_follow(const char *from, const char *to, bool skips_ha, const struct remarks *remarks)
+{
+    struct vm renamed;
+    TEXT(why, 3 * PATH_MAX);
+    if (!jobs_follow(from, to, skips_ha, &why))
+        remark_warning(remarks, "these have not followed the VM yet: %s", why.bytes);
+    if (vm_find(&renamed, to, &why))
+        rename_warn_if_hidden(&renamed, remarks);
+}
+
+// A protected VM is changed only while Pacemaker can be told.
+bool rename_run(struct vm *vm, const char *target, bool skips_ha, const struct remarks *remarks,
+                struct text *why)
+{
+    CHANGE_SCOPE(vm);
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
+    char from[PATH_MAX];
+    text_copy(from, sizeof(from), vm->directory);
+    if (!(skips_ha || protection_open(&protection, vm, why)) || !rename_directory(vm, target, why))
+        return false;
+    rename_follow(from, target, skips_ha, remarks);
+    return true;
 }

@@ -21,13 +21,7 @@ enum {
 struct json_object;
 struct text;
 
-// tool_vm.c. After a change of the description: warns if the saved state no longer fits.
-void tool_warn_of_saved_state(const struct vm *vm);
-// For a NIC that the running VM has just got: what is wrong with its bridge on that host.
-void tool_warn_of_bridge(const struct vm *vm, const struct card_options *card);
-// No search for VMs enters a hidden directory.
-void tool_warn_if_hidden(const struct vm *vm);
-// For a VM that a backup has given its earlier folder and tags, and with them its permissions.
+// tool_vm.c. For a VM that a backup has given its earlier labels, and with them its permissions.
 void tool_warn_of_labels(const char *directory);
 
 // tool_listen.c. After a command has accepted a promise: warns unless promise_is_kept.
@@ -72,9 +66,6 @@ bool tool_outcome_add(const char *name, struct json_object *value);
 
 extern const struct cli_command tool_cpu_command;
 
-// False: the host has no random numbers.
-bool tool_choose_mac(uint8_t mac[CARD_MAC_BYTES]);
-
 // For --here: the folder in /run/lunvm of this host's instance of that VM, or of its standby. Does
 // not read the volume. Returns the exit status.
 int tool_find_here(const char *name, char folder[PATH_MAX]);
@@ -94,19 +85,9 @@ extern const struct cli_command tool_screenshot_command, tool_sendkey_command, t
 struct json_object *tool_ask(const struct vm *vm, const char *command);
 // An array with the capacity of each disk as the guest sees it, null where unknown; the caller's.
 struct json_object *tool_disk_capacities(const struct vm *vm);
-// Grows a disk that no VM uses, as `lunvm resize` does. False with one sentence in `why`.
-bool tool_grow_file(const char *file, const char *size, struct text *why);
-// machine_directory_make, and the addresses of its network cards become its own: the exit status.
-int tool_make_machine(const char *target,
-                      bool (*fill)(void *context, const char *partial, struct text *why),
-                      void *context);
 
 // tool_create.c. `lunvm import` of disks alone.
 int tool_import_disks(const struct cli_call *call);
-// Creates the VM that `options` describe: the exit status. `supply` puts its disks into `partial`,
-// names them in `vm`, and may change the settings there.
-typedef bool tool_supply(void *context, const char *partial, struct vm *vm, struct text *why);
-int tool_create_supplied(const struct tool_options *options, tool_supply *supply, void *context);
 
 // tool_backup.c: `lunvm restore NAME FILE...`.
 int tool_restore_backup(const struct cli_call *call);

@@ -21,52 +21,9 @@
 #include "hypervisor/vm/hardware/topology.h"
 #include "hypervisor/vm/vm_settings.h"
 
-// --- the options of a VM -------------------------------------------------------------------------
-
-static bool agrees(const struct machine_options *machine)
-{
-    TEXT(ignored, 1);
-    return topology_check(&machine->hardware, machine->vcpu_count, &ignored);
-}
-
 static unsigned or_else(unsigned count, unsigned other)
 {
     return count > 0 ? count : other;
-}
-
-// What the settings leave open stays as it was.
-static bool count_vcpus(struct machine_options *machine, struct topology before, struct text *why)
-{
-    struct hardware *hardware = &machine->hardware;
-    unsigned count = or_else(hardware->sockets, 1) * or_else(hardware->cores, before.cores) *
-                     or_else(hardware->threads, 1);
-    if (count > MACHINE_VCPUS_MAX) {
-        text_fail(why, CODE_SETTING,
-                  "sockets x cores x threads is %u, but a VM can have at most %d vCPUs", count,
-                  MACHINE_VCPUS_MAX);
-        return false;
-    }
-    if (hardware->vcpus_max != 0)
-        hardware->vcpus_max = count;
-    if (hardware->vcpus_max < machine->vcpu_count)
-        machine->vcpu_count = count;
-    return true;
-}
-
-bool tool_apply_processors(const struct cli_call *call, struct machine_options *machine,
-                           struct topology before, struct text *why)
-{
-    struct hardware *hardware = &machine->hardware;
-    if (cli_has(call, "cpu") || !hardware_has_level(hardware, 2))
-        hardware->cpu_features = (struct cpu_features){0};
-    if (agrees(machine))
-        return true;
-    bool has_count = cli_has(call, "vcpus") || cli_has(call, "vcpus-max");
-    if (has_count && !cli_has(call, "cores"))
-        hardware->cores = 0;
-    bool has_topology =
-        cli_has(call, "sockets") || cli_has(call, "cores") || cli_has(call, "threads");
-    return has_count || !has_topology || count_vcpus(machine, before, why);
 }
 
 // --- what the nodes offer ------------------------------------------------------------------------

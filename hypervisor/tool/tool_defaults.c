@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/engine/engine.h"
+#include "hypervisor/operations/devices/nic.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
 #include "hypervisor/vm/vm_drives.h"
@@ -36,35 +37,14 @@ static void choose_size(struct tool_options *options)
         options->machine.memory_bytes = UINT64_C(4) << 30;
 }
 
-// Only virtio has several queues and tells its MTU.
-static bool is_model_open(const struct card_options *card)
-{
-    return !card->is_model_given && card->queues <= 1 && card->mtu == 0;
-}
-
-static enum card_model model_for_windows(const struct hardware *hardware)
-{
-    return hardware->engine == HARDWARE_ENGINE_QEMU ? CARD_E1000E : CARD_E1000;
-}
-
-void tool_defaults_suit_nic(const struct machine_options *machine, struct card_options *card)
-{
-    if (machine->hardware.has_hyperv && is_model_open(card))
-        card->model = machine->card_count > 0 ? machine->cards[0].model
-                                              : model_for_windows(&machine->hardware);
-}
-
 void tool_defaults_suit_windows(struct tool_options *options)
 {
     struct machine_options *machine = &options->machine;
     struct hardware *hardware = &machine->hardware;
     if (!tool_is_given(options, "disk-bus"))
         vm_set_disk_bus(hardware, 0, HARDWARE_BUS_AHCI);
-    for (unsigned i = 0; i < machine->card_count; i++) {
-        struct card_options *card = &machine->cards[i];
-        if (is_model_open(card))
-            card->model = model_for_windows(hardware);
-    }
+    for (unsigned i = 0; i < machine->card_count; i++)
+        nic_suit_windows(hardware, &machine->cards[i]);
     // An unattended installation that worked with an earlier release may expect a BIOS.
     if (!tool_is_given(options, "os"))
         return;

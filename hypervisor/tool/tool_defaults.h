@@ -9,6 +9,3 @@
 void tool_defaults_suit_windows(struct tool_options *options);
 // Prints the settings, or adds them to the result of --json.
 void tool_defaults_show(const struct tool_options *options);
-// For a NIC that is added to `machine`. Windows, which is known by its Hyper-V enlightenments, gets
-// the model of its first NIC, or else one that it has a driver for from the start.
-void tool_defaults_suit_nic(const struct machine_options *machine, struct card_options *card);

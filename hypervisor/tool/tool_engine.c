@@ -16,10 +16,10 @@
 #include "hypervisor/manage/cluster/host_kvm.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/manage/host/default_engine.h"
+#include "hypervisor/operations/settings/alter.h"
 #include "hypervisor/operations/target.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_defaults.h"
-#include "hypervisor/vm/hardware/engine_settings.h"
 #include "hypervisor/vm/vm_check.h"
 
 enum { WHY_BYTES = PATH_MAX + 300 };
@@ -80,7 +80,7 @@ static void prefer_qemu(struct machine_options *machine, bool is_windows, const 
         text_add(
             &obstacle,
             "--firmware may lack the SMM that QEMU's Secure Boot needs; --engine qemu tries it");
-    else if (tool_engine_check(&trial, &obstacle) &&
+    else if (settings_check_engine(&trial, &obstacle) &&
              engine_of(&trial)->check_host(&trial, &obstacle))
         machine->hardware.engine = HARDWARE_ENGINE_QEMU;
     if (obstacle.length > 0)
@@ -126,56 +126,7 @@ bool tool_engine_choose(struct tool_options *options, bool is_windows, struct te
     return true;
 }
 
-// --- a change ------------------------------------------------------------------------------------
-
-static bool has_new_board(const struct hardware *now, const struct hardware *before)
-{
-    TEXT(type, 20);
-    TEXT(old_type, 20);
-    vm_format_machine_type(now, &type);
-    vm_format_machine_type(before, &old_type);
-    return now->engine != before->engine || strcmp(type.bytes, old_type.bytes) != 0;
-}
-
-bool tool_engine_change(struct vm *vm, const struct cli_call *call, const struct hardware *before,
-                        struct text *why)
-{
-    struct hardware *hardware = &vm->machine.hardware;
-    if (hardware->engine != before->engine && !cli_has(call, "machine-type"))
-        hardware->machine_type = 0;
-    if (!has_new_board(hardware, before) || !vm_is_saved(vm))
-        return true;
-    text_fail(why, CODE_VM_SAVED,
-              "%s: the VM is saved, and its state fits no other engine or machine type; restore "
-              "it and shut it down first",
-              vm->name);
-    return false;
-}
-
-void tool_engine_say_change(const struct vm *vm, const struct hardware *before, bool is_pending)
-{
-    const struct machine_options *machine = &vm->machine;
-    TEXT(obstacle, WHY_BYTES);
-    if (!has_new_board(&machine->hardware, before))
-        return;
-    if (machine->hardware.engine != before->engine)
-        tool_say_warning(
-            "%s %s the engine %s. The guest gets a new board: its NICs may get other "
-            "names, Windows may ask to be activated, and keys sealed in a TPM need their "
-            "recovery key.",
-            vm->name, is_pending ? "will boot with" : "now has", engine_of(machine)->name);
-    if (machine->hardware.engine == HARDWARE_ENGINE_QEMU &&
-        !engine_of(machine)->check_host(machine, &obstacle))
-        tool_warn("warning: %s cannot start on this host: %s", vm->name, obstacle.bytes);
-}
-
 // --- refusals ------------------------------------------------------------------------------------
-
-bool tool_engine_check(const struct machine_options *machine, struct text *why)
-{
-    return machine->pages != GUEST_PAGES_KSM ||
-           engine_can(engine_of(machine), machine, ENGINE_MERGED_PAGES, why);
-}
 
 int tool_engine_require(const struct vm *vm, enum engine_ability ability)
 {

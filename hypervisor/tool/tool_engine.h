@@ -13,14 +13,7 @@ struct json_object;
 // `notes`.
 bool tool_engine_choose(struct tool_options *options, bool is_windows, struct text *notes,
                         struct text *why);
-// After the call's settings have been applied to the VM, whose hardware was `before`.
-bool tool_engine_change(struct vm *vm, const struct cli_call *call, const struct hardware *before,
-                        struct text *why);
-// When that change has been saved.
-void tool_engine_say_change(const struct vm *vm, const struct hardware *before, bool is_pending);
 
-// Whether the engine has all that the description asks for.
-bool tool_engine_check(const struct machine_options *machine, struct text *why);
 // TOOL_EXIT_OK, or it has reported that the VM's engine cannot do that.
 int tool_engine_require(const struct vm *vm, enum engine_ability ability);
 

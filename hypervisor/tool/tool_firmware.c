@@ -20,15 +20,6 @@ const struct cli_option tool_firmware_reset_options[] = {
     {0},
 };
 
-struct firmware_wish tool_firmware_wish_of(const struct tool_options *options)
-{
-    return (struct firmware_wish){.code = options->machine.boot.firmware,
-                                  .resets_uefi = tool_is_given(options, "reset-uefi"),
-                                  .resets_tpm = tool_is_given(options, "reset-tpm"),
-                                  .updates_certificates =
-                                      tool_is_given(options, "update-certificates")};
-}
-
 static bool load_default_variables(struct machine_options *machine, struct text *why)
 {
     int shared = nvram_create();

@@ -7,6 +7,5 @@
 
 extern const struct cli_option tool_firmware_reset_options[];
 
-struct firmware_wish tool_firmware_wish_of(const struct tool_options *options);
 // For `run`: variables that last until the command ends.
 bool tool_firmware_prepare_run(struct machine_options *machine, struct text *why);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The options for the settings of hypervisor/vm/vm_settings.h.
-#include "base/cli/value.h"
-#include "base/text.h"
+#include <string.h>
+
+#include "hypervisor/operations/settings/alter.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm_settings.h"
 
@@ -87,17 +88,21 @@ const struct cli_option tool_setting_options[] = {
     {0},
 };
 
-bool tool_apply_settings(const struct cli_call *call, struct hardware *hardware, struct text *why)
+void tool_settings_wish(const struct tool_options *options, struct settings_wish *wish)
 {
-    for (int i = 0; i < call->given_count; i++) {
-        const struct cli_given *given = &call->given[i];
-        const struct vm_setting *setting = vm_setting_of_option(given->option->name);
-        TEXT(expected, VALUE_WHY_BYTES);
-        if (setting == NULL || vm_setting_parse(setting, hardware, given->value, &expected))
-            continue;
-        text_fail(why, CODE_SETTING, "invalid --%s '%.60s': %s", setting->option, given->value,
-                  expected.bytes);
-        return false;
+    const struct cli_call *call = options->call;
+    wish->machine = options->machine;
+    wish->memory = options->memory;
+    wish->on_disk_loss = (enum vm_loss)options->on_disk_loss;
+    wish->on_host_shutdown = options->on_host_shutdown;
+    wish->firmware.code = options->machine.boot.firmware;
+    for (const struct cli_given *given = call->given; given < call->given + call->given_count;
+         given++) {
+        const char *name = given->option->name ?: "";
+        const struct vm_setting *setting = vm_setting_of_option(name);
+        if (setting != NULL)
+            settings_wish_add(wish, setting, given->value);
+        for (enum settings_field field = 0; field < SETTINGS_FIELDS; field++)
+            wish->has[field] |= strcmp(name, settings_field_names[field]) == 0;
     }
-    return true;
 }

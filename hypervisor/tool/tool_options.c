@@ -3,18 +3,14 @@
 // the reason to `why`.
 #include <string.h>
 #include <strings.h>
-#include <sys/random.h>
 
 #include "base/cli/value.h"
-#include "base/memory.h"
 #include "base/text.h"
 #include "hypervisor/link/moving/departure.h"
-#include "hypervisor/manage/cluster/auto_network.h"
+#include "hypervisor/operations/devices/nic.h"
+#include "hypervisor/operations/settings/alter.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/vm/vm.h"
-#include "hypervisor/vm/vm_check.h"
-#include "hypervisor/vm/vm_nics.h"
 
 static bool refuse_choice(const struct cli_given *given, const char *choices, struct text *why)
 {
@@ -99,38 +95,11 @@ static bool take_disk(struct tool_options *options, const char *value, struct te
     return true;
 }
 
-// Locally administered, of one card.
-bool tool_choose_mac(uint8_t mac[CARD_MAC_BYTES])
+static bool take_card(struct machine_options *machine, char *value, const struct remarks *remarks,
+                      struct text *why)
 {
-    bool is_chosen = getrandom(mac, CARD_MAC_BYTES, 0) == CARD_MAC_BYTES;
-    mac[0] = (uint8_t)((mac[0] & 0xfc) | 2);
-    return is_chosen;
-}
-
-static bool choose_network(struct card_options *card, struct text *why)
-{
-    TEXT(sentence, VALUE_WHY_BYTES);
-    if (!auto_network_choose(card, &sentence)) {
-        text_fail(why, sentence.code, "%s", sentence.bytes);
-        return false;
-    }
-    tool_say("%s", sentence.bytes);
-    return true;
-}
-
-static bool take_card(struct machine_options *machine, char *value, struct text *why)
-{
-    if (!has_room(machine->card_count, MACHINE_CARDS_MAX, "NICs", why))
-        return false;
-    struct card_options *card = &machine->cards[machine->card_count++];
-    if (!vm_nic_parse(card, value, why) ||
-        (auto_network_is_wanted(card) && !choose_network(card, why)))
-        return false;
-    if (!memory_is_zero(card->mac, sizeof(card->mac)) || tool_choose_mac(card->mac))
-        return true;
-    text_fail(why, CODE_HOST_RESOURCES,
-              "cannot choose a MAC address: the host provides no random numbers");
-    return false;
+    return has_room(machine->card_count, MACHINE_CARDS_MAX, "NICs", why) &&
+           nic_parse_new(&machine->cards[machine->card_count++], value, remarks, why);
 }
 
 static bool take_vsock(struct machine_options *machine, const char *value, struct text *why)
@@ -186,7 +155,7 @@ static const char **find_text(struct tool_options *options, int id)
 }
 
 static bool take_of_vm(struct tool_options *options, const struct cli_given *given,
-                       struct text *why)
+                       const struct remarks *remarks, struct text *why)
 {
     struct machine_options *machine = &options->machine;
     switch (given->option->id) {
@@ -215,7 +184,7 @@ static bool take_of_vm(struct tool_options *options, const struct cli_given *giv
                         given->value);
         return true;
     case TOOL_OPTION_NET:
-        return take_card(machine, given->value, why);
+        return take_card(machine, given->value, remarks, why);
     case TOOL_OPTION_PORT:
         return take_port(machine, given, why);
     case TOOL_OPTION_ON_DISK_LOSS:
@@ -277,9 +246,10 @@ bool tool_is_given(const struct tool_options *options, const char *name)
     return cli_has(options->call, name);
 }
 
-int tool_parse(const struct cli_call *call, struct tool_options *options)
+bool tool_interpret(const struct cli_call *call, struct tool_options *options,
+                    const struct remarks *remarks, struct text *why)
 {
-    TEXT(why, VALUE_WHY_BYTES);
+    SETTINGS_WISH(wish);
     *options = (struct tool_options){
         .call = call,
         .machine = {.memory_bytes = UINT64_C(512) << 20,
@@ -289,37 +259,25 @@ int tool_parse(const struct cli_call *call, struct tool_options *options)
         .is_forced = cli_has(call, "force"),
         .json = has_id(call, CLI_ID_JSON),
     };
-    if (has_id(call, TOOL_OPTION_OUTCOME))
-        tool_outcome_keep();
     for (int i = 0; i < call->given_count; i++) {
         const struct cli_given *given = &call->given[i];
         const char **text = find_text(options, given->option->id);
         if (text != NULL)
             *text = given->value;
-        if (!take_of_vm(options, given, &why) || !take_of_action(options, given, &why))
-            return tool_refuse("%s", why.bytes);
+        if (!take_of_vm(options, given, remarks, why) || !take_of_action(options, given, why))
+            return false;
     }
-    if (!tool_apply_settings(call, &options->machine.hardware, &why) ||
-        !tool_apply_processors(call, &options->machine, (struct topology){1, 1, 1}, &why))
+    tool_settings_wish(options, &wish);
+    return settings_alter_hardware(&options->machine, &wish, (struct topology){1, 1, 1}, why);
+}
+
+int tool_parse(const struct cli_call *call, struct tool_options *options)
+{
+    TEXT(why, VALUE_WHY_BYTES);
+    if (has_id(call, TOOL_OPTION_OUTCOME))
+        tool_outcome_keep();
+    if (!tool_interpret(call, options, &tool_remarks, &why))
         return tool_refuse("%s", why.bytes);
     int status = tool_take_arguments(call, options);
     return status != 0 ? status : CLI_CONTINUE;
-}
-
-int tool_check_start(const struct tool_options *options)
-{
-    const struct boot_options *boot = &options->machine.boot;
-    TEXT(why, VALUE_WHY_BYTES);
-    if (!vm_check_memory(vm_memory_sizes_of(&options->machine, &options->memory),
-                         (struct vm_memory_sizes){0}, &why) ||
-        !vm_check_hardware(&options->machine, &why) || !tool_engine_check(&options->machine, &why))
-        return tool_refuse("%s", why.bytes);
-    if (options->image != NULL && options->disk_count == MACHINE_DISKS_MAX)
-        return tool_refuse("a VM can have at most %d disks, including --image", MACHINE_DISKS_MAX);
-    if (boot->kernel == NULL && boot->initrd != NULL)
-        return tool_refuse("--initrd needs --kernel");
-    if (boot->kernel == NULL && boot->firmware == NULL && options->disk_count == 0 &&
-        options->image == NULL && !options->machine.cdroms[0].is_present)
-        return tool_refuse("nothing to boot: give --kernel or a bootable --disk or --cdrom");
-    return 0;
 }

@@ -37,27 +37,21 @@ enum tool_option {
     TOOL_OPTION_BANDWIDTH,
     TOOL_OPTION_STREAMS,
     TOOL_OPTION_IF_BUSY,
-    TOOL_OPTION_IF_REVISION,
-    TOOL_OPTION_ALLOW_PENDING,
     TOOL_OPTION_CANCEL_PENDING,
     TOOL_OPTION_OUTCOME, // --json of tool_outcome_options
 };
 
+struct remarks;
+struct settings_wish;
+struct tool_options;
+
 // tool_hardware.c
 extern const struct cli_option tool_setting_options[]; // hypervisor/vm/vm_settings.h
-// Changes the settings that the call gives. False with one sentence in `why`.
-bool tool_apply_settings(const struct cli_call *call, struct hardware *hardware, struct text *why);
-// tool_cpu.c, after tool_apply_settings: derives the vCPU count from the topology or the cores from
-// the count, whichever the call does not give. `before` is the VM's previous topology.
-bool tool_apply_processors(const struct cli_call *call, struct machine_options *machine,
-                           struct topology before, struct text *why);
+// Gives an empty wish the settings of the options, except for cloud-init.
+void tool_settings_wish(const struct tool_options *options, struct settings_wish *wish);
 
 // tool_cdrom.c
 void tool_take_cdrom(struct machine_cdrom *cdrom, const char *value); // of --cdrom
-// vm_medium_take_in and vm_medium_set; NULL empties the drive.
-bool tool_insert_medium(struct vm *vm, unsigned drive, const char *wish, struct text *why);
-// The same for a running VM, as `lunvm cdrom`.
-bool tool_change_medium(struct vm *vm, unsigned drive, const char *wish, struct text *why);
 extern const struct cli_command tool_cdrom_command;
 
 // tool_option_sets.c
@@ -94,15 +88,12 @@ struct tool_options {
 // Interprets the options and operands. Returns CLI_CONTINUE, or the exit status after it has
 // reported the error. `options` refers to `call`.
 int tool_parse(const struct cli_call *call, struct tool_options *options);
+// The same for the options alone. False with one sentence in `why`.
+bool tool_interpret(const struct cli_call *call, struct tool_options *options,
+                    const struct remarks *remarks, struct text *why);
 // tool_arguments.c, for tool_parse. Returns 0, or the exit status after it has reported the error.
 int tool_take_arguments(const struct cli_call *call, struct tool_options *options);
-// tool_change.c. Gives `vm` the settings of the options, except for files and cloud-init, and
-// checks the result. Changes no file. Returns the exit status, after it has reported an error.
-int tool_change_alter(struct vm *vm, const struct tool_options *options);
 // tool_create.c. The default memory of a new VM, which is larger with a CD.
 void tool_choose_memory(struct tool_options *options);
 // `name` is the option's long name.
 bool tool_is_given(const struct tool_options *options, const char *name);
-// 0, or TOOL_EXIT_USAGE: there is nothing that the machine could start, or its memory sizes
-// conflict.
-int tool_check_start(const struct tool_options *options);

@@ -10,6 +10,7 @@
 #include "hypervisor/engine/engine.h"
 #include "hypervisor/link/terminal.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_create.h"
 #include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/files/vm_generation.h"
 #include "hypervisor/vm/hardware/machine_clock.h"
@@ -45,8 +46,11 @@ static int run_run(const struct cli_call *call)
     int status = tool_parse(call, &options);
     if (status >= 0)
         return status;
-    if ((status = tool_check_start(&options)) != 0)
-        return status;
+    CREATE_WISH(wish);
+    TEXT(refusal, PATH_MAX);
+    tool_create_wish(&options, &wish);
+    if (!create_check(&wish, &refusal))
+        return tool_refuse("%s", refusal.bytes);
     TEXT(problem, VM_PATH_BYTES);
     if (!engine_can(engine_of(&options.machine), &options.machine, ENGINE_TEMPORARY_VMS,
                     &problem) ||

@@ -16,8 +16,8 @@
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/tool/tool_engine.h"
+#include "hypervisor/tool/tool_labels.h"
 #include "hypervisor/tool/tool_revision.h"
-#include "hypervisor/vm/files/label_options.h"
 #include "hypervisor/vm/files/vm_notes.h"
 #include "hypervisor/vm/hardware/cpu_features.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
@@ -180,7 +180,7 @@ static int show(struct vm *vm, const struct tool_options *options)
     if (!options->json) {
         print(vm, &runner, state.bytes);
         print_tolerance(vm, &runner);
-        vm_labels_print(&labels);
+        tool_labels_print(&labels);
         pending_note(vm, "pending  ", &tool_remarks);
         if (vm->pending != NULL && *vm->pending_problem != '\0')
             escape_printf("warning  it has booted without its pending changes: %s\n",

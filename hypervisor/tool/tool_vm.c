@@ -6,23 +6,17 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
-#include "base/host/mount_type.h"
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "hypervisor/link/control_call.h"
-#include "hypervisor/link/moving/saved_state.h"
-#include "hypervisor/manage/cluster/host_records.h"
 #include "hypervisor/operations/target.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/tool/tool_firmware.h"
-#include "hypervisor/vm/card_pool.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
-#include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_labels.h"
 
 int tool_on_target(const struct tool_options *options,
@@ -55,19 +49,6 @@ struct json_object *tool_ask(const struct vm *vm, const char *command)
     return socket >= 0 && control_call(socket, command, NULL, &answer, &ignored) ? answer : NULL;
 }
 
-void tool_warn_if_hidden(const struct vm *vm)
-{
-    CLEANUP_PATHS struct paths volume = {.count = 0};
-    mount_type_find_volume(vm->directory, &volume);
-    size_t top = volume.count > 0 ? strlen(volume.each[0]) : 0;
-    if (top > 0 && strncmp(vm->directory, volume.each[0], top) == 0 &&
-        strstr(vm->directory + top, "/.") != NULL)
-        tool_say_warning(
-            "warning: %s is in a hidden directory, so no list has it, and no command keeps "
-            "its files for it",
-            vm->directory);
-}
-
 void tool_warn_of_labels(const char *directory)
 {
     static struct vm vm;
@@ -86,57 +67,6 @@ void tool_warn_of_labels(const char *directory)
         tool_say_warning("warning: %s has the labels of its backup (%s), and permissions on them "
                          "apply to it; `lunvm label` changes them",
                          vm.name, list.bytes);
-}
-
-int tool_make_machine(const char *target,
-                      bool (*fill)(void *context, const char *partial, struct text *why),
-                      void *context)
-{
-    static struct vm vm;
-    TEXT(why, PATH_MAX + 300);
-    TEXT(ignored, PATH_MAX + 300);
-    if (!machine_directory_make(target, fill, context, &why) || !vm_load(&vm, target, &why))
-        return tool_fail_why(CODE_FAILED, &why);
-    command_event_note_vm(vm.directory);
-    bool is_done = vm_check_devices(&vm, &why) && card_pool_claim(&vm, vm_id_find, &why);
-    if (is_done) {
-        vm_id_note(&vm);
-        tool_outcome_add("vm_id", vm.id[0] != '\0' ? json_object_new_string(vm.id) : NULL);
-        tool_warn_if_hidden(&vm);
-        firmware_warn_of_bus(&vm, &tool_remarks);
-    } else {
-        machine_directory_remove(vm.directory, &ignored);
-    }
-    vm_unload(&vm);
-    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_FAILED, &why);
-}
-
-void tool_warn_of_saved_state(const struct vm *vm)
-{
-    TEXT(why, PATH_MAX + 400);
-    if (!saved_state_fits(vm, &why))
-        tool_say_warning(
-            "warning: %s. The VM is saved and cannot be restored like this: undo the change, "
-            "or boot it with `lunvm start --force`",
-            why.bytes);
-}
-
-// The supervisor says the same, but only in its log.
-void tool_warn_of_bridge(const struct vm *vm, const struct card_options *card)
-{
-    struct vm_runner runner;
-    TEXT(ignored, 1);
-    vm_find_runner(vm, &runner);
-    if (card->tap != NULL || !runner.is_running)
-        return;
-    CLEANUP_JSON struct json_object *request = json_object_new_object();
-    json_add_text(request, "what", "bridge");
-    json_add_text(request, "name", card->bridge);
-    json_add_number(request, "vlan", card->vlan);
-    CLEANUP_JSON struct json_object *answer = host_records_ask(runner.node, request, &ignored);
-    for (unsigned i = 0; i < json_count(answer, "warnings"); i++)
-        tool_warn("warning: %s: %s", runner.node,
-                  json_object_get_string(json_element(answer, "warnings", i)));
 }
 
 void tool_execute_helper(char **arguments)

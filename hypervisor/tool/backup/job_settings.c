@@ -296,8 +296,9 @@ int work_job_change(const struct cli_call *call)
         settings->stored = json_object_get(job.record.value);
         set_defaults(settings, now);
     } else if (!backup_job_decode_any(&job, &why) ||
-               !revision_check(call, revision_of_json(json_object_get(job.record.value)),
-                               "the settings", job.record.name, &why)) {
+               !revision_check(cli_value(call, "if-revision"),
+                               revision_of_json(json_object_get(job.record.value)), "the settings",
+                               job.record.name, &why)) {
         return tool_fail_why(CODE_BACKUP, &why);
     }
     settings->changed = now;

@@ -8,6 +8,7 @@
 #include "fs/protocol/command_event.h"
 #include "hypervisor/manage/backup/backup_mark.h"
 #include "hypervisor/manage/backup/series.h"
+#include "hypervisor/operations/devices/nic.h"
 #include "hypervisor/tool/backup/backup_work.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/card_pool.h"
@@ -98,7 +99,7 @@ static bool renew_identity(const char *partial, struct text *why)
     vm_uuid_renew(&vm.machine.hardware);
     memset(vm.machine.former_cards, 0, sizeof(vm.machine.former_cards));
     for (unsigned i = 0; i < vm.machine.card_count; i++)
-        has_addresses = has_addresses && tool_choose_mac(vm.machine.cards[i].mac);
+        has_addresses = has_addresses && nic_choose_mac(vm.machine.cards[i].mac);
     if (!has_addresses)
         text_fail(why, CODE_HOST_RESOURCES,
                   "cannot choose a MAC address: the host provides no random numbers");

@@ -8,6 +8,7 @@
 #include "base/cli/json.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/operations/settings/alter.h"
 #include "hypervisor/store/locks.h"
 #include "hypervisor/tool/declare/declaration.h"
 #include "hypervisor/tool/declare/steps.h"
@@ -141,9 +142,10 @@ static int plan_with(struct steps *steps, const struct declaring *declaring, con
     if (!plan_disks(steps, next, &why) || !plan_nics(steps, next, &nics, &wanted->machine, &why) ||
         (steps_change(steps, "net") && !card_pool_check(wanted, vm_id_find, &why)))
         return tool_fail_why(CODE_CHANGE, &why);
-    int status = tool_change_alter(wanted, &declaring->options);
-    if (status != TOOL_EXIT_OK)
-        return status;
+    SETTINGS_WISH(wish);
+    tool_settings_wish(&declaring->options, &wish);
+    if (!settings_alter(wanted, &wish, &tool_remarks, &why))
+        return tool_conclude(false, CODE_CHANGE, &why);
     return check_state(steps, next, declaring->is_dry, &why) &&
                    plan_settings(steps, next, wanted, &why) &&
                    (steps->count == 0 || vm_check_no_template(next, &why)) &&

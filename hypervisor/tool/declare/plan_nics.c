@@ -8,9 +8,9 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/auto_network.h"
+#include "hypervisor/operations/devices/nic.h"
 #include "hypervisor/tool/declare/declaration.h"
 #include "hypervisor/tool/declare/steps.h"
-#include "hypervisor/tool/tool_defaults.h"
 #include "hypervisor/vm/vm_nics.h"
 
 enum likeness { BY_ADDRESS, BY_PLACE, BY_DEVICE, BY_NETWORK, BY_ORDER, LIKENESSES };
@@ -157,7 +157,7 @@ bool plan_nics(struct steps *steps, const struct vm *vm, struct paths *items,
         if (meant[i] != NULL)
             inherit(&wanted->cards[i], meant[i]);
         else
-            tool_defaults_suit_nic(&vm->machine, &wanted->cards[i]);
+            nic_suit(&vm->machine, &wanted->cards[i]);
         if (wanted->cards[i].slot != 0)
             plan_one(steps, vm, meant[i], &wanted->cards[i]);
     }

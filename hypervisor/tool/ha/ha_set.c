@@ -305,7 +305,7 @@ static bool check_revision(const struct change *change, struct text *why)
         inventory_read(cib, &(struct inventory_wish){.directory = directory}, why);
     return inventory != NULL &&
            revision_check(
-               change->call,
+               cli_value(change->call, "if-revision"),
                ha_settings_revision(cib, inventory, inventory_find_vm(inventory, directory)),
                "the HA settings", change->vm->name, why);
 }

@@ -10,6 +10,7 @@
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/operations/settings/alter.h"
 #include "hypervisor/storage/import/source_chain.h"
 #include "hypervisor/storage/notes.h"
 #include "hypervisor/tool/import/import_drivers.h"
@@ -193,7 +194,7 @@ void import_plan_check_result(struct import_plan *plan)
     if (!plan->is_for_libvirt &&
         (!vm_check_memory(vm_memory_sizes_of(machine, &plan->options.memory),
                           (struct vm_memory_sizes){0}, &why) ||
-         !vm_check_hardware(machine, &why) || !tool_engine_check(machine, &why) ||
+         !vm_check_hardware(machine, &why) || !settings_check_engine(machine, &why) ||
          (machine->hardware.uefi != HARDWARE_UEFI_OFF &&
           uefi_choose_code(&machine->hardware, machine->boot.firmware, &why) == NULL)))
         import_plan_add_problem(plan, "%s", why.bytes);

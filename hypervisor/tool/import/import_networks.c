@@ -9,6 +9,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/operations/devices/nic.h"
 #include "hypervisor/tool/import/import_options.h"
 #include "hypervisor/tool/import/import_plan.h"
 #include "hypervisor/tool/tool.h"
@@ -180,7 +181,7 @@ static bool add_nic(struct import_plan *plan, const struct source_nic *nic, bool
         return true;
     source_omit(vm, "the MAC address of %s, which the source does not give: it gets a new one",
                 nic->label);
-    if (tool_choose_mac(planned->card.mac))
+    if (nic_choose_mac(planned->card.mac))
         return true;
     text_fail(why, CODE_HOST_RESOURCES,
               "cannot choose a MAC address: the host provides no random numbers");

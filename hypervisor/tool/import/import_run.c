@@ -23,6 +23,7 @@
 #include "hypervisor/tool/import/import_plan.h"
 #include "hypervisor/tool/import/import_warm.h"
 #include "hypervisor/tool/tool.h"
+#include "hypervisor/tool/tool_create.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/files/vm_notes.h"
 #include "hypervisor/vm/machine_files.h"

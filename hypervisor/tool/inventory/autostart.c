@@ -2,101 +2,49 @@
 // lunvm autostart: sets and lists the VMs that start when their host boots.
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "base/cleanup.h"
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/cli/value.h"
 #include "base/host/mount_type.h"
-#include "base/host/node_name.h"
 #include "base/host/paths.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/autostart.h"
+#include "hypervisor/operations/settings/labels.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/catalog/vm_names.h"
-#include "hypervisor/vm/status/run_record.h"
 
-enum { ORDER = 100, MS_PER_S = 1000, WHY_BYTES = 2 * PATH_MAX };
+enum { MS_PER_S = 1000, WHY_BYTES = 2 * PATH_MAX };
 
 // --- one VM --------------------------------------------------------------------------------------
 
-// What is not given stays.
-static bool apply_options(const struct cli_call *call, struct vm_autostart *setting,
-                          struct text *why)
+static bool parse(const struct cli_call *call, struct autostart_wish *wish, struct text *why)
 {
     static const struct value_rule orders = {
         .name = "--order", .example = "10", .min = 1, .max = VM_AUTOSTART_ORDER_MAX};
     static const struct value_rule delays = {
         .name = "--delay", .example = "30s", .max = VM_AUTOSTART_DELAY_MS_MAX};
-    uint64_t order = setting->order;
-    bool is_valid =
-        (!cli_has(call, "order") ||
-         value_parse_number(cli_value(call, "order"), &orders, &order, why)) &&
-        (!cli_has(call, "delay") ||
-         value_parse_duration(cli_value(call, "delay"), &delays, &setting->delay_ms, why));
-    setting->order = (unsigned)order;
-    return is_valid;
-}
-
-static bool check_can_start(const struct vm *vm, struct text *why)
-{
-    if (vm->origin.is_user_writable)
-        text_fail(why, CODE_ACCESS,
-                  "%s cannot start at boot, because a user other than root can change its "
-                  "directory or its vm.json",
-                  vm->name);
-    else
-        return vm_check_no_template(vm, why);
-    return false;
-}
-
-static bool store(const struct vm *vm, const struct cli_call *call, struct vm_labels *labels,
-                  struct text *why)
-{
-    struct vm_autostart *setting = &labels->autostart;
-    CLEANUP_CLOSE int lock = vm_labels_lock(vm, why);
-    if (lock < 0 || !vm_labels_read(vm, labels, why))
+    *wish = (struct autostart_wish){.is_on = !cli_has(call, "off"),
+                                    .has_order = cli_has(call, "order"),
+                                    .has_delay = cli_has(call, "delay")};
+    if (!wish->is_on && (wish->has_order || wish->has_delay)) {
+        text_fail(why, CODE_USAGE, "--off cannot be combined with --order or --delay");
         return false;
-    if (cli_has(call, "off")) {
-        *setting = (struct vm_autostart){.is_on = false};
-        return vm_labels_write(vm, labels, why);
     }
-    if (!setting->is_on)
-        *setting = (struct vm_autostart){.is_on = true, .order = ORDER};
-    text_copy(setting->vm, sizeof(setting->vm), vm->id);
-    node_name_own(setting->host);
-    return apply_options(call, setting, why) && vm_labels_write(vm, labels, why);
-}
-
-static void say_who_starts(const struct vm *vm, const struct vm_autostart *setting)
-{
-    char host[HOST_NAME_MAX + 1];
-    autostart_find_host(vm, setting, host);
-    if (run_record_is_protected(vm))
-        tool_warn("warning: this has no effect while HA protects %s; see `lunvm ha set --at-boot`",
-                  vm->name);
-    else
-        tool_say("%s starts when the host boots on which it has last run; now that is %s.",
-                 vm->name, host);
+    return (!wish->has_order ||
+            value_parse_number(cli_value(call, "order"), &orders, &wish->order, why)) &&
+           (!wish->has_delay ||
+            value_parse_duration(cli_value(call, "delay"), &delays, &wish->delay_ms, why));
 }
 
 static int change(struct vm *vm, const struct tool_options *options)
 {
-    const struct cli_call *call = options->call;
-    struct vm_labels labels;
+    struct autostart_wish wish;
     TEXT(why, WHY_BYTES);
-    bool is_on = !cli_has(call, "off");
-    if (!is_on && (cli_has(call, "order") || cli_has(call, "delay")))
-        return tool_refuse("--off cannot be combined with --order or --delay");
-    if (!apply_options(call, &(struct vm_autostart){.order = ORDER}, &why))
+    if (!parse(options->call, &wish, &why))
         return tool_refuse("%s", why.bytes);
-    if ((is_on && !check_can_start(vm, &why)) || !store(vm, call, &labels, &why))
-        return tool_fail_why(CODE_CHANGE, &why);
-    if (is_on)
-        say_who_starts(vm, &labels.autostart);
-    return TOOL_EXIT_OK;
+    return tool_conclude(labels_set_autostart(vm, &wish, &tool_remarks, &why), CODE_CHANGE, &why);
 }
 
 // --- all of them ---------------------------------------------------------------------------------

@@ -8,6 +8,7 @@
 #include "base/escape.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/operations/settings/labels.h"
 #include "hypervisor/storage/cloud_init/user_text.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_revision.h"
@@ -45,18 +46,6 @@ static void print_json(const char *text)
     json_object_put(result);
 }
 
-static bool store(const struct cli_call *call, const struct vm *vm, const struct vm_notes *notes,
-                  struct text *why)
-{
-    static struct vm_notes stored;
-    CLEANUP_CLOSE int lock = -1;
-    return revision_lock(call, vm, &lock, why) &&
-           (!cli_has(call, "if-revision") ||
-            (vm_notes_read(vm, &stored, why) &&
-             revision_check(call, revision_of_text(stored.text), "the notes", vm->name, why))) &&
-           vm_notes_write(vm, notes, why);
-}
-
 static int show_or_set(struct vm *vm, const struct tool_options *options)
 {
     static struct vm_notes notes;
@@ -69,7 +58,8 @@ static int show_or_set(struct vm *vm, const struct tool_options *options)
     if (file != NULL && !take_file(&notes, file, &why))
         return tool_fail_why(CODE_CHANGE, &why);
     bool sets = file != NULL || text != NULL;
-    if (!(sets ? store(options->call, vm, &notes, &why) : vm_notes_read(vm, &notes, &why)))
+    if (!(sets ? notes_replace(vm, &notes, cli_value(options->call, "if-revision"), &why)
+               : vm_notes_read(vm, &notes, &why)))
         return tool_fail_why(CODE_CHANGE, &why);
     if (options->json)
         print_json(notes.text);

@@ -37,24 +37,6 @@ static bool resolve_folder(const char *path, char resolved[PATH_MAX], struct tex
     return result == 0;
 }
 
-// A protected VM is changed only while Pacemaker can be told.
-static bool check_protection(const struct vm *vm, const struct tool_options *options,
-                             struct text *why)
-{
-    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
-    return tool_is_given(options, "no-ha") || protection_open(&protection, vm, why);
-}
-
-static void follow(const char *from, const char *to, const struct tool_options *options)
-{
-    static struct vm changed;
-    TEXT(why, WHY_BYTES);
-    if (!jobs_follow(from, to, tool_is_given(options, "no-ha"), &why))
-        tool_say_warning("warning: these have not followed the VM yet: %s", why.bytes);
-    if (vm_find(&changed, to, &why))
-        tool_warn_if_hidden(&changed);
-}
-
 // --- rename --------------------------------------------------------------------------------------
 
 // A plain name stays beside the old one, unless it already is the name of a VM elsewhere.
@@ -70,18 +52,15 @@ static void choose_target(const struct vm *vm, const struct tool_options *option
 
 static int rename_vm(struct vm *vm, const struct tool_options *options)
 {
-    char from[PATH_MAX], target[PATH_MAX];
+    char target[PATH_MAX];
     TEXT(wish, 2 * PATH_MAX);
     TEXT(why, WHY_BYTES);
     if (*options->call->operands[1] == '\0')
         return tool_fail(CODE_SETTING, "%s: the new name is empty", vm->name);
     choose_target(vm, options, &wish);
-    text_copy(from, sizeof(from), vm->directory);
-    if (!check_protection(vm, options, &why) || !resolve_folder(wish.bytes, target, &why) ||
-        !rename_run(vm, target, &why))
-        return tool_fail_why(CODE_CHANGE, &why);
-    follow(from, target, options);
-    return TOOL_EXIT_OK;
+    bool is_done = resolve_folder(wish.bytes, target, &why) &&
+                   rename_run(vm, target, tool_is_given(options, "no-ha"), &tool_remarks, &why);
+    return tool_conclude(is_done, CODE_CHANGE, &why);
 }
 
 // --- relocate ------------------------------------------------------------------------------------
@@ -145,7 +124,7 @@ static int relocate_vm(struct vm *vm, const struct tool_options *options)
     if (why.length > 0)
         tool_say_warning("warning: its old files are not removed yet: %s", why.bytes);
     vm_unload(vm); // Pacemaker may start it now
-    follow(from, target, options);
+    rename_follow(from, target, tool_is_given(options, "no-ha"), &tool_remarks);
     return TOOL_EXIT_OK;
 }
 

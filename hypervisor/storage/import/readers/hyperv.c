@@ -32,7 +32,7 @@ static uint64_t number_of(const xmlNode *node)
 static bool read_drive(const xmlNode *drive, uint64_t rank, struct source_vm *vm, struct text *why)
 {
     const char *type = xml_child_text(drive, "type"), *path = xml_child_text(drive, "pathname");
-    bool is_ide = xml_is(drive->parent->parent, IDE_CONTROLLER);
+    bool is_ide = xml_node_is(drive->parent->parent, IDE_CONTROLLER);
     if (strcasecmp(type, "ISO") == 0) {
         TEXT(label, SOURCE_WORD_BYTES);
         text_add(&label, "%s%u:%u", is_ide ? "ide" : "scsi", (unsigned)number_of(drive->parent),
@@ -73,23 +73,23 @@ static bool read_nic(const xmlNode *device, struct source_vm *vm, struct text *w
         return false;
     text_init(&label, nic->label, sizeof(nic->label));
     text_add(&label, "net%u", vm->nic_count - 1);
-    text_copy(nic->network, sizeof(nic->network), xml_text(xml_find(device, "AltSwitchName")));
-    const char *mac =
-        xml_child_text(device, xml_child(device, "MacAddress") != NULL ? "MacAddress" : "address");
+    text_copy(nic->network, sizeof(nic->network), xml_text(xml_node_find(device, "AltSwitchName")));
+    const char *mac = xml_child_text(
+        device, xml_node_child(device, "MacAddress") != NULL ? "MacAddress" : "address");
     if (mac[strspn(mac, "0-")] != '\0') // a dynamic address is assigned at the first start
         source_set_mac(vm, nic, mac);
     text_copy(nic->model, sizeof(nic->model), "Hyper-V");
     nic->is_disconnected = strcasecmp(xml_child_text(device, "IsConnected"), "false") == 0;
     // Their settings are in an undocumented binary form.
-    XML_FOR_EACH (feature, xml_child(device, "Connection"), NULL) {
-        if (xml_is(feature, VLAN_FEATURE))
+    XML_FOR_EACH (feature, xml_node_child(device, "Connection"), NULL) {
+        if (xml_node_is(feature, VLAN_FEATURE))
             source_omit(vm, "the VLAN of %s: give --network %s=BRIDGE,vlan=ID", nic->label,
                         nic->label);
-        else if (is_numbered(feature, "Feature_") && !xml_is(feature, OFFLOAD_FEATURE))
+        else if (is_numbered(feature, "Feature_") && !xml_node_is(feature, OFFLOAD_FEATURE))
             source_omit(vm, "the switch port settings of %s", nic->label);
         else
             continue;
-        xml_skip(feature);
+        xml_node_skip(feature);
     }
     xml_list_unread(vm, UNREAD_HYPERV, device, xml_name(device), nic->label);
     return true;
@@ -98,7 +98,8 @@ static bool read_nic(const xmlNode *device, struct source_vm *vm, struct text *w
 static bool read_device(const xmlNode *device, uint64_t rank, struct source_vm *vm,
                         struct text *why)
 {
-    if (xml_find(device, "AltSwitchName") != NULL || xml_child(device, "MacAddress") != NULL)
+    if (xml_node_find(device, "AltSwitchName") != NULL ||
+        xml_node_child(device, "MacAddress") != NULL)
         return read_nic(device, vm, why);
     XML_FOR_EACH (controller, device, NULL) {
         if (is_numbered(controller, "port") && *xml_child_text(controller, "connection") != '\0')
@@ -117,7 +118,7 @@ static const xmlNode *find_device(const xmlNode *root, const xmlNode *entry)
 {
     TEXT(name, SOURCE_WORD_BYTES);
     text_add(&name, "_%s_", xml_child_text(entry, "instance"));
-    return xml_child(root, name.bytes);
+    return xml_node_child(root, name.bytes);
 }
 
 // A device may have no setting but its entry in the manifest.
@@ -136,7 +137,7 @@ static bool read_devices(const xmlNode *root, struct source_vm *vm, struct text 
     for (unsigned number = 0; number < DEVICES_MAX; number++) {
         TEXT(name, SOURCE_WORD_BYTES);
         text_add(&name, "vdev%03u", number);
-        const xmlNode *entry = xml_child(xml_child(root, "manifest"), name.bytes);
+        const xmlNode *entry = xml_node_child(xml_node_child(root, "manifest"), name.bytes);
         if (entry == NULL)
             continue;
         omit_device(entry, vm);
@@ -157,10 +158,11 @@ static bool read_devices(const xmlNode *root, struct source_vm *vm, struct text 
 
 static void omit_settings(const xmlNode *settings, struct source_vm *vm)
 {
-    const xmlNode *processors = xml_child(settings, "processors");
-    if (source_is_true(xml_text(xml_find(settings, "dynamic_memory_enabled"))))
+    const xmlNode *processors = xml_node_child(settings, "processors");
+    if (source_is_true(xml_text(xml_node_find(settings, "dynamic_memory_enabled"))))
         source_omit(vm, "dynamic memory: the VM gets its startup size");
-    if (source_is_true(xml_child_text(xml_child(processors, "nested_virtualization"), "enabled")))
+    if (source_is_true(
+            xml_child_text(xml_node_child(processors, "nested_virtualization"), "enabled")))
         source_omit(vm, "nested virtualization");
     if (strtoll(xml_child_text(processors, "reservation"), NULL, 10) > 0)
         source_omit(vm, "CPU reservation");
@@ -169,30 +171,31 @@ static void omit_settings(const xmlNode *settings, struct source_vm *vm)
 
 bool xml_read_hyperv(const xmlNode *root, struct source_vm *vm, struct text *why)
 {
-    const xmlNode *properties = xml_child(root, "properties");
-    const xmlNode *settings = xml_child(root, "settings");
-    const xmlNode *bank = xml_child(xml_child(settings, "memory"), "bank");
+    const xmlNode *properties = xml_node_child(root, "properties");
+    const xmlNode *settings = xml_node_child(root, "settings");
+    const xmlNode *bank = xml_node_child(xml_node_child(settings, "memory"), "bank");
     if (properties == NULL || bank == NULL) {
         text_fail(why, CODE_SOURCE, "it is not the configuration of a Hyper-V VM");
         return false;
     }
     text_copy(vm->name, sizeof(vm->name), xml_child_text(properties, "name"));
     source_set_notes(vm, xml_child_text(properties, "notes"));
-    source_set_uuid(vm, xml_text(xml_find(root, "bios_guid")));
-    bool is_secure = source_is_true(xml_text(xml_find(root, "secure_boot_enabled")));
+    source_set_uuid(vm, xml_text(xml_node_find(root, "bios_guid")));
+    bool is_secure = source_is_true(xml_text(xml_node_find(root, "secure_boot_enabled")));
     vm->firmware = strcmp(xml_child_text(properties, "subtype"), "1") != 0 ? SOURCE_BIOS
                    : is_secure                                             ? SOURCE_SECURE_BOOT
                                                                            : SOURCE_UEFI;
     vm->has_local_clock = vm->has_hyperv = true;
     vm->has_old_smbios = vm->firmware == SOURCE_BIOS; // generation 1 has SMBIOS 2.3
     // The manifest of generation 2 lists a TPM even if it is off.
-    vm->has_tpm = source_is_true(xml_text(xml_find(xml_child(root, "security"), "tpm_enabled")));
+    vm->has_tpm =
+        source_is_true(xml_text(xml_node_find(xml_node_child(root, "security"), "tpm_enabled")));
     omit_settings(settings, vm);
     if (!read_devices(root, vm, why) ||
         !source_parse_number("memory size", xml_child_text(bank, "size"), MIB,
                              SOURCE_MEMORY_BYTES_MAX, &vm->memory_bytes, why) ||
         !source_parse_count("number of vCPUs",
-                            xml_child_text(xml_child(settings, "processors"), "count"),
+                            xml_child_text(xml_node_child(settings, "processors"), "count"),
                             &vm->vcpu_count, why))
         return false;
     vm->cores = vm->vcpu_count; // Hyper-V adds a socket only for another NUMA node

@@ -43,8 +43,8 @@ struct reader {
 // Older descriptors write <Section xsi:type="ovf:DiskSection_Type">.
 static bool is_section(const xmlNode *node, const char *name)
 {
-    if (!xml_is(node, "Section") && !xml_is(node, "Content"))
-        return xml_is(node, name);
+    if (!xml_node_is(node, "Section") && !xml_node_is(node, "Content"))
+        return xml_node_is(node, name);
     const char *type = strstr(xml_attribute(node, "type"), name);
     return type != NULL && strcmp(type + strlen(name), "_Type") == 0;
 }
@@ -88,8 +88,8 @@ static const char *item_name(const xmlNode *item)
 static const char *vmware_setting(const struct reader *reader, const char *key)
 {
     XML_FOR_EACH (child, reader->hardware, NULL) {
-        if (xml_has(child, "key", key)) {
-            xml_skip(child);
+        if (xml_node_has(child, "key", key)) {
+            xml_node_skip(child);
             return xml_attribute(child, "value");
         }
     }
@@ -143,7 +143,7 @@ static void place_by_sections(const struct reader *reader, const xmlNode *item,
     const char *id = xml_child_text(item, "InstanceID");
     uint64_t place = 0;
     XML_FOR_EACH (section, reader->system, "BootOrderSection") {
-        if (*id != '\0' && xml_has(section, "instanceId", id) && place < VMWARE_BOOT_PLACES) {
+        if (*id != '\0' && xml_node_has(section, "instanceId", id) && place < VMWARE_BOOT_PLACES) {
             disk->order = place;
             reader->vm->names_boot_disk = true;
             return;
@@ -155,7 +155,8 @@ static void place_by_sections(const struct reader *reader, const xmlNode *item,
 // OVF 2 has lists of boot sources, of which the first is in force.
 static const xmlNode *find_boot_sources(const struct reader *reader)
 {
-    return xml_child(find_section(reader->system, "BootDeviceSection"), "CIM_BootConfigSetting");
+    return xml_node_child(find_section(reader->system, "BootDeviceSection"),
+                          "CIM_BootConfigSetting");
 }
 
 static void place_by_boot_sources(struct reader *reader, const xmlNode *item,
@@ -179,7 +180,7 @@ static void place_by_boot_sources(struct reader *reader, const xmlNode *item,
 static void place_disk(struct reader *reader, const xmlNode *item, struct source_disk *disk)
 {
     const char *parent = xml_child_text(item, "Parent");
-    const xmlNode *controller = xml_child(reader->hardware, NULL);
+    const xmlNode *controller = xml_node_child(reader->hardware, NULL);
     while (controller != NULL &&
            (*parent == '\0' || strcmp(xml_child_text(controller, "InstanceID"), parent) != 0))
         controller = xml_next(controller, NULL);
@@ -207,12 +208,12 @@ static void place_disk(struct reader *reader, const xmlNode *item, struct source
 // OVF 2 puts an element of XML Encryption into a File, or in the place of a section.
 static bool is_encrypted(const xmlNode *node)
 {
-    return xml_find(node, "EncryptedData") != NULL;
+    return xml_node_find(node, "EncryptedData") != NULL;
 }
 
 static bool read_file(struct reader *reader, const char *id, struct source_disk *disk)
 {
-    const xmlNode *file = find_by(xml_child(reader->root, "References"), "File", "id", id);
+    const xmlNode *file = find_by(xml_node_child(reader->root, "References"), "File", "id", id);
     const char *href = xml_attribute(file, "href"), *packing = xml_attribute(file, "compression");
     if (*href == '\0') {
         text_fail(reader->why, CODE_SOURCE,
@@ -319,7 +320,8 @@ static void omit_allocation(struct source_vm *vm, const xmlNode *item, const cha
 // Of "vmx-13", or the highest of a list of these; 0 if the descriptor is not for VMware.
 static unsigned long vmware_version(const struct reader *reader)
 {
-    const char *at = xml_child_text(xml_child(reader->hardware, "System"), "VirtualSystemType");
+    const char *at =
+        xml_child_text(xml_node_child(reader->hardware, "System"), "VirtualSystemType");
     unsigned long highest = 0;
     while ((at = strcasestr(at, "vmx-")) != NULL) {
         at += strlen("vmx-");
@@ -363,7 +365,7 @@ static void add_cdrom(struct source_vm *vm, const xmlNode *item)
 // `lunvm export` names devices that VMware lacks, and the order of disks on several controllers.
 static void read_lunvm_device(struct source_vm *vm, const xmlNode *item)
 {
-    const xmlNode *device = xml_child(item, "Device");
+    const xmlNode *device = xml_node_child(item, "Device");
     const char *model = xml_attribute(device, "model");
     uint64_t type = small_number(item, "ResourceType");
     if (*model != '\0' && type == TYPE_ETHERNET)
@@ -397,7 +399,7 @@ static bool read_item(struct reader *reader, const xmlNode *item)
     case TYPE_SCSI:
     case TYPE_OTHER_STORAGE:
     case TYPE_GRAPHICS:
-        xml_skip(xml_child(item, "AutomaticAllocation")); // they cannot be disconnected
+        xml_node_skip(xml_node_child(item, "AutomaticAllocation")); // they cannot be disconnected
         return true;
     case TYPE_CD:
     case TYPE_DVD:
@@ -415,7 +417,7 @@ static bool read_item(struct reader *reader, const xmlNode *item)
         else if (strcasecmp(subtype, "vmware.vmci") != 0)
             source_omit(vm, "device '%s'", item_name(item));
     }
-    xml_skip(item);
+    xml_node_skip(item);
     return true;
 }
 
@@ -423,7 +425,7 @@ static bool read_item(struct reader *reader, const xmlNode *item)
 static bool is_in_effect(const struct reader *reader, const xmlNode *item)
 {
     const char *list = xml_attribute(item, "configuration");
-    if (xml_has(item, "bound", "min") || xml_has(item, "bound", "max"))
+    if (xml_node_has(item, "bound", "min") || xml_node_has(item, "bound", "max"))
         return false;
     bool is_listed = *list == '\0';
     for (size_t length; !is_listed && *list != '\0'; list += length + strspn(list + length, " ")) {
@@ -460,7 +462,7 @@ static bool merge_items(const struct reader *reader)
     size_t count = 0, item_count = 0;
     XML_FOR_EACH (item, reader->hardware, NULL) {
         const char *id = xml_child_text(item, "InstanceID");
-        if (*id == '\0' || xml_is(item, "System") || !is_in_effect(reader, item))
+        if (*id == '\0' || xml_node_is(item, "System") || !is_in_effect(reader, item))
             continue;
         if (item_count++ == ITEMS_MAX) {
             text_fail(reader->why, CODE_SOURCE, "it has more than %d devices", ITEMS_MAX);
@@ -498,39 +500,39 @@ static void read_vmware(const struct reader *reader)
         first_of(vmware_setting(reader, "uuid"), vmware_setting(reader, "uuid.bios"));
     vmware_set_uuid(vm, uuid, vmware_version(reader),
                     vmware_setting(reader, "acpi.smbiosVersion2.7"));
-    const xmlNode *first = xml_child(reader->system, "BootOrderSection");
+    const xmlNode *first = xml_node_child(reader->system, "BootOrderSection");
     if (first != NULL)
         vmware_omit_setting(vm, "bios.bootOrder", xml_attribute(first, "type"), "");
     XML_FOR_EACH (section, reader->system, "BootOrderSection")
-        xml_skip(section);
+        xml_node_skip(section);
 }
 
 // Its NIC items lack the addresses. They are in the order of the enabled adapters.
 static void read_virtualbox(const struct reader *reader)
 {
     struct source_vm *vm = reader->vm;
-    const xmlNode *machine = xml_child(reader->system, "Machine");
-    const xmlNode *hardware = xml_child(machine, "Hardware");
+    const xmlNode *machine = xml_node_child(reader->system, "Machine");
+    const xmlNode *hardware = xml_node_child(machine, "Hardware");
     if (hardware == NULL)
         return;
     source_set_uuid(vm, first_of(xml_attribute(hardware, "uuid"), xml_attribute(machine, "uuid")));
     // It has SMBIOS 2.5, and stores the UUID as it is written unless this is set.
     vm->has_old_smbios = true;
-    if (!xml_has(xml_find(hardware, "SmbiosUuidLittleEndian"), "enabled", "true"))
+    if (!xml_node_has(xml_node_find(hardware, "SmbiosUuidLittleEndian"), "enabled", "true"))
         source_swap_uuid(vm->uuid);
     bool is_uefi =
-        strcasestr(xml_attribute(xml_child(hardware, "Firmware"), "type"), "efi") != NULL;
+        strcasestr(xml_attribute(xml_node_child(hardware, "Firmware"), "type"), "efi") != NULL;
     vm->firmware = is_uefi ? SOURCE_UEFI : SOURCE_BIOS;
-    vm->has_tpm = xml_has(xml_child(hardware, "TrustedPlatformModule"), "type", "v2_0");
+    vm->has_tpm = xml_node_has(xml_node_child(hardware, "TrustedPlatformModule"), "type", "v2_0");
     vm->cores = vm->vcpu_count;
     struct source_nic *nic = vm->nics;
-    XML_FOR_EACH (adapter, xml_child(hardware, "Network"), "Adapter") {
-        if (!xml_has(adapter, "enabled", "true"))
-            xml_skip(adapter);
+    XML_FOR_EACH (adapter, xml_node_child(hardware, "Network"), "Adapter") {
+        if (!xml_node_has(adapter, "enabled", "true"))
+            xml_node_skip(adapter);
         if (xml_is_skipped(adapter) || nic == vm->nics + vm->nic_count)
             continue;
         source_set_mac(vm, nic, xml_attribute(adapter, "MACAddress"));
-        if (xml_has(adapter, "type", "virtio"))
+        if (xml_node_has(adapter, "type", "virtio"))
             text_copy(nic->model, sizeof(nic->model), "virtio");
         xml_list_unread(vm, UNREAD_OVF, adapter, "Adapter", nic->label);
         nic++;
@@ -578,14 +580,14 @@ static bool find_system(struct reader *reader)
 static void choose_configuration(struct reader *reader)
 {
     const xmlNode *section = find_section(reader->root, "DeploymentOptionSection");
-    reader->configuration = xml_attribute(xml_child(section, "Configuration"), "id");
+    reader->configuration = xml_attribute(xml_node_child(section, "Configuration"), "id");
     XML_FOR_EACH (option, section, "Configuration") {
         if (source_is_true(xml_attribute(option, "default")))
             reader->configuration = xml_attribute(option, "id");
     }
-    if (xml_next(xml_child(section, "Configuration"), "Configuration") != NULL)
+    if (xml_next(xml_node_child(section, "Configuration"), "Configuration") != NULL)
         source_omit(reader->vm, "deployment options other than '%s'", reader->configuration);
-    xml_skip(section);
+    xml_node_skip(section);
 }
 
 static void read_names(const struct reader *reader)
@@ -611,7 +613,7 @@ static void omit_vmware_settings(struct source_vm *vm, const xmlNode *parent, co
         if (xml_is_skipped(child) || *xml_attribute(child, "key") == '\0')
             continue;
         vmware_omit_setting(vm, xml_attribute(child, "key"), xml_attribute(child, "value"), owner);
-        xml_skip(child);
+        xml_node_skip(child);
     }
 }
 
@@ -620,7 +622,7 @@ static void omit_hardware(const struct reader *reader)
     omit_vmware_settings(reader->vm, reader->hardware, "");
     XML_FOR_EACH (item, reader->hardware, NULL) {
         if (!is_in_effect(reader, item))
-            xml_skip(item);
+            xml_node_skip(item);
         if (xml_is_skipped(item))
             continue;
         omit_vmware_settings(reader->vm, item, item_name(item));
@@ -641,12 +643,12 @@ static void omit_section(const struct reader *reader, const xmlNode *section)
         source_omit(vm, is_own
                             ? "OVF properties, with which the guest may expect to configure itself"
                             : "the vApp's OVF properties");
-        xml_skip(property);
+        xml_node_skip(property);
     }
     XML_FOR_EACH (disk, is_section(section, "DiskSection") ? section : NULL, "Disk") {
         if (!xml_is_skipped(disk) && vm->member_count == 1)
             source_omit(vm, "the disk %s, which no drive holds", xml_attribute(disk, "diskId"));
-        xml_skip(disk);
+        xml_node_skip(disk);
     }
     if (!is_own && is_section(section, "StartupSection"))
         source_omit(vm, "the vApp's start order");
@@ -657,7 +659,7 @@ static void omit_section(const struct reader *reader, const xmlNode *section)
     else if (!is_section(section, "VirtualSystem") &&
              !is_section(section, "VirtualSystemCollection"))
         xml_list_unread(vm, UNREAD_OVF, section, name, "");
-    xml_skip(section);
+    xml_node_skip(section);
 }
 
 // Of the VM, the vApps around it and the envelope, but not of other VMs.
@@ -685,7 +687,7 @@ bool xml_read_ovf(const xmlNode *root, struct source_vm *vm, struct text *why)
     if (!merge_items(&reader))
         return false;
     XML_FOR_EACH (item, reader.hardware, NULL) {
-        if (xml_child(item, "ResourceType") == NULL || !is_in_effect(&reader, item))
+        if (xml_node_child(item, "ResourceType") == NULL || !is_in_effect(&reader, item))
             continue;
         if (!read_item(&reader, item))
             return false;
@@ -694,9 +696,9 @@ bool xml_read_ovf(const xmlNode *root, struct source_vm *vm, struct text *why)
     if (find_section(reader.system, "BootDeviceSection") != NULL && !reader.boots_from_disk)
         source_omit(vm,
                     "the boot order of the BootDeviceSection: the VM boots from its first disk");
-    xml_skip(find_section(reader.system, "BootDeviceSection"));
-    vm->has_local_clock = xml_has(xml_child(reader.hardware, "Board"), "clock", "local");
-    vm->has_hyperv = xml_has(xml_child(reader.hardware, "Board"), "hyperv", "true");
+    xml_node_skip(find_section(reader.system, "BootDeviceSection"));
+    vm->has_local_clock = xml_node_has(xml_node_child(reader.hardware, "Board"), "clock", "local");
+    vm->has_hyperv = xml_node_has(xml_node_child(reader.hardware, "Board"), "hyperv", "true");
     if (vm->memory_bytes == 0)
         source_omit(vm, "the memory size, which the source does not give");
     read_vmware(&reader);

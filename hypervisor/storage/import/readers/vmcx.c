@@ -312,7 +312,7 @@ static bool read_file(const char *bytes, size_t length, bool verifies, struct so
     xmlDocSetRootElement(reader->document, root);
     bool is_valid = read_header(reader) && find_tables(reader) && read_entries(reader) &&
                     link_entries(reader) &&
-                    xml_read_hyperv(xml_child(root, "configuration"), vm, why);
+                    xml_read_hyperv(xml_node_child(root, "configuration"), vm, why);
     xmlFreeDoc(reader->document);
     return is_valid;
 }

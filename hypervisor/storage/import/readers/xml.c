@@ -30,7 +30,7 @@ const char *xml_name(const xmlNode *node)
     return node != NULL ? local_name(node->name) : "";
 }
 
-bool xml_is(const xmlNode *node, const char *name)
+bool xml_node_is(const xmlNode *node, const char *name)
 {
     return node != NULL && node->type == XML_ELEMENT_NODE &&
            (name == NULL || strcasecmp(xml_name(node), name) == 0);
@@ -38,12 +38,12 @@ bool xml_is(const xmlNode *node, const char *name)
 
 static const xmlNode *first_from(const xmlNode *node, const char *name)
 {
-    while (node != NULL && !xml_is(node, name))
+    while (node != NULL && !xml_node_is(node, name))
         node = node->next;
     return node;
 }
 
-const xmlNode *xml_child(const xmlNode *node, const char *name)
+const xmlNode *xml_node_child(const xmlNode *node, const char *name)
 {
     return node != NULL ? first_from(node->children, name) : NULL;
 }
@@ -53,11 +53,11 @@ const xmlNode *xml_next(const xmlNode *node, const char *name)
     return node != NULL ? first_from(node->next, name) : NULL;
 }
 
-const xmlNode *xml_find(const xmlNode *node, const char *name)
+const xmlNode *xml_node_find(const xmlNode *node, const char *name)
 {
-    const xmlNode *at = xml_child(node, NULL);
-    while (at != NULL && !xml_is(at, name)) {
-        const xmlNode *next = xml_child(at, NULL);
+    const xmlNode *at = xml_node_child(node, NULL);
+    while (at != NULL && !xml_node_is(at, name)) {
+        const xmlNode *next = xml_node_child(at, NULL);
         for (; next == NULL && at != node; at = at->parent)
             next = xml_next(at, NULL);
         at = next;
@@ -88,7 +88,7 @@ const char *xml_text(const xmlNode *node)
 
 const char *xml_child_text(const xmlNode *node, const char *name)
 {
-    return xml_text(xml_child(node, name));
+    return xml_text(xml_node_child(node, name));
 }
 
 static xmlAttr *find_attribute(const xmlNode *node, const char *name)
@@ -108,7 +108,7 @@ const char *xml_attribute(const xmlNode *node, const char *name)
     return trimmed_text(attribute->children);
 }
 
-bool xml_has(const xmlNode *node, const char *name, const char *value)
+bool xml_node_has(const xmlNode *node, const char *name, const char *value)
 {
     xmlAttr *attribute = find_attribute(node, name);
     bool has = strcasecmp(trimmed_text(attribute != NULL ? attribute->children : NULL), value) == 0;
@@ -119,7 +119,7 @@ bool xml_has(const xmlNode *node, const char *name, const char *value)
 
 // --- what was not read ---------------------------------------------------------------------------
 
-void xml_skip(const xmlNode *node)
+void xml_node_skip(const xmlNode *node)
 {
     if (node != NULL)
         ((xmlNode *)node)->_private = (void *)&skipped_mark;
@@ -137,7 +137,7 @@ void xml_list_unread(struct source_vm *vm, enum unread_format format, const xmlN
     if (xml_is_skipped(node))
         return;
     const char *text = trimmed_text(node->children), *slash = *path != '\0' ? "/" : "";
-    bool is_flag = node->properties == NULL && xml_child(node, NULL) == NULL; // as <readonly/>
+    bool is_flag = node->properties == NULL && xml_node_child(node, NULL) == NULL; // as <readonly/>
     if (node->_private == NULL && *path != '\0' && (*text != '\0' || is_flag))
         unread_list(vm, format, path, text, owner);
     for (const xmlAttr *at = node->properties; at != NULL; at = at->next) {
@@ -151,7 +151,7 @@ void xml_list_unread(struct source_vm *vm, enum unread_format format, const xmlN
         text_add(&key, "%s%s%s", path, slash, xml_name(child));
         xml_list_unread(vm, format, child, key.bytes, owner);
     }
-    xml_skip(node);
+    xml_node_skip(node);
 }
 
 // --- parsing -------------------------------------------------------------------------------------
@@ -232,10 +232,10 @@ bool source_read_xml(const char *bytes, size_t length, struct source_vm *vm, str
     if (document == NULL)
         return false;
     const xmlNode *root = xmlDocGetRootElement(document);
-    xml_reader *reader = xml_is(root, "Envelope")        ? xml_read_ovf
-                         : xml_is(root, "domain")        ? xml_read_domain
-                         : xml_is(root, "configuration") ? xml_read_hyperv
-                                                         : NULL;
+    xml_reader *reader = xml_node_is(root, "Envelope")        ? xml_read_ovf
+                         : xml_node_is(root, "domain")        ? xml_read_domain
+                         : xml_node_is(root, "configuration") ? xml_read_hyperv
+                                                              : NULL;
     if (reader == NULL)
         text_fail(why, CODE_SOURCE,
                   "its root element is <%.60s>, so it is no OVF descriptor, libvirt domain or "
@@ -251,7 +251,7 @@ void xml_move_to_front(const xmlNode *from, const xmlNode *to)
     xmlNode *first = to->children;
     XML_FOR_EACH (child, from, NULL) {
         if (find_attribute(child, "key") == NULL)
-            xml_skip(xml_child(to, xml_name(child))); // it is overridden
+            xml_node_skip(xml_node_child(to, xml_name(child))); // it is overridden
     }
     for (xmlNode *child = from->children, *next; child != NULL; child = next) {
         next = child->next;

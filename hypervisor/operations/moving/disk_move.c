@@ -1,0 +1,378 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/operations/moving/disk_move.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/host/clock.h"
+#include "base/host/mount_type.h"
+#include "base/host/path_beneath.h"
+#include "base/host/progress.h"
+#include "base/host/stop_request.h"
+#include "base/json.h"
+#include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/remarks.h"
+#include "hypervisor/link/control_call.h"
+#include "hypervisor/manage/tolerance/standby.h"
+#include "hypervisor/storage/disk_switch.h"
+#include "hypervisor/storage/mirror.h"
+#include "hypervisor/vm/catalog/disk_owner.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
+#include "hypervisor/vm/catalog/vm_id.h"
+#include "hypervisor/vm/catalog/vm_uses.h"
+#include "hypervisor/vm/disk_serials.h"
+#include "hypervisor/vm/foreign_disk.h"
+#include "hypervisor/vm/vm_access.h"
+#include "hypervisor/vm/vm_parts.h"
+
+enum { LITTLE_BYTES = 4 << 20, STILL_BEARABLE_BYTES = 256 << 20 };
+
+struct moving {
+    struct vhd_progress progress; // first
+    struct progress bar;
+    struct vm *vm;
+    const struct disk_move_wish *wish;
+    struct disk_move_result *result;
+    const struct remarks *remarks;
+    char folder[PATH_MAX];
+    struct vm_runner runner;
+    struct foreign_disk foreign;
+};
+
+static bool report(struct vhd_progress *progress, uint64_t done_bytes, uint64_t total_bytes)
+{
+    struct moving *moving = (struct moving *)progress;
+    progress_update(&moving->bar, clock_now_ns(CLOCK_MONOTONIC), done_bytes, total_bytes);
+    return !stop_request_has_come(moving->wish->stop);
+}
+
+// Without a clone, the last round copies the `bytes` that are left. A guest waits for that.
+static bool leave_to_last_round(const struct moving *moving, struct mirror *mirror, uint64_t bytes)
+{
+    struct stat found;
+    if (bytes == UINT64_MAX && stat(mirror->source, &found) == 0)
+        bytes = (uint64_t)found.st_blocks * S_BLKSIZE;
+    text_init(mirror->why, mirror->why->bytes, mirror->why->capacity);
+    if (!moving->runner.is_running || bytes <= STILL_BEARABLE_BYTES || moving->wish->is_forced)
+        return true;
+    text_fail(mirror->why, CODE_VOLUME_FULL,
+              "%s: the volume is too full to copy the disk while the guest uses it; stop the VM, "
+              "or use --force to suspend its I/O for the remaining ",
+              mirror->source);
+    text_add_size(mirror->why, bytes);
+    return false;
+}
+
+// While the rounds get shorter.
+static bool converge(struct moving *moving, struct mirror *mirror)
+{
+    uint64_t before;
+    mirror->copied_bytes = UINT64_MAX;
+    do {
+        before = mirror->copied_bytes;
+        progress_begin(&moving->bar, strrchr(mirror->source, '/') + 1, "B");
+        bool is_done = mirror_catch_up(mirror);
+        progress_clear(&moving->bar);
+        if (!is_done)
+            return mirror->lacks_space && leave_to_last_round(moving, mirror, before);
+    } while (mirror->copied_bytes > LITTLE_BYTES && mirror->copied_bytes < before / 10 * 9);
+    if (mirror->copied_bytes <= STILL_BEARABLE_BYTES || moving->wish->is_forced)
+        return true;
+    text_fail(mirror->why, CODE_TOO_BUSY,
+              "the guest writes as fast as its disk is copied; use --force to suspend "
+              "its I/O for the remaining ");
+    text_add_size(mirror->why, mirror->copied_bytes);
+    return false;
+}
+
+// The last round is long only if it is the first too.
+static bool switch_stopped(struct moving *moving, unsigned index, const struct mirror *mirror)
+{
+    struct disk_switch_wish wish = {.index = index, .target = mirror->target};
+    if (!mirror->lacks_space)
+        return disk_switch(moving->vm, NULL, &wish, mirror->why);
+    wish.progress = &moving->progress;
+    progress_begin(&moving->bar, strrchr(mirror->source, '/') + 1, "B");
+    bool is_done = disk_switch(moving->vm, NULL, &wish, mirror->why);
+    progress_clear(&moving->bar);
+    return is_done;
+}
+
+static bool switch_over(struct moving *moving, unsigned index, const struct mirror *mirror)
+{
+    struct vm *vm = moving->vm;
+    if (vm->lock >= 0)
+        return switch_stopped(moving, index, mirror);
+    struct json_object *arguments = json_object_new_object();
+    json_add_text(arguments, "device", mirror->source);
+    json_add_text(arguments, "target", mirror->target);
+    json_add_flag(arguments, "needs_copy", !mirror->lacks_space);
+    int socket = vm_connect(vm, "control", mirror->why);
+    bool is_done =
+        socket >= 0 && control_call(socket, "block-switch", arguments, NULL, mirror->why);
+    json_object_put(arguments);
+    return is_done;
+}
+
+// False: it is served on another node.
+static bool prepare_foreign(struct moving *moving, struct mirror *mirror)
+{
+    struct stat found;
+    mirror->is_foreign = true;
+    if (moving->runner.is_running) {
+        foreign_disk_name(&moving->foreign, moving->vm, mirror->source);
+        mirror->changes = moving->foreign.changes;
+        return access(mirror->changes, F_OK) == 0;
+    }
+    if (stat(mirror->source, &found) == 0 && S_ISBLK(found.st_mode))
+        mirror_clear(mirror); // nothing tells what was written to it since the last try
+    return true;
+}
+
+static void name_target(const struct moving *moving, const char *source, const char *prefix,
+                        struct text *target)
+{
+    const char *name = strrchr(source, '/') + 1, *dot = strrchr(name, '.');
+    const char *format = moving->wish->format;
+    text_init(target, target->bytes, target->capacity);
+    if (format == NULL)
+        text_add(target, "%s/%s%s", moving->folder, prefix, name);
+    else
+        text_add(target, "%s/%s%.*s.%s", moving->folder, prefix,
+                 dot != NULL ? (int)(dot - name) : NAME_MAX, name, format);
+}
+
+static bool is_used(const char *path)
+{
+    struct disk_owner owner;
+    TEXT(ignored, 1); // a doubt counts as a use
+    return disk_owner_read(path, &owner) ||
+           !vm_uses_check_none(&(struct vm_uses_query){.path = path}, &ignored);
+}
+
+// A disk that is in place already keeps its path.
+static bool choose_target(const struct moving *moving, const char *source, struct text *target,
+                          struct text *why)
+{
+    name_target(moving, source, "", target);
+    if (strcmp(source, target->bytes) == 0)
+        return true;
+    if (is_used(target->bytes)) { // most VMs have a disk0.raw
+        TEXT(prefix, NAME_MAX + 1);
+        text_add(&prefix, "%.100s-", moving->vm->name);
+        name_target(moving, source, prefix.bytes, target);
+    }
+    if (is_used(target->bytes))
+        text_fail(why, CODE_EXISTS, "%s already exists; choose another directory", target->bytes);
+    else if (access(target->bytes, F_OK) == 0)
+        text_fail(why, CODE_EXISTS, "%s already exists; remove it, or choose another directory",
+                  target->bytes);
+    else
+        return true;
+    return false;
+}
+
+// The disk keeps its ID. The move works on a full volume too.
+static void record(const char *directory, const struct vm_disks_change *change)
+{
+    TEXT(ignored, 1);
+    vm_disks_record(directory, change, &ignored);
+}
+
+// `path` after the VM's directory has become `directory`.
+static void follow(const struct vm *vm, const char *directory, const char *path, struct text *now)
+{
+    size_t length = strlen(vm->directory);
+    bool is_inside = strncmp(path, vm->directory, length) == 0 && path[length] == '/';
+    text_add(now, "%s%s", is_inside ? directory : "", is_inside ? path + length : path);
+}
+
+// A rename takes the clones along, so the copy can be continued. A move to another volume does not.
+static void explain_leaving(const struct vm *vm, const struct mirror *mirror, struct text *why)
+{
+    char directory[PATH_MAX], target[PATH_MAX];
+    TEXT(source, 2 * PATH_MAX);
+    TEXT(ignored, 1); // a VM that is not found continues no copy
+    if (vm_id_follow(vm, directory, &ignored))
+        follow(vm, directory, mirror->source, &source);
+    if (source.length > 0 && mirror_is_unfinished(source.bytes, target)) {
+        text_fail(why, CODE_BUSY,
+                  "%s was renamed meanwhile; repeat the command for %s to continue, or add "
+                  "--abandon to discard the partial copy",
+                  vm->name, directory);
+        return;
+    }
+    mirror_clear(mirror);
+    text_fail(why, CODE_BUSY, "%s was moved meanwhile, and the partial copy was discarded",
+              vm->name);
+}
+
+// False also if the description cannot be read.
+static bool has_lost_disk(const struct vm *vm, const char *file)
+{
+    struct vm now;
+    TEXT(ignored, 1);
+    if (!vm_load(&now, vm->directory, &ignored))
+        return false;
+    bool has_lost = true;
+    for (unsigned i = 0; i < now.disk_count; i++)
+        has_lost = has_lost && strcmp(now.disks[i], file) != 0;
+    vm_unload(&now);
+    return has_lost;
+}
+
+// The copy is kept only if a repeat of the command would find it.
+static bool fail_unswitched(const struct vm *vm, const struct mirror *mirror, bool is_copied,
+                            struct text *why)
+{
+    const struct text *cause = mirror->why;
+    if (vm_id_has_left(vm)) {
+        explain_leaving(vm, mirror, why);
+    } else if (cause->code != CODE_NO_DEVICE && !has_lost_disk(vm, mirror->source)) {
+        text_fail(
+            why, cause->code,
+            "%s; repeat the command to continue, or add --abandon to discard the partial copy",
+            cause->bytes);
+    } else if (is_copied) {
+        mirror_clear(mirror);
+        text_fail(why, cause->code, "%s", cause->bytes);
+    } else {
+        mirror_clear(mirror);
+        text_fail(why, CODE_NO_DEVICE, "%s: another command has moved or detached this disk",
+                  mirror->source);
+    }
+    return false;
+}
+
+// Whether the old file was removed. A running VM can be renamed at any moment after the switch, and
+// its name given to another. A relocation also takes the new file away, with its ID.
+static bool release_source(const struct vm *vm, const struct mirror *mirror, const char *disk_id,
+                           bool is_inside)
+{
+    char directory[PATH_MAX], tried[PATH_MAX] = "";
+    bool is_removed = false;
+    while (vm_id_follow(vm, directory, mirror->why) && strcmp(directory, tried) != 0) {
+        CLEANUP_JSON struct json_object *ids = json_object_new_object();
+        TEXT(source, 2 * PATH_MAX);
+        TEXT(target, 2 * PATH_MAX);
+        TEXT(ignored, 1); // the caller says that the file has stayed
+        follow(vm, directory, mirror->source, &source);
+        follow(vm, directory, mirror->target, &target);
+        json_add_text(ids, target.bytes, disk_id);
+        is_removed =
+            is_removed ||
+            (is_inside &&
+             vm_uses_check_none(&(struct vm_uses_query){.path = source.bytes}, mirror->why) &&
+             vm_id_unlink(vm, directory, source.bytes, &ignored));
+        record(directory, &(struct vm_disks_change){
+                              .released = source.bytes, .ids = ids, .ids_depend_on = target.bytes});
+        text_copy(tried, sizeof(tried), directory);
+    }
+    return is_removed;
+}
+
+// For the record after the switch: another command may store the list before it, without the
+// target.
+static void read_disk_id(const struct vm *vm, unsigned index, char id[PERSISTENT_ID_BYTES])
+{
+    VM_DISKS(disks);
+    vm_disks_read_attached(vm, &disks);
+    text_copy(id, PERSISTENT_ID_BYTES, disks.each[index].id);
+}
+
+// A file outside the VM's directory may be another VM's too, so it is kept.
+static bool copy_and_switch(struct moving *moving, unsigned index, struct mirror *mirror,
+                            struct text *why)
+{
+    const struct vm *vm = moving->vm;
+    char id[PERSISTENT_ID_BYTES];
+    read_disk_id(vm, index, id);
+    bool is_inside = vm_holds(vm, mirror->source);
+    bool is_copied = converge(moving, mirror);
+    if (is_copied)
+        record(vm->directory,
+               &(struct vm_disks_change){.source = mirror->source, .target = mirror->target});
+    if (!is_copied || !switch_over(moving, index, mirror))
+        return fail_unswitched(vm, mirror, is_copied, why);
+    moving->result->has_left |= !vm_holds(vm, mirror->target);
+    bool is_removed = release_source(vm, mirror, id, is_inside);
+    remark_note(moving->remarks, "%s moved to %s%s%s%s", mirror->source, mirror->target,
+                is_removed ? "" : "; the old file was kept", mirror->why->length > 0 ? ": " : "",
+                mirror->why->bytes);
+    return true;
+}
+
+static bool move_disk(struct moving *moving, unsigned index, struct text *why)
+{
+    TEXT(source, PATH_MAX);
+    TEXT(target, PATH_MAX);
+    TEXT(cause, 2 * PATH_MAX);
+    struct mirror mirror = {
+        .source = source.bytes, .target = target.bytes, .progress = &moving->progress, .why = why};
+    text_add(&source, "%s", moving->vm->disks[index]);
+    if (!choose_target(moving, source.bytes, &target, why))
+        return false;
+    if (strcmp(source.bytes, target.bytes) == 0)
+        return true;
+    if (vm_access_check(moving->vm, source.bytes, why) == VM_ACCESS_DENIED)
+        return false;
+    mirror_discard(source.bytes, target.bytes);
+    if (moving->wish->abandons)
+        return mirror_abandon(&mirror);
+    if (!disk_serials_inherit(moving->vm, source.bytes, target.bytes, why))
+        return false;
+    if (mount_type_is_foreign(source.bytes) && !prepare_foreign(moving, &mirror)) {
+        text_fail(why, CODE_NO_VOLUME,
+                  "%s is not on a lunfs volume; run this command on %s, where the VM is running",
+                  source.bytes, moving->runner.node);
+        return false;
+    }
+    mirror.why = &cause;
+    return copy_and_switch(moving, index, &mirror, why);
+}
+
+static bool take(struct moving *moving, struct text *why)
+{
+    struct vm *vm = moving->vm;
+    bool abandons = moving->wish->abandons;
+    vm_find_runner(vm, &moving->runner);
+    if (!disk_exports_can_serve(moving->folder, why) ||
+        (!abandons && !standby_check_none(vm, "move its disks", why)) ||
+        (!moving->runner.is_running && !vm_take(vm, why)))
+        return false;
+    if (abandons) // that replaces no disk, and the proof would make a saved state useless
+        return true;
+    if (vm_is_saved(vm)) {
+        text_fail(why, CODE_VM_SAVED,
+                  "%s: cannot move the disks of a saved VM; run `lunvm restore` first", vm->name);
+        return false;
+    }
+    return moving->runner.is_running || disk_exports_prove_idle(vm, why);
+}
+
+bool disk_move(struct vm *vm, const struct disk_move_wish *wish, struct disk_move_result *result,
+               const struct remarks *remarks, struct text *why)
+{
+    struct moving moving = {
+        .progress = {report}, .vm = vm, .wish = wish, .result = result, .remarks = remarks};
+    result->has_left = false;
+    if (path_named_resolve(wish->folder, R_OK | W_OK, moving.folder) != 0) {
+        text_fail(why, code_of_errno(errno), "%s: %s", wish->folder,
+                  path_beneath_error_text(-errno));
+        return false;
+    }
+    if (!take(&moving, why))
+        return false;
+    progress_init(&moving.bar);
+    unsigned count = wish->disk_count > 0 ? wish->disk_count : vm->disk_count;
+    for (unsigned i = 0; i < count; i++) {
+        int index =
+            wish->disk_count > 0 ? vm_disks_select_attached(vm, wish->disks[i], why) : (int)i;
+        if (index < 0 || !move_disk(&moving, (unsigned)index, why))
+            return false;
+    }
+    return true;
+}

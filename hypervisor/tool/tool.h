@@ -21,9 +21,6 @@ enum {
 struct json_object;
 struct text;
 
-// tool_vm.c. For a VM that a backup has given its earlier labels, and with them its permissions.
-void tool_warn_of_labels(const char *directory);
-
 // tool_listen.c. After a command has accepted a promise: warns unless promise_is_kept.
 void tool_check_promise(const char *ability, const char *path);
 extern const struct cli_command tool_service_command;

@@ -17,7 +17,6 @@
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
-#include "hypervisor/vm/vm_labels.h"
 
 int tool_on_target(const struct tool_options *options,
                    int (*work)(struct vm *vm, const struct tool_options *options))
@@ -48,27 +47,6 @@ struct json_object *tool_ask(const struct vm *vm, const char *command)
     int socket = vm_connect(vm, "control", &ignored);
     return socket >= 0 && control_call(socket, command, NULL, &answer, &ignored) ? answer : NULL;
 }
-
-void tool_warn_of_labels(const char *directory)
-{
-    static struct vm vm;
-    struct vm_labels labels;
-    TEXT(list, VM_FOLDER_BYTES + VM_TAGS_MAX * (VM_TAG_BYTES + 8));
-    TEXT(why, PATH_MAX + 300);
-    if (!vm_find(&vm, directory, &why))
-        return;
-    if (!vm_labels_read(&vm, &labels, &why))
-        tool_say_warning("warning: %s", why.bytes);
-    if (labels.folder[0] != '\0')
-        text_add(&list, "folder %s", labels.folder);
-    for (unsigned i = 0; i < labels.tag_count; i++)
-        text_add(&list, "%stag %s", list.length > 0 ? ", " : "", labels.tags[i]);
-    if (list.length > 0)
-        tool_say_warning("warning: %s has the labels of its backup (%s), and permissions on them "
-                         "apply to it; `lunvm label` changes them",
-                         vm.name, list.bytes);
-}
-
 void tool_execute_helper(char **arguments)
 {
     static const char *const folders[] = {"../libexec/lunvm", "."};

@@ -8,6 +8,8 @@
 
 #include "base/host/draft.h"
 
+struct text;
+
 struct new_file {
     int descriptor; // open for writing, with mode 0600
     struct draft draft;
@@ -22,3 +24,8 @@ bool new_file_open(struct new_file *file, const char *path);
 bool new_file_publish(struct new_file *file, bool replaces);
 // Discards a file that was not published.
 void new_file_close(struct new_file *file);
+
+// All three steps, for a name that must be free. False with one sentence in `why`, as `fill` has
+// to.
+bool new_file_write(const char *path, bool (*fill)(void *context, int file, struct text *why),
+                    void *context, struct text *why);

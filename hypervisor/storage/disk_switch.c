@@ -17,15 +17,28 @@ static bool serve(struct disk_exports *exports, unsigned index, struct text *why
     return exports == NULL || disk_exports_resume(exports, index, why);
 }
 
-static bool is_described(const struct vm *vm, unsigned index)
+static bool is_described(const struct vm *vm, unsigned index, const char *disk)
 {
     struct vm found;
-    TEXT(ignored, 100);
+    TEXT(ignored, 1); // the failed write says why
     if (!vm_load(&found, vm->directory, &ignored))
         return false;
-    bool is_so = index < found.disk_count && strcmp(found.disks[index], vm->disks[index]) == 0;
+    bool is_so = index < found.disk_count && strcmp(found.disks[index], disk) == 0;
     vm_unload(&found);
     return is_so;
+}
+
+// A write that has failed may have replaced vm.json all the same. It is then repeated, because the
+// new file may not be durable yet.
+static bool commit(const struct vm *vm, unsigned index, const char *source, struct text *why)
+{
+    TEXT(problem, 2 * PATH_MAX);
+    if (vm_save(vm, vm->directory, &problem))
+        return true;
+    if (!is_described(vm, index, source))
+        return vm_save(vm, vm->directory, why);
+    text_fail(why, problem.code, "%s", problem.bytes);
+    return false;
 }
 
 // If it is not certain which of both vm.json names, neither is served: they stay the same.
@@ -57,7 +70,7 @@ bool disk_switch(struct vm *vm, struct disk_exports *exports, const struct disk_
     if (exports == NULL)
         mirror_clear(&mirror);
     vm->disks[index] = vm_keep(vm, target);
-    if (vm_save(vm, vm->directory, why)) {
+    if (commit(vm, index, mirror.source, why)) {
         foreign_disk_remove(vm, mirror.source);
         bool is_served = serve(exports, index, why);
         mirror_clear(&mirror);
@@ -68,7 +81,7 @@ bool disk_switch(struct vm *vm, struct disk_exports *exports, const struct disk_
     }
     vm_forget(vm, vm->disks[index]);
     vm->disks[index] = mirror.source;
-    if (is_described(vm, index) && serve(exports, index, why))
+    if (is_described(vm, index, mirror.source) && serve(exports, index, why))
         path_named_unlink(target);
     return false;
 }

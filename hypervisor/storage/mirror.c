@@ -81,11 +81,10 @@ static bool check(const struct round *r, const char *path, int result)
     return result == 0;
 }
 
-static bool has_partial_name(const struct round *r)
+static bool has_name(const struct round *r, const char *path)
 {
     struct stat held, named;
-    return fstat(r->file, &held) == 0 && lstat(r->partial, &named) == 0 &&
-           held.st_ino == named.st_ino;
+    return fstat(r->file, &held) == 0 && lstat(path, &named) == 0 && held.st_ino == named.st_ino;
 }
 
 static bool fail_without_partial(const struct round *r)
@@ -98,7 +97,7 @@ static bool fail_without_partial(const struct round *r)
 // Before the locked file is used by its name. A user removes it regardless.
 static bool check_partial_name(const struct round *r)
 {
-    return has_partial_name(r) || fail_without_partial(r);
+    return has_name(r, r->partial) || fail_without_partial(r);
 }
 
 // The partial file only if it is open, and then the caller has locked it.
@@ -106,7 +105,7 @@ static void remove_files(const struct round *r)
 {
     path_named_unlink(r->clones[0]);
     path_named_unlink(r->clones[1]);
-    if (r->file >= 0 && has_partial_name(r))
+    if (r->file >= 0 && has_name(r, r->partial))
         path_named_unlink(r->partial);
 }
 
@@ -347,6 +346,7 @@ static bool copy_resting(struct round *r)
     return finish_round(r);
 }
 
+// No description names the target yet, and one that stayed would be in the way of a repeat.
 static bool publish(const struct round *r)
 {
     char name[NAME_MAX + 1];
@@ -355,7 +355,10 @@ static bool publish(const struct round *r)
         folder >= 0 && fremovexattr(r->file, MARK) == 0 &&
         renameat2(folder, strrchr(r->partial, '/') + 1, folder, name, RENAME_NOREPLACE) == 0 &&
         fsync(r->file) == 0;
-    return check(r, r->mirror->target, is_there ? 0 : -errno);
+    int result = is_there ? 0 : -errno;
+    if (!is_there && has_name(r, r->mirror->target))
+        path_named_unlink(r->mirror->target);
+    return check(r, r->mirror->target, result);
 }
 
 // It may be a block device.

@@ -60,12 +60,21 @@ static bool ask_for_files(struct vm_glance *glance, const char *name)
     return false;
 }
 
+static void add_file(struct vm_glance *glance, const struct vm *vm, const char *path)
+{
+    const char *name = path != NULL ? vm_inside(vm, path) : NULL;
+    if (name != NULL && strchr(name, '/') == NULL)
+        peek_add(&glance->disks, PEEK_STATUS, vm->name, name, "");
+}
+
 static void ask_for_disks(struct vm_glance *glance, const struct vm *vm)
 {
-    for (unsigned i = 0; i < vm->disk_count; i++) {
-        const char *name = vm_inside(vm, vm->disks[i]);
-        if (name != NULL && strchr(name, '/') == NULL)
-            peek_add(&glance->disks, PEEK_STATUS, vm->name, name, "");
+    for (unsigned i = 0; i < vm->disk_count; i++)
+        add_file(glance, vm, vm->disks[i]);
+    if (glance->reach == VM_GLANCE_DISKS_AND_BOOT_FILES) {
+        add_file(glance, vm, vm->machine.boot.kernel);
+        add_file(glance, vm, vm->machine.boot.initrd);
+        add_file(glance, vm, vm->machine.boot.firmware);
     }
     if (glance->disks.count > 0)
         peek_ask(&glance->disks, glance->descriptor);
@@ -88,7 +97,7 @@ static bool is_plain(const struct peek_answer *answer)
 
 static bool load(struct vm_glance *glance, struct vm *vm, const char *directory)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // vm_load_briefly then says why
     TEXT(real, PATH_MAX);
     const char *slash = strrchr(directory, '/');
     if (slash == NULL || slash == directory || slash - directory >= PATH_MAX)
@@ -113,7 +122,8 @@ bool vm_glance_load(struct vm_glance *glance, struct vm *vm, const char *directo
 {
     if (!load(glance, vm, directory))
         return vm_load_briefly(vm, directory, why);
-    ask_for_disks(glance, vm);
+    if (glance->reach != VM_GLANCE_NO_FILES)
+        ask_for_disks(glance, vm);
     vm->glance = glance;
     return true;
 }

@@ -8,11 +8,15 @@
 #include "fs/protocol/peek.h"
 #include "hypervisor/vm/vm.h"
 
+// The files in a VM's directory, besides its records, whose status is asked for.
+enum vm_glance_reach { VM_GLANCE_DISKS, VM_GLANCE_DISKS_AND_BOOT_FILES, VM_GLANCE_NO_FILES };
+
 // Serves one VM at a time, and keeps their common folder open. Begins zeroed.
 struct vm_glance {
     char folder[PATH_MAX], real_folder[PATH_MAX];
     int descriptor; // of `folder`, unless that is empty; -1: its daemon cannot be asked
     struct peek files, disks;
+    enum vm_glance_reach reach; // set by the caller
 };
 
 // As vm_load_briefly. The VM refers to `glance` until it is unloaded.

@@ -11,6 +11,7 @@
 #include "hypervisor/store/store.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_names.h"
+#include "hypervisor/vm/vm_glance.h"
 
 enum { PROBLEM_BYTES = PATH_MAX + 256 };
 
@@ -24,35 +25,52 @@ void selection_release(struct candidates *all)
     *all = (struct candidates){.count = 0};
 }
 
-bool selection_add(struct candidates *all, const char *directory, struct text *why)
+static bool add_found(struct candidates *all, const struct vm *vm, struct text *why)
 {
-    struct vm vm;
     struct candidate found = {.directory = NULL};
     TEXT(problem, PROBLEM_BYTES);
-    if (!vm_find(&vm, directory, why) || !vm_id_read(&vm, &found.id, why))
+    if (!vm_id_read(vm, &found.id, why))
         return false;
-    layout_string_set(&found.directory, vm.directory);
-    if (!vm_labels_read(&vm, &found.labels, &problem))
+    layout_string_set(&found.directory, vm->directory);
+    if (!vm_labels_read(vm, &found.labels, &problem))
         layout_string_set(&found.problem, problem.bytes);
     all->each = memory_resize(all->each, all->count + 1, sizeof(*all->each));
     all->each[all->count++] = found;
     return true;
 }
 
+bool selection_add(struct candidates *all, const char *directory, struct text *why)
+{
+    struct vm vm;
+    return vm_find(&vm, directory, why) && add_found(all, &vm, why);
+}
+
+static bool add_at_a_glance(struct candidates *all, struct vm_glance *glance, const char *directory,
+                            struct text *why)
+{
+    struct vm vm;
+    TEXT(ignored, 1); // a VM whose description cannot be read is still a candidate
+    if (!vm_glance_load(glance, &vm, directory, &ignored))
+        return selection_add(all, directory, why);
+    bool is_added = add_found(all, &vm, why);
+    vm_unload(&vm);
+    return is_added;
+}
+
 bool selection_survey(struct candidates *all, struct text *why)
 {
     CLEANUP_PATHS struct paths directories = {.count = 0};
-    if (!vm_names_list(NULL, &directories, why))
-        return false;
-    for (size_t i = 0; i < directories.count; i++) {
+    struct vm_glance glance = {.reach = VM_GLANCE_NO_FILES};
+    bool is_whole = vm_names_list(NULL, &directories, why);
+    for (size_t i = 0; is_whole && i < directories.count; i++) {
         TEXT(problem, PROBLEM_BYTES);
-        if (!selection_add(all, directories.each[i], &problem) &&
-            (access(directories.each[i], F_OK) == 0 || errno != ENOENT)) {
+        is_whole = add_at_a_glance(all, &glance, directories.each[i], &problem) ||
+                   (access(directories.each[i], F_OK) != 0 && errno == ENOENT);
+        if (!is_whole)
             text_fail(why, problem.code, "%s", problem.bytes);
-            return false;
-        }
     }
-    return true;
+    vm_glance_end(&glance);
+    return is_whole;
 }
 
 struct candidate *selection_find(const struct candidates *all, const char *id)

@@ -19,6 +19,7 @@
 #include "hypervisor/vm/catalog/vm_search.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/vm_glance.h"
 #include "hypervisor/vm/vm_original.h"
 #include "vhd/host/file_posix.h"
 #include "vhd/host/name.h"
@@ -135,9 +136,12 @@ bool vm_uses_list(const struct vm *vm, vm_use_visitor *visit, void *context)
 // --- all VMs -------------------------------------------------------------------------------------
 
 struct finding {
-    struct stat wanted;
+    struct stat wanted, except;
     vm_use_visitor *visit;
     void *context;
+    struct vm_glance glance;
+    const struct vm *vm;   // the one that is being asked, or NULL
+    char folder[PATH_MAX]; // the last folder of VMs that was found not to be in what is wanted
 };
 
 // By inode, because a volume may be mounted in several places. What follows it in `path`, or NULL.
@@ -157,12 +161,35 @@ static const char *find_on_way(const struct stat *wanted, const char *path)
     return NULL;
 }
 
+// Whether the glance has shown a plain file in the VM's own directory, with nothing on the way that
+// is wanted. Most files are such, and following their paths would cost a request for each part.
+static bool is_seen_apart(struct finding *finding, const char *path)
+{
+    const struct vm *vm = finding->vm;
+    const char *name = vm != NULL ? vm_inside(vm, path) : NULL;
+    const struct peek_answer *seen =
+        name == NULL
+            ? NULL
+            : vm_glance_find(vm, strcmp(name, VM_DESCRIPTION) == 0 ? PEEK_CONTENT : PEEK_STATUS,
+                             name, "");
+    if (seen == NULL || seen->inode == finding->wanted.st_ino ||
+        vm->inode == finding->wanted.st_ino)
+        return false;
+    const char *folder = finding->glance.real_folder;
+    if (strcmp(finding->folder, folder) != 0 && find_on_way(&finding->wanted, folder) != NULL)
+        return false;
+    text_copy(finding->folder, sizeof(finding->folder), folder);
+    return true;
+}
+
 // The path as the VM names it may lead through links, which it needs as much as the file. A VM on
 // a copy of the volume is refused the original's files, so it does not use them.
 static bool visit_if_reached(void *context, const struct vm_use *use)
 {
-    const struct finding *finding = context;
+    struct finding *finding = context;
     struct vm_use found = *use;
+    if (is_seen_apart(finding, use->file))
+        return true;
     CLEANUP_FREE char *real = realpath(use->file, NULL);
     found.below = real != NULL ? find_on_way(&finding->wanted, real) : NULL;
     if (found.below == NULL && (real == NULL || strcmp(real, use->file) != 0))
@@ -216,21 +243,30 @@ static bool may_mean(const char *directory, const char *path)
 }
 
 // False ends the search; with a sentence in `cause` if this VM may use the path.
-static bool ask_vm(const char *directory, const char *path, struct finding *finding,
-                   struct text *cause)
+static bool ask_vm(const char *directory, const struct vm_uses_query *query,
+                   struct finding *finding, struct text *cause)
 {
     CLEANUP_FREE struct vm *vm = memory_new(sizeof(*vm));
     TEXT(why, 512);
-    if (vm_load_briefly(vm, directory, &why)) {
-        bool continues = vm_uses_list(vm, visit_if_reached, finding);
+    bool is_loaded = vm_glance_load(&finding->glance, vm, directory, &why);
+    bool is_excepted = query->except != NULL &&
+                       (!is_loaded || vm->inode == finding->except.st_ino) &&
+                       path_is_same_file(directory, query->except->directory);
+    if (is_loaded) {
+        finding->vm = vm;
+        bool continues = is_excepted || vm_uses_list(vm, visit_if_reached, finding);
+        finding->vm = NULL;
         vm_unload(vm);
         return continues;
     }
+    if (is_excepted)
+        return true;
     CLEANUP_FREE char *real = realpath(directory, NULL);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // only tells whose VM it is
     if (real != NULL && !vm_original_check_links(directory, real, &ignored))
         return true; // the original's own volume has that VM
-    if (real != NULL && find_on_way(&finding->wanted, real) == NULL && may_mean(directory, path)) {
+    if (real != NULL && find_on_way(&finding->wanted, real) == NULL &&
+        may_mean(directory, query->path)) {
         text_fail(cause, why.code, "%s", why.bytes);
         return false;
     }
@@ -253,7 +289,8 @@ bool vm_uses_find(const struct vm_uses_query *query, vm_use_visitor *visit, void
 {
     CLEANUP_PATHS struct paths mounted = {.count = 0};
     CLEANUP_PATHS struct paths vms = {.count = 0};
-    struct finding finding = {.visit = visit, .context = context};
+    struct finding finding = {
+        .visit = visit, .context = context, .glance.reach = VM_GLANCE_DISKS_AND_BOOT_FILES};
     const struct paths *volumes = query->volumes != NULL ? query->volumes : &mounted;
     TEXT(cause, PATH_MAX + 100);
     if (lstat(query->path, &finding.wanted) != 0) {
@@ -267,11 +304,13 @@ bool vm_uses_find(const struct vm_uses_query *query, vm_use_visitor *visit, void
         mount_type_list_volumes(&mounted);
     for (size_t i = 0; i < volumes->count && cause.length == 0; i++)
         vm_search(volumes->each[i], &vms, &cause);
+    if (query->except != NULL)
+        stat(query->except->directory, &finding.except); // in doubt its own uses count too
     for (size_t i = 0; i < vms.count && cause.length == 0; i++) {
-        if ((query->except == NULL || !path_is_same_file(vms.each[i], query->except->directory)) &&
-            !ask_vm(vms.each[i], query->path, &finding, &cause))
+        if (!ask_vm(vms.each[i], query, &finding, &cause))
             break;
     }
+    vm_glance_end(&finding.glance);
     if (cause.length > 0)
         text_fail(why, cause.code, "cannot tell whether a VM uses %s: %s", query->path,
                   cause.bytes);
@@ -337,7 +376,7 @@ static bool may_start_with(void *why, const struct vm_use *use)
     CLEANUP_FREE char *real = realpath(use->file, NULL);
     const struct vm_uses_query query = {.path = real, .volumes = &volume, .counts = is_parent};
     struct checking checking = {.query = &query, .why = why};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1);    // a doubt does not keep the VM down
     if (use->is_pending) // a change does not keep a VM down
         return true;
     if (real != NULL && strstr(real, "/" MACHINE_SNAPSHOTS "/replica-") != NULL) {

@@ -5,6 +5,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_devices.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_parts.h"
 
@@ -12,7 +13,7 @@ static bool move(struct vm *vm, const char *name, const char *wish, struct text 
 {
     struct card_options network;
     char words[VM_NETWORK_BYTES];
-    TEXT(ignored, 1);
+    TEXT(problem, 300);
     int index = vm_nic_parse_network(&network, wish, words, why) ? vm_find_card(vm, name, why) : -1;
     if (index < 0)
         return false;
@@ -24,7 +25,8 @@ static bool move(struct vm *vm, const char *name, const char *wish, struct text 
         return false;
     }
     if (!card_move(card, &network, why) || !vm_set_network(vm, (unsigned)index, &network, why)) {
-        card_move(card, card, &ignored);
+        if (!card_move(card, card, &problem))
+            vm_log("the NIC %s has not returned to its network: %s", name, problem.bytes);
         return false;
     }
     if (!card->is_link_down)

@@ -125,14 +125,14 @@ static bool is_in_use(const struct pool *pool, struct owner *owner,
 {
     static struct vm vm;
     TEXT(description, PATH_MAX + 16);
-    TEXT(ignored, PATH_MAX + 300);
+    TEXT(ignored, 1); // a stale claim must not keep a VM down while a volume fails
     bool is_in_place =
         owner->inode != 0 && vm_find(&vm, owner->path, &ignored) && vm.inode == owner->inode;
     if (!is_in_place &&
         (owner->id[0] == '\0' || !pool->find(owner->id, NULL, owner->path, &ignored)))
         return false;
     text_add(&description, "%s/vm.json", owner->path);
-    if (access(description.bytes, F_OK) != 0)
+    if (access(description.bytes, F_OK) != 0 && errno != EIO)
         return false;
     if (!vm_load(&vm, owner->path, &ignored))
         return true;

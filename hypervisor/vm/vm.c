@@ -282,7 +282,7 @@ static bool read_cards(struct vm *vm, struct json_object *value)
     size_t count = is_list ? json_object_array_length(value) : 0;
     for (size_t i = 0; i < count; i++) {
         struct card_options *card = &vm->machine.cards[vm->machine.card_count++];
-        TEXT(ignored, VALUE_WHY_BYTES);
+        TEXT(ignored, 1); // the caller names the invalid member
         struct json_object *one = json_object_array_get_idx(value, i);
         // Unknown members beside `tap` have always been ignored. Beside `bridge`, a misspelt `vlan`
         // would put the VM on the wrong network.
@@ -607,7 +607,7 @@ bool vm_load_briefly(struct vm *vm, const char *directory, struct text *why)
 bool vm_load_text(struct vm *vm, const char *directory, const struct stat *folder,
                   const struct stat *file, const char *bytes, size_t count)
 {
-    TEXT(ignored, 300);
+    TEXT(ignored, 300); // the caller then loads the file, which says why
     *vm = (struct vm){.lock = -1, .here = -1};
     text_copy(vm->directory, sizeof(vm->directory), directory);
     note_folder(vm, folder);
@@ -767,6 +767,7 @@ const char *vm_find_outside_disk(const struct vm *vm)
     return NULL;
 }
 
+// A state that cannot be read is still there: a boot would make it useless.
 bool vm_is_saved(const struct vm *vm)
 {
     char path[VM_PATH_BYTES];
@@ -774,7 +775,8 @@ bool vm_is_saved(const struct vm *vm)
     if (seen != NULL)
         return seen->error == 0;
     vm_path(vm, VM_STATE, path);
-    return (vm->is_pinned ? faccessat(vm->folder, VM_STATE, F_OK, 0) : access(path, F_OK)) == 0;
+    return (vm->is_pinned ? faccessat(vm->folder, VM_STATE, F_OK, 0) : access(path, F_OK)) == 0 ||
+           errno == EIO;
 }
 
 bool vm_sync(const struct vm *vm)

@@ -850,6 +850,11 @@ tests/unit/test_vm_log_SOURCES   := tests/unit/hypervisor/test_vm_log.c
 tests/unit/test_vm_log_LIBRARIES := hypervisor fs/protocol base
 tests/unit/test_vm_log_LDLIBS    := -lcmocka
 
+UNIT_TESTS += tests/unit/test_vm_generation
+tests/unit/test_vm_generation_SOURCES   := tests/unit/hypervisor/test_vm_generation.c
+tests/unit/test_vm_generation_LIBRARIES := hypervisor fs/protocol base
+tests/unit/test_vm_generation_LDLIBS    := -lcmocka
+
 UNIT_TESTS += tests/unit/test_convergence
 tests/unit/test_convergence_SOURCES   := tests/unit/hypervisor/test_convergence.c
 tests/unit/test_convergence_LIBRARIES := hypervisor base

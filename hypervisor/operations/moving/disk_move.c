@@ -274,22 +274,16 @@ static bool release_source(const struct vm *vm, const struct mirror *mirror, con
     return is_removed;
 }
 
-// For the record after the switch: another command may store the list before it, without the
-// target.
-static void read_disk_id(const struct vm *vm, unsigned index, char id[PERSISTENT_ID_BYTES])
-{
-    VM_DISKS(disks);
-    vm_disks_read_attached(vm, &disks);
-    text_copy(id, PERSISTENT_ID_BYTES, disks.each[index].id);
-}
-
 // A file outside the VM's directory may be another VM's too, so it is kept.
 static bool copy_and_switch(struct moving *moving, unsigned index, struct mirror *mirror,
                             struct text *why)
 {
     const struct vm *vm = moving->vm;
-    char id[PERSISTENT_ID_BYTES];
-    read_disk_id(vm, index, id);
+    // For the record after the switch: another command may store the list before it, without the
+    // target.
+    VM_DISKS(disks);
+    if (!vm_disks_read_attached(vm, &disks, why))
+        return false;
     bool is_inside = vm_holds(vm, mirror->source);
     bool is_copied = converge(moving, mirror);
     if (is_copied)
@@ -298,7 +292,7 @@ static bool copy_and_switch(struct moving *moving, unsigned index, struct mirror
     if (!is_copied || !switch_over(moving, index, mirror))
         return fail_unswitched(vm, mirror, is_copied, why);
     moving->result->has_left |= !vm_holds(vm, mirror->target);
-    bool is_removed = release_source(vm, mirror, id, is_inside);
+    bool is_removed = release_source(vm, mirror, disks.each[index].id, is_inside);
     remark_note(moving->remarks, "%s moved to %s%s%s%s", mirror->source, mirror->target,
                 is_removed ? "" : "; the old file was kept", mirror->why->length > 0 ? ": " : "",
                 mirror->why->bytes);

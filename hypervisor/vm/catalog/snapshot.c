@@ -180,7 +180,7 @@ bool snapshot_prepare(const struct vm *vm, const char *name, struct text *why)
 
 void snapshot_prepare_maps(const struct vm *vm)
 {
-    TEXT(ignored, 256);
+    TEXT(ignored, 1); // this only makes the snapshot faster
     program_run_quietly(CHILD_ARGUMENTS("lunfs", "snapshot", "prepare", vm->directory), &ignored);
     for (unsigned i = 0; i < vm->disk_count; i++) {
         if (vm_inside(vm, vm->disks[i]) == NULL)
@@ -244,7 +244,7 @@ bool snapshot_order_make(struct snapshot_order *order, const struct vm *vm, cons
 static bool has_same_disks(const struct vm *vm)
 {
     CLEANUP_FREE struct vm *now = memory_new(sizeof(*now));
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // in doubt the snapshot is refused
     if (!vm_load(now, vm->directory, &ignored))
         return false;
     bool is_same = now->inode == vm->inode && now->disk_count == vm->disk_count;
@@ -280,7 +280,7 @@ bool snapshot_create(const struct vm *vm, const char *name, struct text *why)
 void snapshot_discard(const struct vm *vm, const char *name)
 {
     char directory[PATH_MAX];
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller reports why the snapshot has failed
     if (vm_id_follow(vm, directory, &ignored))
         ask_lunfs(vm, directory, "delete", name, &ignored);
 }
@@ -422,14 +422,20 @@ static bool clear_notes(const struct vm *vm)
     return file == -ENOENT || (file >= 0 && ftruncate(file, 0) == 0 && fsync(file) == 0);
 }
 
+static bool is_known_to_lack(const struct vm *vm, const char *name, const char *file)
+{
+    CLEANUP_CLOSE int found = snapshot_open(vm, name, file, O_PATH);
+    return found == -ENOENT;
+}
+
 // A revert keeps the files that the snapshot does not have, but an RTC offset is part of its state.
 // Without a record the VM gets a new generation ID.
 static bool remove_leftovers(const struct vm *vm, const char *name)
 {
     return vm_remove_file(vm, VM_STATE) && vm_remove_file(vm, SNAPSHOT_STATE) &&
            vm_remove_file(vm, VM_GENERATION) &&
-           (snapshot_has(vm, name, VM_CLOCK) || vm_remove_file(vm, VM_CLOCK)) &&
-           (snapshot_has(vm, name, VM_NOTES) || clear_notes(vm));
+           (!is_known_to_lack(vm, name, VM_CLOCK) || vm_remove_file(vm, VM_CLOCK)) &&
+           (!is_known_to_lack(vm, name, VM_NOTES) || clear_notes(vm));
 }
 
 // lunfs leaves the file that we have locked, and the labels. A state that a crash leaves is

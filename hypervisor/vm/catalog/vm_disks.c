@@ -331,12 +331,13 @@ bool vm_disks_read(const struct vm *vm, struct vm_disks *disks, struct text *why
     return load(vm, &stored, why) && read_all(&(struct reading){vm, disks, stored, false}, why);
 }
 
-void vm_disks_read_attached(const struct vm *vm, struct vm_disks *disks)
+bool vm_disks_read_attached(const struct vm *vm, struct vm_disks *disks, struct text *why)
 {
     CLEANUP_JSON struct json_object *stored = NULL;
-    TEXT(ignored, 1); // no ID that is stored comes from here
-    load(vm, &stored, &ignored);
+    if (!load(vm, &stored, why))
+        return false;
     add_attached(&(struct reading){vm, disks, stored, false});
+    return true;
 }
 
 bool vm_disks_are_plain(const struct vm_disks *disks)
@@ -388,8 +389,8 @@ int vm_disks_select_attached(const struct vm *vm, const char *wish, struct text 
 {
     char id[PERSISTENT_ID_BYTES];
     VM_DISKS(disks);
-    if (persistent_id_parse(wish, id))
-        vm_disks_read_attached(vm, &disks);
+    if (persistent_id_parse(wish, id) && !vm_disks_read_attached(vm, &disks, why))
+        return -1;
     for (size_t i = 0; i < disks.count; i++) {
         if (strcmp(disks.each[i].id, id) == 0)
             return disks.each[i].index;

@@ -55,7 +55,7 @@ void vm_disks_deinit(struct vm_disks *disks);
 // Asks the other VMs only if the directory has a file that this one does not use.
 bool vm_disks_read(const struct vm *vm, struct vm_disks *disks, struct text *why);
 // Only the attached ones, which takes no lock of a disk inside.
-void vm_disks_read_attached(const struct vm *vm, struct vm_disks *disks);
+bool vm_disks_read_attached(const struct vm *vm, struct vm_disks *disks, struct text *why);
 // Whether the VM's directory is all that it owns.
 bool vm_disks_are_plain(const struct vm_disks *disks);
 // The first attached disk that no snapshot can hold, or NULL.

@@ -163,19 +163,29 @@ bool vm_id_has_left(const struct vm *vm)
                                (access(vm->directory, F_OK) != 0 && errno == ENOENT));
 }
 
-bool vm_id_check_not_replaced(const struct vm *vm, const char *directory, struct text *why)
+static bool fail_replaced(const char *directory, struct text *why)
 {
-    if (!is_replaced(vm, directory))
-        return true;
     text_fail(why, CODE_BUSY, "%s: another command has replaced this VM; try again", directory);
     return false;
+}
+
+bool vm_id_check_not_replaced(const struct vm *vm, const char *directory, struct text *why)
+{
+    return !is_replaced(vm, directory) || fail_replaced(directory, why);
+}
+
+static bool check_is_at(const struct vm *vm, const char *directory, struct text *why)
+{
+    struct persistent_id id;
+    return vm_id_read_directory(directory, &id, why) &&
+           (strcmp(id.text, vm->id) == 0 || fail_replaced(directory, why));
 }
 
 bool vm_id_unlink(const struct vm *vm, const char *directory, const char *path, struct text *why)
 {
     char name[NAME_MAX + 1];
     CLEANUP_CLOSE int parent = path_named_parent(path, name);
-    if (parent >= 0 && !vm_id_check_not_replaced(vm, directory, why))
+    if (parent >= 0 && *vm->id != '\0' && !check_is_at(vm, directory, why))
         return false;
     int result = parent < 0 ? parent : unlinkat(parent, name, 0) == 0 ? 0 : -errno;
     if (result != 0)

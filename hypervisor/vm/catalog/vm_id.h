@@ -24,12 +24,12 @@ bool vm_id_find(const char *id, const char *hint, char directory[PATH_MAX], stru
 // Where the VM is now, after a rename or a move by another command. Without `vm->id`, where it was.
 bool vm_id_follow(const struct vm *vm, char directory[PATH_MAX], struct text *why);
 // Whether its path leads to no directory now, or to another. False also if the volume does not
-// tell.
+// tell, so that a VM can still be reached and stopped.
 bool vm_id_has_left(const struct vm *vm);
 // Fails if `directory`, where the VM was, now has another ID. Whatever was opened by a path through
 // it before this check belongs to the VM.
 bool vm_id_check_not_replaced(const struct vm *vm, const char *directory, struct text *why);
-// As path_named_unlink, after that check.
+// As path_named_unlink, after that check, which here also fails if the ID cannot be read.
 bool vm_id_unlink(const struct vm *vm, const char *directory, const char *path, struct text *why);
 // What names the VM to another lunvm command: its ID if that can find it, else its directory.
 const char *vm_id_to_operand(const char *id, const char *directory);

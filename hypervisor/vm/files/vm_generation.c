@@ -25,6 +25,7 @@ enum { DIGITS = 2 * HARDWARE_GENERATION_BYTES, HEXADECIMAL = 16 };
 
 struct record {
     struct json_object *json; // NULL: the file is missing or damaged
+    int error;                // then: -ENOENT, -EBADMSG or that of the read
     uint8_t id[HARDWARE_GENERATION_BYTES];
     bool is_valid; // it was written into this very file, and its disk has not been replaced
 };
@@ -99,14 +100,14 @@ static bool parse_id(const char *text, uint8_t id[HARDWARE_GENERATION_BYTES])
 // `volume` is the text of add_volume.
 static struct record load(const struct vm *vm, const char *volume)
 {
-    char bytes[RECORD_BYTES_MAX] = "";
     struct record record = {.json = NULL};
+    CLEANUP_JSON struct json_object *json = NULL;
     TEXT(place, PLACE_BYTES);
     CLEANUP_CLOSE int file = vm_open(vm, VM_GENERATION, O_RDONLY, 0);
-    if (file < 0 || read(file, bytes, sizeof(bytes) - 1) <= 0)
-        return record;
-    CLEANUP_JSON struct json_object *json = json_tokener_parse(bytes);
-    if (!parse_id(json_text(json, "id"), record.id))
+    record.error = json_record_read(file, RECORD_BYTES_MAX, &json);
+    if (record.error == 0 && !parse_id(json_text(json, "id"), record.id))
+        record.error = -EBADMSG;
+    if (record.error != 0)
         return record;
     text_add(&place, "%s", volume);
     add_identity(file, &place);
@@ -165,13 +166,22 @@ bool vm_generation_settle(struct vm *vm, struct text *why)
         memcpy(hardware->generation, record.id, sizeof(record.id));
     else
         vm_generation_choose(hardware);
-    if ((record.is_valid && is_complete) || store(vm, volume.bytes, hardware->generation) ||
-        record.is_valid)
+    if (record.is_valid && is_complete)
         return true;
-    text_fail(why, code_of_errno(errno),
-              "cannot record the VM generation ID in %s/" VM_GENERATION
-              ": %s; the guest will take its next start for a rollback",
-              vm->directory, path_beneath_error_text(-errno));
+    if (!store(vm, volume.bytes, hardware->generation) && !record.is_valid)
+        text_fail(why, code_of_errno(errno),
+                  "cannot record the VM generation ID in %s/" VM_GENERATION
+                  ": %s; the guest will take its next start for a rollback",
+                  vm->directory, path_beneath_error_text(-errno));
+    else if (record.error != 0 && record.error != -ENOENT)
+        text_fail(why, code_of_errno(record.error),
+                  "cannot read the VM generation ID in %s/" VM_GENERATION
+                  ": %s; the guest takes this start for a rollback",
+                  vm->directory,
+                  record.error == -EBADMSG ? "the file is damaged"
+                                           : path_beneath_error_text(record.error));
+    else
+        return true;
     return false;
 }
 

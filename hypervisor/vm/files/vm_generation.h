@@ -19,7 +19,8 @@
 void vm_generation_choose(struct hardware *hardware);
 // Before a boot, or before a guest continues from a snapshot or as a clone: sets the ID in
 // vm->machine.hardware to the recorded one if that is valid, and otherwise to a new one. False with
-// one sentence in `why` if that cannot be recorded; it is then good for this run.
+// one sentence in `why` if that cannot be recorded, or replaces one that could not be read; it is
+// then good for this run.
 bool vm_generation_settle(struct vm *vm, struct text *why);
 // For a guest that continues and has its ID already: checks and changes nothing on the volume.
 void vm_generation_recall(struct vm *vm);

@@ -109,8 +109,8 @@ static bool check_not_of_vm(struct request *request, int folder, const char *nam
 {
     static struct vm vm;
     char directory[PATH_MAX];
-    TEXT(ignored, 1);
-    if (faccessat(folder, VM_DESCRIPTION, F_OK, 0) != 0)
+    TEXT(ignored, 1); // in doubt the request is refused
+    if (faccessat(folder, VM_DESCRIPTION, F_OK, 0) != 0 && errno == ENOENT)
         return true;
     text_copy(directory, strlen(path) - strlen(name), path);
     if ((!places_is_image_name(name) && !places_is_backup_name(name) &&

@@ -184,7 +184,7 @@ static bool send_plug(struct keeper *keeper, unsigned slot, const struct card_op
 static void take_back_disk(struct keeper *keeper, unsigned index)
 {
     char file[PATH_MAX];
-    TEXT(ignored, PATH_MAX + 100);
+    TEXT(ignored, 1); // a description that was not stored is written again later
     text_copy(file, sizeof(file), keeper->vm->disks[index]);
     remove_disk(keeper, index);
     if (keeper_description_store(keeper, &ignored) && keeper->change.is_new)
@@ -261,7 +261,7 @@ static bool add_card(struct keeper *keeper, struct json_object *arguments, struc
 {
     struct card_options card;
     struct card_files files = {.count = 0};
-    TEXT(ignored, PATH_MAX + 100);
+    TEXT(ignored, 1); // a description that was not stored is written again later
     if (!read_card(&card, arguments, why) ||
         !vm_nic_check_limit(&card, &keeper->vm->machine.hardware, why))
         return false;
@@ -393,7 +393,7 @@ static void be_patient(struct keeper *keeper)
 // 0: none.
 static unsigned find_slot(const struct keeper *keeper, const char *id)
 {
-    TEXT(ignored, PATH_MAX + 100);
+    TEXT(ignored, 1); // the caller reports that there is no such device
     int disk = vm_find_disk(keeper->vm, id);
     int card = disk < 0 ? vm_find_card(keeper->vm, id, &ignored) : -1;
     return disk >= 0   ? slot_of_disk(keeper, (unsigned)disk)
@@ -535,7 +535,7 @@ struct json_object *keeper_devices_list_pending(const struct keeper *keeper)
 
 static void on_refused(struct keeper *keeper, uint8_t report, unsigned slot)
 {
-    TEXT(ignored, PATH_MAX + 100);
+    TEXT(ignored, 1); // a description that was not stored is written again later
     if (is_disk(slot))
         take_back_disk(keeper, (unsigned)find_in_slot(keeper, slot));
     else

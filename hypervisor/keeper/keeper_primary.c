@@ -102,7 +102,7 @@ static void continue_alone(struct keeper *keeper)
 // An export that misses the offer makes it by itself when the supervisor has exited.
 static void leave_to_standby(struct keeper *keeper)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the export then offers the disk itself
     keeper->move.has_left = keeper->primary.fails_over = true;
     keeper->begins = false;
     keeper_cut(keeper);

@@ -90,7 +90,7 @@ void keeper_standby_hear_child(struct keeper *keeper)
 static void check_lock(int none, short what, void *context)
 {
     struct keeper *keeper = context;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // giving up logs it
     (void)none, (void)what;
     if (vm_lock_share(keeper->vm, &ignored))
         return;

@@ -13,7 +13,7 @@ void agent_shutdown_begin(struct child *asker, int (*connect_agent)(const void *
 {
     if (child_fork(asker, &(struct child_options){.death_signal = SIGKILL}) != 0 || asker->pid != 0)
         return;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller watches whether the guest shuts down
     int socket = connect_agent(context);
     if (socket >= 0)
         agent_call(socket, "guest-shutdown", NULL, &ignored);

@@ -65,7 +65,7 @@ static bool catch_up(struct vm *vm, const struct vm_runner *last)
     CLEANUP_FREE struct vm *now = memory_new(sizeof(*now));
     struct vm_runner runner;
     char directory[PATH_MAX];
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller then asks the supervisor
     if (!vm_id_follow(vm, directory, &ignored) || !vm_find(now, directory, &ignored))
         return false;
     vm_presence_find(now, &runner);

@@ -170,7 +170,7 @@ static bool add_shared(void *context, const struct vm_use *use)
 {
     const struct moving *moving = context;
     char volume[PATH_MAX], own[PATH_MAX];
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a file on no volume stays where it is
     if ((use->kind != VM_USE_CD && use->kind != VM_USE_BOOT_FILE) ||
         vm_inside(moving->vm, use->file) != NULL || access(use->file, F_OK) != 0 ||
         !find_volume(use->file, volume, &ignored) ||
@@ -325,7 +325,7 @@ static bool is_unchanged(const struct moving *moving)
 
 static bool commit_running(struct moving *moving, int snapshots)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // `why` has the first failure
     uint64_t began_s = clock_now_s(CLOCK_MONOTONIC);
     if (!copy_round(moving, false) || !write_records(moving, snapshots))
         return false;
@@ -394,7 +394,7 @@ static bool check_target(const struct moving *moving)
 static bool is_in_place(struct moving *moving)
 {
     const struct vm *vm = moving->vm;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the move then reads the disks again, and says why
     if (strcmp(vm->directory, moving->wish->target) != 0 ||
         !vm_disks_read(vm, &moving->disks, &ignored))
         return false;
@@ -408,7 +408,7 @@ static bool is_in_place(struct moving *moving)
 // What stays has its record, and a later command removes it.
 static void tidy_in_place(const struct vm *vm)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without the lock the files stay
     CLEANUP_CLOSE int folder = vm_open(vm, ".", O_PATH | O_DIRECTORY, 0);
     CLEANUP_CLOSE int lock = annex_is_used(folder) ? snapshot_lock(vm, &ignored) : -1;
     if (lock >= 0)
@@ -438,7 +438,7 @@ static bool drop_other_stage(const struct moving *moving)
 {
     static struct vm_transfer earlier;
     const struct vm_transfer *transfer = &moving->transfer;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // most moves have no earlier record
     earlier = (struct vm_transfer){.has_arrived = false};
     bool is_other = vm_transfer_load(&earlier, transfer->volume, transfer->id, &ignored) &&
                     strcmp(earlier.stage, transfer->stage) != 0;

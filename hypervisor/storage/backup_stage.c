@@ -254,7 +254,7 @@ bool backup_stage_begin(struct backup_stage *stage)
 void backup_stage_recover(const char *directory)
 {
     struct backup_stage stage;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // loading the VM then says that it is incomplete
     CLEANUP_CLOSE int folder = path_named_open(directory, O_PATH | O_DIRECTORY, 0);
     if (folder >= 0 && is_committed(folder) && backup_stage_open(&stage, directory, &ignored))
         backup_stage_close(&stage);

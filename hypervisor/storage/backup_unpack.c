@@ -50,7 +50,7 @@ static bool fail(const struct unpacking *u)
 static void abandon(void *context)
 {
     struct unpacking *u = context;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // what stays is no VM, and `lunvm delete` removes it
     backup_stage_close(&u->stage);
     if (!u->is_staged)
         machine_directory_remove(u->directory, &ignored);

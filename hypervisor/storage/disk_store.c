@@ -90,7 +90,7 @@ static int fill(struct vhd_file *file, const char *name, const struct vhd_create
                 struct vhd_image *source, struct text *why)
 {
     struct vhd_image *target;
-    TEXT(ignored, 8);
+    TEXT(ignored, 1); // for a caller that needs only the errno
     int result = vhd_create(file, request, why != NULL ? why : &ignored);
     if (result < 0) {
         vhd_file_close(file);

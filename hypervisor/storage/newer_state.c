@@ -109,7 +109,7 @@ static enum relation relate_checkpoint(const struct parent *parent, const char *
     struct vhd_image *child;
     struct vhd_information information;
     TEXT(path, NAME_MAX + 32);
-    TEXT(ignored, 8);
+    TEXT(ignored, 1); // only compares two headers that have been read
     if (!source_has_ending(name, ".avhd") && !source_has_ending(name, ".avhdx"))
         return UNRELATED;
     text_add(&path, "/proc/self/fd/%d/%s", vhd_posix_folder(parent->file), name);

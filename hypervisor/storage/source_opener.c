@@ -25,7 +25,7 @@ const char *source_last_name(const char *path)
 // As this host would write it: in UTF-8, with slashes, without "[datastore] " and a URL's escapes.
 static void respell(const char *path, struct text *spelling)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a path that cannot be decoded is tried as it is
     CLEANUP_FREE char *decoded = charset_decode(path, strlen(path), "", &ignored);
     const char *at = decoded != NULL ? decoded : path;
     if (*at == '[' && strstr(at, "] ") != NULL)

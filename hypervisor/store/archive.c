@@ -220,7 +220,7 @@ bool archive_save(const char *path, struct json_object *others, size_t *count, s
     STORE(store);
     ARCHIVE(archive);
     char name[NAME_MAX + 1];
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // store_open reports what matters here
     CLEANUP_CLOSE int folder = path_named_parent(path, name);
     if (folder < 0)
         return fail_on(path, why);
@@ -429,7 +429,7 @@ bool archive_restore(const char *path, struct json_object *file, struct json_obj
     STORE(store);
     ARCHIVE(archive);
     ARCHIVE(before);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // store_open reports what matters here
     if (!layout_read(&archive_layout, file, &archive, why) || !store_open(&store, why) ||
         !check_origin(path, &archive, &store, how, why))
         return false;

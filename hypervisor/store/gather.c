@@ -27,7 +27,7 @@ bool gather_is_needed(const char *volume)
 {
     for (const struct record_kind *const *kind = record_kinds; *kind != NULL; kind++) {
         CLEANUP_PATHS struct paths names = {.count = 0};
-        TEXT(ignored, 1);
+        TEXT(ignored, 1); // a doubt counts as work, which then says why
         if (!(*kind)->stays_on_volume &&
             (!record_list_on(volume, *kind, &names, &ignored) || names.count > 0))
             return true;
@@ -280,7 +280,7 @@ static bool gather_records(const struct gathering *gathering, const struct paths
 {
     struct gathering rest = *gathering;
     JSON_FOLDER(home);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // `why` has the first failure
     if (!json_folder_open_private(&home, rest.home, rest.kind->folder, true, rest.why))
         return false;
     CLEANUP_CLOSE int held = rest.kind->lock != NULL ? lock(&rest, &home, NULL) : -1;
@@ -313,7 +313,7 @@ static bool gather_kind(const struct gathering *gathering)
 bool gather_volume(const char *volume, const char *home, unsigned patience_ms, struct text *why)
 {
     bool is_whole = true;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // `why` has the first failure that matters
     for (const struct record_kind *const *kind = record_kinds; *kind != NULL; kind++) {
         bool matters = (*kind)->is_setting;
         const struct gathering gathering = {volume, home, patience_ms, *kind,

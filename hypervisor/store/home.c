@@ -155,7 +155,7 @@ static bool take_over(const struct store *store, const struct store_volume *volu
 static bool put_in_order(struct store *store, unsigned patience_ms, struct text *why)
 {
     SIGN(sign);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // `why` has the first failure
     bool is_whole = true;
     if (!found_home(store, why))
         return false;

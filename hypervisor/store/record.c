@@ -15,7 +15,7 @@ enum { LOOKS = 2, TAKE_TRIES = 5 };
 // A recovery site must be able to use its plans whatever has become of the home.
 static bool open_for(struct store *store, const struct record_kind *kind, struct text *why)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the volumes are listed even so
     return store_open(store, kind->stays_on_volume ? &ignored : why) || kind->stays_on_volume;
 }
 
@@ -65,7 +65,7 @@ static void prefer_later(struct record *record, const struct store *store)
     for (size_t i = 0; i < store->count; i++) {
         const struct store_volume *volume = &store->volumes[i];
         RECORD(other);
-        TEXT(ignored, 1);
+        TEXT(ignored, 1); // a volume that fails must not hide the copy that was read
         if (store_volume_counts(volume, record->kind) &&
             strcmp(volume->mount, record->volume) != 0 &&
             record_find_on(&other, volume->mount, record->kind, record->name, &ignored) &&
@@ -152,7 +152,7 @@ static bool has_moved(const struct record *record, const struct store *store, bo
 {
     const struct store_volume *volume = store_find_volume(store, record->volume);
     SIGN(sign);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // in doubt the caller begins again
     return (existed && record->value == NULL) || !sign_read(volume->mount, &sign, &ignored) ||
            sign.epoch != volume->sign.epoch;
 }
@@ -161,7 +161,7 @@ static bool try_taking(struct record *record, const struct record_kind *kind, co
                        bool *must_repeat, struct text *why)
 {
     STORE(store);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // store_open reports what matters here
     record_close(record);
     store_tend(&ignored); // a volume that is full must not keep a user from being disabled
     if (!store_open(&store, why) || !record_find_in(record, &store, kind, name, why))

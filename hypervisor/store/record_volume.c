@@ -99,7 +99,7 @@ bool record_list_on(const char *volume, const struct record_kind *kind, struct p
         return false;
     for (size_t i = 0; i < entries.count; i++) {
         RECORD(record);
-        TEXT(ignored, 1);
+        TEXT(ignored, 1); // a record that cannot be read is listed
         char *name = entries.each[i];
         if (!take_entry(&folder, kind, name) || paths_have(names, name))
             continue;

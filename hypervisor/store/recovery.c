@@ -55,7 +55,7 @@ static bool replace_home(const struct store *store, const struct store_volume *h
 // The change has been made, and the next one or the host's service continues if this fails.
 static bool tell_others(void)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the host's service reports what is wrong with the store
     store_tend(&ignored);
     return true;
 }
@@ -72,7 +72,7 @@ static bool check_all_usable(const struct store *store, struct text *why)
 static bool reset(const char *mount, struct text *why)
 {
     STORE(store);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a reset is for a store that cannot be opened
     bool is_open = store_open(&store, &ignored);
     const struct store_volume *volume = store_need_volume(&store, mount, why);
     if (volume == NULL || !check_all_usable(&store, why))
@@ -108,7 +108,7 @@ bool store_reset(const char *mount, struct text *why)
 static const struct store_volume *open_copy(struct store *store, const char *mount,
                                             struct text *why)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the volumes are listed even so, and checked below
     store_open(store, &ignored);
     const struct store_volume *volume = store_need_volume(store, mount, why);
     if (volume == NULL || !check_all_usable(store, why))

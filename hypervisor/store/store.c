@@ -80,7 +80,7 @@ bool store_volume_names_itself(const struct store_volume *volume)
 bool store_volume_has_settings(const struct store_volume *volume)
 {
     const struct record_kind *kind;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a doubt counts as settings
     return !record_find_setting_on(volume->mount, &kind, &ignored) || kind != NULL;
 }
 
@@ -213,7 +213,7 @@ static unsigned rank_volume(const struct store *store, const struct store_volume
 {
     STORE_FACTS(facts);
     CLEANUP_PATHS struct paths people = {.count = 0};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // any volume is a valid home
     if (store->is_on_copy && !volume->is_copy)
         return 0;
     store_ask(volume, &facts);

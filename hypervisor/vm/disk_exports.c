@@ -101,7 +101,7 @@ static void end_old_export(const struct vm *vm, const char *socket)
     for (unsigned i = 0; access(socket, F_OK) == 0; i++) {
         const char *const arguments[] = {"lunfs",    "export", "delete", file,
                                          "--socket", socket,   NULL};
-        TEXT(ignored, 300);
+        TEXT(ignored, 1); // an export that stays makes the new one fail, which says why
         program_run_quietly(arguments, &ignored);
         if (i == vm->disk_count)
             return;
@@ -274,7 +274,7 @@ bool disk_exports_resume(struct disk_exports *exports, unsigned index, struct te
 bool disk_exports_add(struct disk_exports *exports, struct text *why)
 {
     // A VM also starts on a full volume. Unrecorded disks then have their default numbers.
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // reading the numbers below reports any damage
     disk_serials_record(exports->vm, &ignored);
     disk_exports_end_leftovers(exports);
     exports->used[exports->count] = choose_socket(exports);
@@ -298,7 +298,7 @@ bool disk_exports_add(struct disk_exports *exports, struct text *why)
 static bool has_daemon(const char *path)
 {
     const char *const arguments[] = {"lunfs", "export", "list", path, "--json", NULL};
-    TEXT(ignored, 100);
+    TEXT(ignored, 1); // the failure is the answer
     return program_run_quietly(arguments, &ignored);
 }
 
@@ -411,7 +411,7 @@ bool disk_exports_prove_idle(struct vm *vm, struct text *why)
 {
     for (unsigned i = 0; i < vm->disk_count; i++) {
         struct foreign_disk foreign;
-        TEXT(ignored, 1);
+        TEXT(ignored, 1); // the refusal is the answer
         if (vm_access_check(vm, vm->disks[i], &ignored) == VM_ACCESS_DENIED)
             continue; // this VM has never run on it
         foreign_disk_name(&foreign, vm, vm->disks[i]);

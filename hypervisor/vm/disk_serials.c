@@ -181,7 +181,7 @@ bool disk_serials_inherit(const struct vm *vm, const char *source, const char *t
 
 void disk_serials_forget(const struct vm *vm, const char *disk)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // an entry that stays names no disk of the VM
     struct json_object *record = load(vm, &ignored);
     if (record == NULL) // no VM starts with it
         return;

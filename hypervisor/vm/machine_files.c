@@ -125,7 +125,7 @@ struct unfinished {
 static void abandon(void *context)
 {
     const struct unfinished *unfinished = context;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the next command for this name removes what stays
     throw_away(unfinished->partial, &ignored);
     name_lock_release(unfinished->lock);
 }
@@ -135,7 +135,7 @@ bool machine_directory_make(const char *target,
                             void *context, struct text *why)
 {
     TEXT(partial, PATH_MAX + 16);
-    TEXT(ignored, 2 * PATH_MAX);
+    TEXT(ignored, 1); // the next command for this name removes what stays
     struct name_lock lock;
     struct stat found;
     if (lstat(target, &found) == 0) {

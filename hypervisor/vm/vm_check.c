@@ -128,7 +128,7 @@ static bool check_not_of_template(const char *path, struct text *why)
     static struct vm owner;
     struct vm_labels labels;
     char real[PATH_MAX];
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the file was just found in that directory
     if (path_named_resolve(path, R_OK, real) != 0 || !vm_find(&owner, dirname(real), &ignored))
         return true;
     if (!vm_labels_read(&owner, &labels, why))

@@ -147,7 +147,7 @@ static void decode_autostart(const struct vm *vm, struct json_object *record,
 static bool decode(const struct vm *vm, const char *bytes, size_t length, struct vm_labels *labels,
                    struct text *why)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // an invalid name matches no permission, so it is left out
     CLEANUP_JSON struct json_object *record = json_record_decode(bytes, length);
     if (record == NULL)
         return vm_record_fail(vm, VM_LABELS, -EBADMSG, why);
@@ -294,7 +294,7 @@ bool vm_is_template(const char *directory)
 {
     struct vm vm;
     struct vm_labels labels;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the VM's start then fails, and says why
     return vm_find(&vm, directory, &ignored) && vm_labels_read(&vm, &labels, &ignored) &&
            labels.is_template;
 }

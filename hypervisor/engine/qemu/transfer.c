@@ -206,7 +206,7 @@ static bool misses_writes(struct run *run)
     const struct driver *driver = run->transfer->parts->driver;
     if (!driver->is_emulated || memory_is_padded(driver))
         return false;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // an unknown version counts as old, which is safe
     CLEANUP_JSON struct json_object *version =
         monitor_ask(run->monitor, "query-version", NULL, &ignored);
     return json_number(json_object_object_get(version, "qemu"), "major") < 9;
@@ -293,7 +293,7 @@ void transfer_run(struct transfer *transfer)
 
 static bool is_migrating(struct monitor *monitor)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a QEMU that has ended migrates nothing
     CLEANUP_JSON struct json_object *state = monitor_ask(monitor, "query-migrate", NULL, &ignored);
     return json_string(state, "status") != NULL && !has_status(state, "completed") &&
            !has_status(state, "failed") && !has_status(state, "cancelled") &&
@@ -303,7 +303,7 @@ static bool is_migrating(struct monitor *monitor)
 // QEMU's thread changes the guest's state for a moment after it has announced the end.
 static bool is_finishing(struct monitor *monitor)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a QEMU that has ended changes nothing
     CLEANUP_JSON struct json_object *state = monitor_ask(monitor, "query-status", NULL, &ignored);
     return has_status(state, "finish-migrate");
 }
@@ -312,7 +312,7 @@ static bool is_finishing(struct monitor *monitor)
 // round. It refuses this command in any other state, and discards a wake-up that it did not need.
 static void wake_if_cancelling(struct monitor *monitor)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a refusal is the usual answer
     monitor_do(monitor, "migrate-continue", MEMBERS(STRING("state", "cancelling")), &ignored);
 }
 

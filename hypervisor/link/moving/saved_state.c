@@ -16,7 +16,7 @@ static bool read_manifest(const struct vm *vm, struct manifest *manifest)
     char path[VM_PATH_BYTES];
     struct section_stream from;
     struct state_places places;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a restore says why
     vm_path(vm, VM_STATE, path);
     bool is_read =
         state_file_open(&from, path, &ignored) && state_file_get_head(&from, manifest, &places);
@@ -68,7 +68,7 @@ bool saved_state_needs(const struct vm *vm, const char *file, uint64_t generatio
 static void release(const struct vm *vm, const char *file, uint64_t generation)
 {
     static struct vm owner; // shares the VM's strings, and is not unloaded
-    TEXT(ignored, 1);
+    TEXT(ignored, 1);       // a claim that stays is reported by the disk's next user
     if (has_disk(vm, file) || disk_exports_find_claim(file) != generation)
         return;
     owner = *vm;

@@ -44,7 +44,7 @@ static void find_places(const struct section_stream *from, struct state_places *
 {
     const off_t length = sizeof(struct section_head_wire) + sizeof(*places);
     struct section_stream quiet = *from;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the file is then read from its beginning
     quiet.why = &ignored;
     memset(places, 0, sizeof(*places));
     if (lseek(quiet.file, -length, SEEK_END) >= 0 && section_expect(&quiet, "places") &&

@@ -121,7 +121,7 @@ static bool ask_for_place(struct screen_link *link, const struct vm *vm, struct 
 static bool is_own_node(const char *node)
 {
     struct nodes nodes;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the way to another node then says why
     return *node == '\0' ||
            (nodes_read(&nodes, &ignored) && strcmp(nodes.each[nodes.own].name, node) == 0);
 }

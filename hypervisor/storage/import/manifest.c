@@ -119,7 +119,7 @@ static bool verify(struct source_opener *opener, const struct vhd_file *manifest
 bool manifest_verify(struct source_opener *opener, struct vhd_file *manifest, struct text *why)
 {
     CLEANUP_FREE char *bytes = memory_new(MANIFEST_BYTES_MAX);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the failure gets a sentence of its own
     size_t length = manifest->size_bytes;
     bool is_read = length <= MANIFEST_BYTES_MAX &&
                    (length == 0 || vhd_file_read(manifest, 0, bytes, length) == 0);

@@ -167,7 +167,7 @@ bool warm_record_has_origin(const char *directory, const struct paths *origin)
 {
     CLEANUP_CLOSE int folder = path_named_open(directory, O_RDONLY | O_DIRECTORY, 0);
     CLEANUP_JSON struct json_object *json = NULL;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the import is then refused, because the VM exists
     if (!load_json(folder, WARM_ORIGIN_STEM, &json, &ignored) ||
         json_count(json, "origin") != origin->count)
         return false;

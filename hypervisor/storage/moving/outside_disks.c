@@ -120,7 +120,7 @@ static const struct vm_disk *find_replaced(const struct vm *vm, const struct vm_
                                            const char *id, const char *name, int member)
 {
     struct stat now, then;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // in doubt the disk outside is left as it is
     const struct vm_disk *disk = vm_disks_select(disks, id, &ignored);
     bool fits =
         disk != NULL && disk->place == VM_DISK_OUTSIDE && !is_left_link(vm, disk->path) &&

@@ -61,7 +61,7 @@ static bool plan_file(struct reverted_ids *ids, const char *name, struct json_ob
                       struct text *why)
 {
     char id[PERSISTENT_ID_BYTES], own[PERSISTENT_ID_BYTES], path[VM_PATH_BYTES];
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // only a search in the list
     vm_path(ids->vm, name, path);
     const struct vm_disk *present = vm_disks_select(ids->disks, path, &ignored);
     if (!vm_disks_id_in(ids->disks, ids->list, name, id) && present == NULL &&
@@ -118,7 +118,7 @@ bool reverted_ids_store(struct reverted_ids *ids, struct text *why)
 void reverted_ids_confirm(const struct reverted_ids *ids)
 {
     VM_DISKS(disks);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the IDs were recorded before the revert too
     bool differs = false;
     vm_disks_read(ids->vm, &disks, &ignored);
     for (const struct vm_disk *disk = disks.each; disk < disks.each + disks.count; disk++)

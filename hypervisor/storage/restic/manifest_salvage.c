@@ -18,7 +18,7 @@ enum { SIZE_BYTES = 24 };
 static void open_and_list(struct json_folder *folder, int parent, const char *name,
                           struct paths *names)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a salvage takes what it can read
     folder->descriptor = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (folder->descriptor >= 0)
         json_folder_list(folder, names, &ignored);

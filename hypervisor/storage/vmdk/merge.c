@@ -188,7 +188,7 @@ static bool run_round(struct merging *merging)
     const struct vmdk_merge *merge = merging->merge;
     pthread_t threads[THREADS - 1];
     size_t started = 0;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // `why` has the first failure
     bool has_rounds = merge->checkpoint != NULL;
     merging->round_end_ns = has_rounds ? clock_now_ns(CLOCK_MONOTONIC) + ROUND_NS : UINT64_MAX;
     merging->round_end_bytes = has_rounds ? merging->taken_bytes + ROUND_BYTES : UINT64_MAX;

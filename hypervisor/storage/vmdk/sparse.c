@@ -180,7 +180,7 @@ static bool take_header(struct sparse *sparse)
 bool vmdk_sparse_is_compressed(struct vhd_file *file)
 {
     union header header;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // opening the image reports a bad header
     return read_header(&(struct sparse){.file = file, .why = &ignored}, &header) &&
            le32_get(header.magic) == VMDK_HOSTED_MAGIC &&
            (le16_get(header.hosted.compression) == VMDK_HOSTED_DEFLATE ||
@@ -191,7 +191,7 @@ bool vmdk_sparse_is_open(struct vhd_file *file)
 {
     union header header;
     struct vmdk_se_volatile_disk state;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // opening the image reports a bad header
     const struct sparse sparse = {.file = file, .why = &ignored};
     if (!read_header(&sparse, &header))
         return false;

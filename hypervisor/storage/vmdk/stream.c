@@ -109,7 +109,7 @@ static bool add_table(struct view *view, uint64_t index, struct vmdk_image *imag
 {
     le32_t table[GRAINS];
     uint64_t offset = index * SPAN_BYTES;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller reports the failure
     if (vhd_file_read(view->file, (uint64_t)le32_get(view->directory[index]) * SECTOR, table,
                       sizeof(table)) < 0)
         return false;

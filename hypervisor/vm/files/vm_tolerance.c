@@ -57,7 +57,7 @@ bool vm_tolerance_read(const struct vm *vm, struct vm_tolerance *wish, struct te
 bool vm_tolerance_may_be_enabled(const struct vm *vm)
 {
     struct vm_tolerance wish;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a doubt counts as enabled
     return !vm_tolerance_read(vm, &wish, &ignored) || wish.is_enabled;
 }
 

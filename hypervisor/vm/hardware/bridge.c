@@ -296,7 +296,7 @@ static void add_warnings(const struct bridge *bridge, struct paths *warnings)
 void bridge_find_warnings(const char *name, unsigned vlan, struct paths *warnings)
 {
     struct bridge bridge;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // connecting the NIC says why
     if (bridge_find(&bridge, name, vlan, &ignored))
         add_warnings(&bridge, warnings);
 }

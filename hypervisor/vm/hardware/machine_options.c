@@ -21,7 +21,7 @@ bool guest_pages_parse(const char *text, enum guest_pages *pages)
 
 void machine_hold_cards(struct machine_options *options)
 {
-    TEXT(ignored, 300);
+    TEXT(ignored, 1); // opening the NIC says why
     for (unsigned i = 0; i < options->card_count; i++)
         card_hold(&options->cards[i], machine_guest_mtu(options, i), &ignored);
 }

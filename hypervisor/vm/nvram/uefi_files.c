@@ -213,7 +213,7 @@ static bool check_certificates(const struct certificates *found, struct text *wh
 static bool enroll_keys(struct variable_store *store, struct variable_store *keys)
 {
     struct certificates found;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller reports the failure
     find_certificates(&found);
     return certificates_enroll(&found, keys, &ignored) && variable_store_enroll(store, keys);
 }

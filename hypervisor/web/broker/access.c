@@ -59,7 +59,7 @@ static struct json_object *read_labels_in(const char *directory, const char *id)
     struct persistent_id found;
     struct vm_labels labels = {.tag_count = 0};
     struct json_object *described = json_object_new_object();
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without labels, fewer permissions apply
     if (directory != NULL && !is_hidden(directory) && vm_find(&vm, directory, &ignored)) {
         CLEANUP_CLOSE int folder =
             id != NULL ? open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;

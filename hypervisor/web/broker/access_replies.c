@@ -28,7 +28,7 @@ enum { LOOKUP_MS = 2000, SEARCH_AGE_MS = 30000 };
 static struct json_object *search(const void *unused)
 {
     CLEANUP_PATHS struct paths found = {.count = 0};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller is told that the answer is unknown
     (void)unused;
     if (!vm_names_list(NULL, &found, &ignored))
         return NULL;
@@ -44,7 +44,7 @@ static int64_t find_named_ms(const char *directory)
     static struct vm vm;
     struct vm_labels labels;
     struct file_identity identity;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // in doubt no earlier event is shown
     CLEANUP_CLOSE int folder = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (folder < 0 || file_identity_read(folder, &identity) != 0 ||
         !vm_find(&vm, directory, &ignored) || !vm_labels_read(&vm, &labels, &ignored))

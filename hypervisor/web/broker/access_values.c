@@ -44,7 +44,7 @@ static bool is_of_own_vm(const struct request *request, const char *path)
 {
     static struct vm vm;
     VM_DISKS(disks);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // in doubt the file is refused
     if (request->vm[0] == '\0' || !vm_load(&vm, request->vm, &ignored))
         return false;
     const char *name = vm_inside(&vm, path);
@@ -133,7 +133,7 @@ static const char *value_at(const struct request *request, const char *name, siz
 static struct vm_labels labels_from(struct json_object *described)
 {
     struct vm_labels labels = {.tag_count = 0};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // these tags have been checked before
     text_copy(labels.folder, sizeof(labels.folder), json_text(described, "folder"));
     for (unsigned i = 0; i < json_count(described, "tags"); i++)
         vm_labels_add_tag(&labels, json_object_get_string(json_element(described, "tags", i)),
@@ -302,7 +302,7 @@ bool access_admit_values(struct request *request)
 void access_label_task(const struct request *request, struct json_object *task)
 {
     const struct route *route = request->match.route;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without labels, fewer users see the task
     CLEANUP_JSON struct json_object *present =
         route_scope(route) == SCOPE_VM ? access_read_own_labels(request) : NULL;
     CLEANUP_JSON struct json_object *labels = route_files_vm(route) && makes_vm(request)

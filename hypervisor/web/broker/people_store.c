@@ -96,7 +96,7 @@ static bool decode(const struct record *record, struct people *people, struct te
 static bool check_single(const struct record *record, struct text *why)
 {
     STORE(store);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a volume that fails must not prevent every login
     store_open(&store, &ignored);
     for (size_t i = 0; i < store.count && record->value != NULL; i++) {
         const struct store_volume *volume = &store.volumes[i];
@@ -197,7 +197,7 @@ static void take_latest_copy(struct people *people)
 void people_store_read(struct people *people, enum people_effort effort)
 {
     HOST_COPY(copy);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a list that is invalid counts as unknown
     people_release(people);
     host_copy_read(&people_records, &copy);
     bool has_copy = copy.value != NULL ? layout_read(&people_layout, copy.value, people, &ignored)
@@ -267,7 +267,7 @@ static bool take_space(struct text *why)
     struct people_store store;
     RECORD(record);
     PEOPLE(people);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1);     // the next step reports what matters here
     store_tend(&ignored); // the host's service reports what is wrong with the store
     if (!find(&record, &people, why))
         return false;

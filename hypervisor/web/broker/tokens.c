@@ -73,7 +73,7 @@ static struct json_object *describe(const struct token *token)
 // `value` may be NULL. One that is damaged is no token.
 static bool parse(struct json_object *value, const char *id, struct token *token)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a damaged token is refused
     return layout_read(&token_layout, value, token, &ignored) && strcmp(token->id, id) == 0;
 }
 
@@ -176,7 +176,7 @@ static bool may_revoke(const struct caller *caller, const struct token *token)
 // A full volume may have no space for the lock, which release 0.3.0 has not made.
 static bool take(struct record *record, const char *id, struct text *why)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the second attempt says why
     return record_take_any(record, &token_records, id, &ignored) ||
            record_find(record, &token_records, id, why);
 }
@@ -232,7 +232,7 @@ int token_revoke_all(const char *user, const char *user_id, size_t *count, struc
 static struct json_object *look_up(const void *id)
 {
     RECORD(record);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller is told that the answer is unknown
     if (!record_find(&record, &token_records, id, &ignored) && !record.is_damaged)
         return NULL;
     return record.value != NULL ? json_object_get(record.value) : json_object_new_object();

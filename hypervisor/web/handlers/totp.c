@@ -89,7 +89,7 @@ static struct json_object *use_in_cluster(const void *context)
     const struct use *use = context;
     struct people_store store;
     struct json_object *is_new = NULL;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller is told that the answer is unknown
     if (people_store_open(&store, &ignored) == 0) {
         struct user *entry = people_get(&store.people, use->user);
         bool is_later = entry != NULL && (uint64_t)use->step > entry->totp_step;

@@ -172,7 +172,7 @@ static bool lasts(const char *chain)
 
 bool certificate_load_own(struct certificate *certificate, struct text *why)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a self-signed certificate is simply made again
     if (certificate_load(certificate, OWN_CHAIN, OWN_KEY, &ignored) && lasts(certificate->chain))
         return true;
     certificate_deinit(certificate);

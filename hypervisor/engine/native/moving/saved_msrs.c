@@ -21,7 +21,7 @@ bool saved_msrs_check(struct section_stream *from, const struct state_places *pl
     struct processor_model model = {0};
     struct cpu_msr_limits limits = {0};
     struct section_stream quiet = *from;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // loading the state reports any damage
     quiet.why = &ignored;
     processor_model_state(&model, &model_state);
     cpu_msr_limits_state(&limits, &limits_state);

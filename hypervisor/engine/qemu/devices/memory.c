@@ -119,7 +119,7 @@ static void report_statistics(struct memory *memory, struct driver *driver)
         [VIRTIO_BALLOON_S_CACHES] = "stat-disk-caches",
         [VIRTIO_BALLOON_S_HTLB_PGALLOC] = "stat-htlb-pgalloc",
         [VIRTIO_BALLOON_S_HTLB_PGFAIL] = "stat-htlb-pgfail"};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // nothing is reported until the next round
     if (!memory->has_statistics)
         memory->has_statistics =
             set_property(driver, "/machine/peripheral/balloon", "guest-stats-polling-interval",

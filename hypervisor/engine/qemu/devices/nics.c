@@ -111,7 +111,7 @@ static bool start(void *own, struct driver *driver, struct text *why)
 
 static void release(struct driver *driver, unsigned slot, struct nic_order *nic)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // QEMU may have no such network
     monitor_do(&driver->monitor, "netdev_del", MEMBERS(STRING("id", name_of("network", slot).text)),
                &ignored);
     card_close(&nic->files);

@@ -117,7 +117,7 @@ static bool pass_input(struct screen *screen, const struct screen_input *input)
 static bool send_release(struct screen *screen, const char *type, struct json_object *data)
 {
     struct json_object *events = json_object_new_array();
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller gets the result
     json_add_flag(data, "down", false);
     json_object_array_add(events, MEMBERS(STRING("type", type), OBJECT("data", data)));
     return monitor_do(&screen->driver->monitor, "input-send-event",
@@ -209,7 +209,7 @@ static void *run(void *context)
         if (work(screen, &inputs))
             continue;
         disconnect_client(screen);
-        TEXT(ignored, 1);
+        TEXT(ignored, 1); // only tells whether QEMU still runs
         if (!screen->has_failed &&
             monitor_do(&screen->driver->monitor, "query-name", NULL, &ignored))
             vm_log("the connection to QEMU's screen has failed; the next input makes a new one");

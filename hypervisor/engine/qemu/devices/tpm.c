@@ -288,7 +288,7 @@ static bool obey(void *own, struct driver *driver, const struct message *order,
 // returns a register.
 bool tpm_is_busy(struct driver *driver)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a QEMU that has ended runs no command
     CLEANUP_JSON struct json_object *shown =
         monitor_ask(&driver->monitor, "human-monitor-command",
                     MEMBERS(STRING("command-line", "xp /1wx 0xfed4004c")), &ignored);

@@ -104,7 +104,7 @@ static void hear(void *own, struct driver *driver, const char *event, struct jso
 // `member` is that of `bit` in the answer of query-block.
 static void ask_trays(struct cdroms *cdroms, const char *member, uint64_t bit)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the trays keep the state that was last reported
     CLEANUP_JSON struct json_object *rows =
         monitor_ask(&cdroms->driver->monitor, "query-block", NULL, &ignored);
     for (size_t i = 0;

@@ -65,7 +65,7 @@ static void add_with_disk(struct assembly *assembly, unsigned slot, enum hardwar
     const struct name id = name_of("slot", slot);
     struct json_object *controller = MEMBERS(STRING("driver", models[bus].controller));
     TEXT(place, sizeof(id) + 2);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the assembly has the first failure
     if (bus == HARDWARE_BUS_VIRTIO_SCSI)
         json_add_number(controller, "num_queues", 1);
     if (bus == HARDWARE_BUS_AHCI)

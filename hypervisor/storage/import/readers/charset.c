@@ -136,7 +136,7 @@ static bool is_invalid_in(const char *name, const char *bytes, size_t length)
     iconv_close(converter);
     CLEANUP_FREE char *scratch = memory_new(length * UTF8_BYTES_MAX + 1);
     size_t written;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the failure is the answer
     return !convert(name, bytes, length, scratch, &written, &ignored);
 }
 

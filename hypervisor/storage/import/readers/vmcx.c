@@ -169,7 +169,7 @@ static uint64_t measure_value(const struct vmcx_entry_disk *entry, uint64_t begi
 static bool add_string(struct reader *reader, xmlNode *element, const void *bytes, size_t length)
 {
     static const uint8_t mark[] = {0xff, 0xfe};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // an invalid string becomes "?"
     reader->text_bytes += length;
     if (bytes == NULL || reader->text_bytes > SOURCE_BYTES_MAX)
         return refuse(reader, "a long value is invalid");

@@ -38,7 +38,7 @@ static void find_encoding(const char *bytes, size_t length, struct text *name)
 static void add_unescaped(struct text *result, char **from, const char *encoding)
 {
     char *start = *from, *to = start, *at = start;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // what cannot be decoded is kept as it is
     for (; *at != '\0' && isascii(*at); at++) {
         char byte = *at;
         if (*at == '|' && isxdigit((unsigned char)at[1]) && isxdigit((unsigned char)at[2])) {

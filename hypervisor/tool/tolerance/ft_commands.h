@@ -4,7 +4,7 @@
 
 #include "hypervisor/tool/tool.h"
 
-enum { FT_WHY_BYTES = PATH_MAX + 2000, FT_LOOK_EVERY_US = 100000 };
+enum { FT_WHY_BYTES = PATH_MAX + 2000 };
 
 extern const struct cli_command ft_enable_command, ft_disable_command, ft_status_command,
     ft_test_command;

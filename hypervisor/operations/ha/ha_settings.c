@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/tool/ha/ha_settings.h"
+#include "hypervisor/operations/ha/ha_settings.h"
 
 #include "base/json.h"
 #include "base/text.h"
@@ -7,13 +7,17 @@
 
 enum { NUMBER_BYTES = 16 };
 
-static const char *const rule_names[] = {
+const char *const ha_priority_names[] = {"lowest",  "low",    "normal", "high",
+                                         "highest", "medium", NULL};
+const int ha_priority_values[] = {-200, -100, 0, 100, 200, 0};
+
+const char *const ha_rule_names[HA_RULE_KINDS] = {
     [MODEL_AFTER] = "after", [MODEL_WITH] = "with", [MODEL_APART] = "apart"};
 
 static void add_rules(struct json_object *row, const struct model *model, size_t vm)
 {
-    for (size_t kind = 0; kind < sizeof(rule_names) / sizeof(rule_names[0]); kind++) {
-        struct json_object *names = json_add_array(row, rule_names[kind]);
+    for (size_t kind = 0; kind < HA_RULE_KINDS; kind++) {
+        struct json_object *names = json_add_array(row, ha_rule_names[kind]);
         for (size_t i = 0; i < model->rule_count; i++) {
             const struct model_rule *rule = &model->rules[i];
             if (rule->kind == kind &&

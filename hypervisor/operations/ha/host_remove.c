@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "hypervisor/operations/ha/host_remove.h"
+
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/host/paths.h"
+#include "base/memory.h"
+#include "hypervisor/errors/failure.h"
+#include "hypervisor/link/nodes.h"
+#include "hypervisor/manage/cluster/command.h"
+#include "hypervisor/manage/cluster/shared_files.h"
+#include "hypervisor/manage/ha/ha_plan.h"
+#include "hypervisor/manage/ha/ha_update.h"
+#include "hypervisor/manage/host/cpu_baseline.h"
+
+// A VM that is allowed only there would stay off without a word.
+static bool check_rules(const struct cib *cib, const char *name, struct text *why)
+{
+    CLEANUP_HA_PLAN struct ha_plan plan;
+    ha_plan_init(&plan, cib);
+    int host = ha_plan_find_host(&plan, name);
+    for (size_t vm = 0; vm < plan.model.vm_count; vm++) {
+        uint64_t allowed = ~plan.model.vms[vm].banned_hosts;
+        bool has_other = false;
+        for (int other = 0; other < plan.model.host_count; other++)
+            has_other = has_other || (other != host && (allowed & model_host_bit(other)) != 0);
+        if (has_other || (allowed & model_host_bit(host)) == 0)
+            continue;
+        text_fail(why, CODE_RULE, "%s may run only on %s; change that with `lunvm ha set --hosts`",
+                  plan.model.vms[vm].name, name);
+        return false;
+    }
+    return true;
+}
+
+static bool leave_pacemaker(const struct cib *cib, const char *name, struct text *why)
+{
+    return check_rules(cib, name, why) &&
+           command_run((const char *[]){"crm_node", "--force", "--remove", name, NULL}, NULL, NULL,
+                       why) &&
+           ha_update(NULL, NULL, why);
+}
+
+// Returns whether a volume had a record of its CPU.
+static bool forget_cpu(const char *name)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    bool was_known = false;
+    TEXT(ignored, 1); // most volumes have no record
+    shared_volumes(&volumes);
+    for (size_t i = 0; i < volumes.count; i++)
+        was_known = cpu_volume_forget(volumes.each[i], name, &ignored) || was_known;
+    return was_known;
+}
+
+bool host_remove(const char *name, struct text *why)
+{
+    CLEANUP_FREE struct nodes *nodes = memory_new(sizeof(*nodes));
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    TEXT(ignored, 1); // a cluster need not have Pacemaker
+    if (!nodes_read(nodes, why))
+        return failure_or(why, CODE_HOST_STEP);
+    if (nodes_find_host(nodes, name) != NODES_MAX)
+        return failure(why, CODE_HOST_STEP,
+                       "%s is still in corosync's node list. Empty it with `lunvm host maintenance "
+                       "enter`, power it off, delete it from corosync.conf on all hosts, and run "
+                       "`corosync-cfgtool -R`",
+                       name);
+    if (*name == '\0' || *name == '.' || strchr(name, '/') != NULL)
+        return failure(why, CODE_USAGE, "invalid host name '%s'", name);
+    bool is_in_pacemaker = cib_read(&cib, &ignored) && cib_find_node(&cib, name) != NULL;
+    if (is_in_pacemaker && !leave_pacemaker(&cib, name, why))
+        return failure_or(why, CODE_HOST_STEP);
+    bool is_in_maintenance = maintenance_is_set(name);
+    if (is_in_maintenance && !maintenance_set(name, false, why))
+        return failure_or(why, CODE_HOST_STEP);
+    if (!forget_cpu(name) && !is_in_pacemaker && !is_in_maintenance)
+        return failure(why, CODE_NO_HOST, "%s: no such host is known", name);
+    return true;
+}

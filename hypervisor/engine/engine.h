@@ -85,6 +85,9 @@ enum report {
     REPORT_NO_ADDRESSES = 'A', // the same, because the guest would have no address space for it
     REPORT_LEFT = 'O',         // the slot is empty: the guest has let go, or it was taken away
 
+    // `number` 1: a program of the guest has the port `index` open, 0: none has. At a boot all are
+    // closed; after an arrival each is reported.
+    REPORT_PORT = 'Q',
     REPORT_TPM_LOST = 'Z', // its swtpm has failed; ORDER_TPM is the answer
 };
 

@@ -284,6 +284,8 @@ static void on_report(int channel, short what, void *context)
             on_panic(keeper, report.number != 0);
         else if (report.what == REPORT_ALIVE)
             keeper_pulse_hear(keeper);
+        else if (report.what == REPORT_PORT && report.index == 0)
+            keeper->freeze.lacks_agent = report.number == 0;
         else if (report.what == REPORT_WATCHDOG)
             on_watchdog(keeper);
         else if (report.what == REPORT_MEMORY && report.index < VIRTIO_MEM_KINDS)

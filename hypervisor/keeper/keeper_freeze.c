@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/keeper/keeper_state.h"
+#include "hypervisor/link/control_call.h"
 #include "hypervisor/link/moving/arrival.h"
 #include "hypervisor/link/side_loop.h"
 #include "hypervisor/vm/log/vm_log.h"
@@ -19,7 +20,10 @@ enum {
     CHECK_KEPT_S = 30,
     FAILOVER_CHECKS = 3,
     PAUSE_DELAY_S = 5,
-    PAUSED_S = 3
+    PAUSED_S = 3,
+    // For the agent of a port that is closed: it may be starting, and QEMU may tell that a second
+    // late.
+    LATE_AGENT_MS = 1000,
 };
 
 // What clients wait for (control_socket_config).
@@ -55,8 +59,11 @@ static void enter(struct keeper *keeper, enum freeze_stage stage)
     freeze->seconds = 0;
     keep_ticking(freeze);
     text_add(&path, "%s/agent", view.folder);
+    // Only a new freeze is given up early, and never a thaw.
+    bool is_hopeless = stage == FREEZE_PROBING && freeze->lacks_agent;
     if (commands[stage] != NULL)
-        agent_line_ask(&freeze->agent, path.bytes, commands[stage]);
+        agent_line_ask(&freeze->agent, path.bytes, commands[stage],
+                       is_hopeless ? LATE_AGENT_MS : AGENT_SYNC_MS);
     else if (stage == FREEZE_IDLE)
         agent_line_close(&freeze->agent);
 }
@@ -311,6 +318,7 @@ void keeper_freeze_begin_life(struct keeper *keeper)
     struct keeper_freeze *freeze = &keeper->freeze;
     side_loop_enter(keeper->deputy.loop);
     forget_all(keeper);
+    freeze->lacks_agent = arrival == NULL && !keeper_is_standby(keeper);
     if (keeper_is_standby(keeper)) {
         freeze->doubts = FAILOVER_CHECKS;
     } else if (arrival != NULL) {

@@ -30,17 +30,18 @@ enum freeze_stage {
 struct keeper_freeze {
     // The main thread reads the atomic members for the status.
     _Atomic enum freeze_stage stage;
-    _Atomic bool is_owed;    // the guest may be frozen, and must be thawed
-    _Atomic bool is_overdue; // an attempt at that has failed
-    _Atomic bool is_kept;    // it is frozen until fs-thaw
-    _Atomic unsigned busy_s; // since it was last idle
-    _Atomic uint64_t client; // that has asked for the freeze that is under way; 0: it has gone
-    bool is_to_keep;         // that freeze
-    int count;               // of the file systems that it has frozen
-    unsigned seconds;        // in this stage
-    unsigned paused_s;       // for which the guest has been paused, since the freeze was last idle
-    unsigned doubts;         // checks that are left after a failover
-    char failure[500];       // of the last thaw
+    _Atomic bool is_owed;     // the guest may be frozen, and must be thawed
+    _Atomic bool is_overdue;  // an attempt at that has failed
+    _Atomic bool is_kept;     // it is frozen until fs-thaw
+    _Atomic unsigned busy_s;  // since it was last idle
+    _Atomic uint64_t client;  // that has asked for the freeze that is under way; 0: it has gone
+    _Atomic bool lacks_agent; // the guest is known not to have its port open
+    bool is_to_keep;          // that freeze
+    int count;                // of the file systems that it has frozen
+    unsigned seconds;         // in this stage
+    unsigned paused_s;        // for which the guest has been paused, since the freeze was last idle
+    unsigned doubts;          // checks that are left after a failover
+    char failure[500];        // of the last thaw
     struct agent_line agent;
     struct event *ticks; // once a second, while there is something to do
 };

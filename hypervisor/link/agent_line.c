@@ -134,7 +134,7 @@ static void connect_agent(struct agent_line *line, const char *path)
 }
 
 // The mark makes the agent forget half a request.
-void agent_line_ask(struct agent_line *line, const char *path, const char *command)
+void agent_line_ask(struct agent_line *line, const char *path, const char *command, int sync_ms)
 {
     TEXT(request, 100);
     CHECK(line->limit == NULL);
@@ -148,5 +148,5 @@ void agent_line_ask(struct agent_line *line, const char *path, const char *comma
         connect_agent(line, path);
     text_add(&request, "%c{\"execute\":\"guest-sync-delimited\",\"arguments\":{\"id\":%u}}",
              AGENT_MARK, line->sync_id);
-    send_request(line, &request, AGENT_SYNC_MS);
+    send_request(line, &request, sync_ms);
 }

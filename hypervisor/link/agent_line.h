@@ -29,7 +29,8 @@ struct agent_line {
     char bytes[4096];
 };
 
-// Connects to the socket `path` if need be. `done` is called once, and never from within this call.
-void agent_line_ask(struct agent_line *line, const char *path, const char *command);
+// Connects to the socket `path` if need be, and gives the agent `sync_ms`, in whole seconds, to
+// show itself. `done` is called once, and never from within this call.
+void agent_line_ask(struct agent_line *line, const char *path, const char *command, int sync_ms);
 // `done` is not called for a command that is under way.
 void agent_line_close(struct agent_line *line);

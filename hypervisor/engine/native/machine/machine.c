@@ -406,8 +406,10 @@ static void serve(struct machine *machine)
         if (files[ORDERS].revents != 0) // at last: which disk `files` are of may change
             machine_follow_order(machine);
         wind_down_ms = machine_move_wind_down(machine);
-        if (!machine->move.is_frozen)
+        if (!machine->move.is_frozen) {
             machine_report_disks(machine);
+            machine_report_ports(machine);
+        }
     }
 }
 

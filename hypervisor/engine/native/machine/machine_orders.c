@@ -24,6 +24,17 @@ void machine_report_disks(struct machine *machine)
     machine->is_disk_gone = is_gone;
 }
 
+void machine_report_ports(struct machine *machine)
+{
+    const struct virtio_console *console = &machine->devices.served.console;
+    for (unsigned i = 0; i < console->port_count; i++) {
+        bool is_open = console->ports[i].is_open;
+        if (machine->told_ports[i] != 1 + is_open)
+            machine_report(machine, REPORT_PORT, i, is_open);
+        machine->told_ports[i] = 1 + is_open;
+    }
+}
+
 // --- disks and cards that come and go ------------------------------------------------------------
 
 static bool add_device(struct machine *machine, const struct message *order, struct text *why)

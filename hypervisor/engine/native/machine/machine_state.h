@@ -57,6 +57,7 @@ struct machine {
     struct nic_order next_nic;
     bool is_disk_gone; // as the keeper knows it
     bool expects_loss;
+    uint8_t told_ports[VIRTIO_CONSOLE_PORTS_MAX]; // 1 + the last REPORT_PORT of each, or 0
     struct vcpus vcpus;
     bool is_paused; // by its keeper
     struct machine_move move;
@@ -99,6 +100,7 @@ void machine_update_shared_irqs(struct machine *machine);
 // The rest is for the caller's thread, without the lock of the devices.
 void machine_follow_order(struct machine *machine); // one is there
 void machine_report_disks(struct machine *machine);
+void machine_report_ports(struct machine *machine);
 void machine_empty_slots(struct machine *machine);                // of which the guest has let go
 void machine_set_paused(struct machine *machine, bool is_paused); // and tells the keeper
 // To a stream, or from it: what its processors are; and all else of a frozen one but its memory.

@@ -103,8 +103,9 @@ static void add_consoles(const struct driver *driver, struct assembly *assembly)
                           strerror(-listener));
         assembly_add_socket(assembly, id.text, listener, true);
         assembly_add(assembly, ASSEMBLY_DEVICE,
-                     MEMBERS(STRING("driver", "virtserialport"), STRING("chardev", id.text),
-                             STRING("name", ports[i].name), NUMBER("nr", i + 1)));
+                     MEMBERS(STRING("driver", "virtserialport"), STRING("id", id.text),
+                             STRING("chardev", id.text), STRING("name", ports[i].name),
+                             NUMBER("nr", i + 1)));
     }
 }
 
@@ -187,6 +188,15 @@ static void note_removal(struct driver *driver, const char *id)
     }
 }
 
+// QEMU tells of a port only if it has an ID, and of each once more after it has loaded a guest.
+static void note_port(struct driver *driver, struct json_object *data)
+{
+    for (unsigned i = 0; i < VIRTIO_CONSOLE_PORTS_MAX; i++) {
+        if (strcmp(json_text(data, "id"), name_of("port", i).text) == 0)
+            driver_report(driver, REPORT_PORT, i, json_flag(data, "open"));
+    }
+}
+
 static void hear(void *own, struct driver *driver, const char *event, struct json_object *data)
 {
     if (strcmp(event, "GUEST_PANICKED") == 0)
@@ -197,6 +207,8 @@ static void hear(void *own, struct driver *driver, const char *event, struct jso
         driver_report(driver, REPORT_WATCHDOG, 0, 0);
     else if (strcmp(event, "RTC_CHANGE") == 0)
         note_clock(own, driver, json_signed(data, "offset"));
+    else if (strcmp(event, "VSERPORT_CHANGE") == 0)
+        note_port(driver, data);
     else if (strcmp(event, "DEVICE_DELETED") == 0)
         note_removal(driver, json_text(data, "device"));
 }

@@ -229,6 +229,10 @@ void command_event_begin(const struct command_event_row *table, const struct cli
     const char *name = strchr(call->name, ' ');
     while (table->name != NULL && (name == NULL || !has_name(table->name, name + 1)))
         table++;
+    if (command->call != NULL) { // this is a fork of that command, which posts its own
+        *command = (struct command){.call = NULL};
+        command_warnings_forget();
+    }
     command->call = call;
     command->began_ms = clock_now_ms(CLOCK_MONOTONIC);
     command->row = table->name != NULL ? table : &unlisted;

@@ -21,6 +21,12 @@ const struct paths *command_warnings(void)
     return recorded();
 }
 
+void command_warnings_forget(void)
+{
+    paths_deinit(recorded());
+    *recorded() = (struct paths){.count = 0};
+}
+
 // One write, so that the warnings of commands that run side by side do not mix.
 static void pass_on(const char *sentence)
 {

@@ -15,3 +15,4 @@ struct paths;
 // `sentence` may begin with the label "warning: ", which is not kept. False for a repetition.
 bool command_warning_record(const char *sentence);
 const struct paths *command_warnings(void);
+void command_warnings_forget(void);

@@ -20,7 +20,8 @@
 #include "hypervisor/manage/backup/series.h"
 #include "hypervisor/manage/backup/vm_backup.h"
 #include "hypervisor/manage/places/place.h"
-#include "hypervisor/manage/plan/child.h"
+#include "hypervisor/operations/freeze.h"
+#include "hypervisor/operations/subcommand.h"
 
 enum { ERROR_BYTES = 1024 };
 
@@ -341,6 +342,13 @@ static bool back_up_all(struct run *run, struct text *why)
 
 // --- a run ---------------------------------------------------------------------------------------
 
+static bool thaw_vm(struct vm *vm, void *context, const struct remarks *remarks, struct text *why)
+{
+    int count;
+    (void)context, (void)remarks;
+    return freeze_thaw(vm, &count, why);
+}
+
 static void thaw(const struct job_state *state)
 {
     const char *vm = state->freezing;
@@ -350,7 +358,7 @@ static void thaw(const struct job_state *state)
         if (result->id[0] != '\0' && strcmp(result->directory, state->freezing) == 0)
             vm = result->id;
     }
-    plan_child_run(CHILD_ARGUMENTS("lunvm", "thaw", "--", vm), &ignored);
+    subcommand_run(&(struct subcommand){"thaw", vm, .work = thaw_vm}, &ignored);
 }
 
 static void begin(struct run *run)

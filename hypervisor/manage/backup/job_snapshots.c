@@ -7,9 +7,9 @@
 #include "base/cleanup.h"
 #include "base/crc32c.h"
 #include "base/host/path_beneath.h"
-#include "base/json.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/manage/plan/child.h"
+#include "hypervisor/operations/snapshots/snapshot_take.h"
+#include "hypervisor/operations/subcommand.h"
 #include "hypervisor/vm/machine_files.h"
 
 // The job's random ID keeps a snapshot that a user has named from being taken for the job's.
@@ -55,6 +55,12 @@ void job_snapshot_identify(const struct candidate *vm, const char *name, struct 
     text_add(identity, "%s %s", name, found.first);
 }
 
+static bool drop(struct vm *vm, void *name, const struct remarks *remarks, struct text *why)
+{
+    (void)remarks;
+    return snapshot_remove(vm, name, why);
+}
+
 bool job_snapshots_drop(const struct job_settings *settings, const struct candidate *vm,
                         const char *kept, struct text *why)
 {
@@ -65,15 +71,26 @@ bool job_snapshots_drop(const struct job_settings *settings, const struct candid
     open_snapshots(vm, &snapshots);
     bool is_done = snapshots.descriptor < 0 || json_folder_list(&snapshots, &names, why);
     for (size_t i = 0; i < names.count; i++) {
-        const char *name = names.each[i];
-        TEXT(ignored, 1);
+        char *name = names.each[i];
+        const struct subcommand deletion = {"snapshot delete", vm->id.text, name, drop,
+                                            .context = name};
+        TEXT(ignored, 1); // only the first failure is told
         if (strncmp(name, prefix.bytes, prefix.length) == 0 &&
             (kept == NULL || strcmp(name, kept) != 0))
-            is_done &= plan_child_run(
-                CHILD_ARGUMENTS("lunvm", "snapshot", "delete", "--", vm->id.text, name),
-                is_done ? why : &ignored);
+            is_done &= subcommand_run(&deletion, is_done ? why : &ignored);
     }
     return is_done;
+}
+
+struct taking {
+    struct snapshot_result result; // first, because it is copied back
+    struct snapshot_wish wish;
+};
+
+static bool take(struct vm *vm, void *context, const struct remarks *remarks, struct text *why)
+{
+    struct taking *taking = context;
+    return snapshot_take(vm, &taking->wish, &taking->result, remarks, why);
 }
 
 // If this host dies meanwhile, the next run thaws the guest that "freezing" names. A freeze that
@@ -81,29 +98,18 @@ bool job_snapshots_drop(const struct job_settings *settings, const struct candid
 bool job_snapshot_take(struct backup_job *job, const struct candidate *vm, const char *name,
                        bool *is_crash_consistent, struct text *why)
 {
-    struct plan_child child;
+    struct taking taking = {.wish.name = name};
+    const struct subcommand creation = {
+        "snapshot create", vm->id.text, name, take, &taking, .result_bytes = sizeof(taking.result)};
     TEXT(problem, 3 * PATH_MAX);
     layout_string_set(&job->state.freezing, vm->directory);
     bool is_noted = backup_job_save_state(job, why);
     layout_string_set(&job->state.freezing, NULL);
     if (!is_noted)
         return false;
-    plan_child_begin(
-        &child, CHILD_ARGUMENTS("lunvm", "snapshot", "create", "--json", "--", vm->id.text, name),
-        CHILD_CAPTURED);
-    child_wait(&child.process, CHILD_NO_LIMIT);
-    CLEANUP_JSON struct json_object *outcome = child_read_json(child.process.output);
-    struct json_object *errors = json_object_object_get(outcome, "errors");
-    size_t count =
-        json_object_is_type(errors, json_type_array) ? json_object_array_length(errors) : 0;
-    int code = json_object_get_int(json_object_object_get(outcome, "code"));
-    *is_crash_consistent = json_flag(outcome, "crash_consistent");
-    if (plan_child_end(&child, &problem) == 0 || code == CODE_THAW)
-        return backup_job_save_state(job, why);
-    if (count > 0 && code != CODE_NONE)
-        text_fail(why, code, "%s",
-                  json_object_get_string(json_object_array_get_idx(errors, count - 1)));
-    else
+    bool is_made = subcommand_run(&creation, &problem) || problem.code == CODE_THAW;
+    *is_crash_consistent = taking.result.is_crash_consistent;
+    if (!is_made)
         text_fail(why, problem.code, "%s", problem.bytes);
-    return false;
+    return is_made && backup_job_save_state(job, why);
 }

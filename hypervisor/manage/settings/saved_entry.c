@@ -146,6 +146,14 @@ void restoring_say(const struct restoring *restoring, const char *format, ...)
     restoring->say(sentence.bytes);
 }
 
+void restoring_warn(struct restoring *restoring, const char *warning)
+{
+    if (paths_have(&restoring->warnings, warning))
+        return;
+    paths_add(&restoring->warnings, warning);
+    restoring->say(warning);
+}
+
 void restoring_fail(struct restoring *restoring, const char *subject, const struct text *why)
 {
     restoring->failed_count++;
@@ -197,10 +205,7 @@ bool restoring_run(struct restoring *restoring, const char *const *words,
     plan_child_begin(&child, all, CHILD_NOTHING);
     child_wait(&child.process, CHILD_NO_LIMIT);
     if (child.result == 0 && child.process.status == 0 &&
-        child_add_errors(&child.process, "", &warning) &&
-        !paths_have(&restoring->warnings, warning.bytes)) {
-        paths_add(&restoring->warnings, warning.bytes);
-        restoring->say(warning.bytes);
-    }
+        child_add_errors(&child.process, "", &warning))
+        restoring_warn(restoring, warning.bytes);
     return plan_child_end(&child, why) == 0;
 }

@@ -40,6 +40,7 @@ struct restoring {
 
 void restoring_say(const struct restoring *restoring, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+void restoring_warn(struct restoring *restoring, const char *warning);
 void restoring_fail(struct restoring *restoring, const char *subject, const struct text *why);
 // Where the entry's VM or directory is now. Otherwise it has said why `subject` is left out.
 bool restoring_locate(struct restoring *restoring, struct json_object *entry, const char *subject,

@@ -7,7 +7,10 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/ha/policy.h"
 #include "hypervisor/manage/pacemaker/resources.h"
-#include "hypervisor/manage/plan/child.h"
+#include "hypervisor/operations/ha/ha_change.h"
+#include "hypervisor/operations/ha/ha_report.h"
+#include "hypervisor/operations/ha/ha_switch.h"
+#include "hypervisor/operations/subcommand.h"
 #include "hypervisor/store/store.h"
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/catalog/vm_names.h"
@@ -16,28 +19,23 @@
 
 #define SUBJECT "high availability"
 
-enum { RULE_KINDS = 3, OTHER_MEMBERS = 4, OPTION_BYTES = 40 };
-
-static const char *const rule_names[RULE_KINDS] = {
-    [MODEL_AFTER] = "after", [MODEL_WITH] = "with", [MODEL_APART] = "apart"};
+enum { OTHER_MEMBERS = 4, NUMBER_BYTES = 40 };
 
 struct members {
-    struct saved_member each[OTHER_MEMBERS + RULE_KINDS + POLICIES + 1];
+    struct saved_member each[OTHER_MEMBERS + HA_RULE_KINDS + POLICIES + 1];
 };
 
 static struct members list_members(void)
 {
     struct members members = {{{"never", .type = json_type_boolean},
-                               {"priority", .type = json_type_string, "priority"},
-                               {"at_boot", .type = json_type_boolean, "at-boot"},
-                               {"hosts", .type = json_type_array, "hosts"}}};
+                               {"priority", .type = json_type_string},
+                               {"at_boot", .type = json_type_boolean},
+                               {"hosts", .type = json_type_array}}};
     struct saved_member *next = members.each + OTHER_MEMBERS;
-    for (int kind = 0; kind < RULE_KINDS; kind++)
-        *next++ =
-            (struct saved_member){rule_names[kind], .type = json_type_array, rule_names[kind]};
+    for (int kind = 0; kind < HA_RULE_KINDS; kind++)
+        *next++ = (struct saved_member){ha_rule_names[kind], .type = json_type_array};
     for (int name = 0; name < POLICIES; name++)
-        *next++ = (struct saved_member){policy_parameter(name), .type = json_type_string,
-                                        policy_option(name)};
+        *next++ = (struct saved_member){policy_parameter(name), .type = json_type_string};
     return members;
 }
 
@@ -54,7 +52,7 @@ static struct json_object *find_row(struct json_object *all, const char *member,
 
 static void add_rule(struct json_object *row, enum model_rule_kind kind, struct json_object *other)
 {
-    json_append_text(json_object_object_get(row, rule_names[kind]), json_text(other, "id"));
+    json_append_text(json_object_object_get(row, ha_rule_names[kind]), json_text(other, "id"));
 }
 
 // The status names the other VM, but two volumes can each have a VM of that name.
@@ -62,8 +60,8 @@ static void name_rules_by_id(struct json_object *status, const struct cib *cib)
 {
     for (unsigned i = 0; i < json_count(status, "vms"); i++) {
         struct json_object *row = json_element(status, "vms", i);
-        for (int kind = 0; kind < RULE_KINDS && json_flag(row, "protected"); kind++)
-            json_add_array(row, rule_names[kind]);
+        for (int kind = 0; kind < HA_RULE_KINDS && json_flag(row, "protected"); kind++)
+            json_add_array(row, ha_rule_names[kind]);
     }
     for (const struct xml *rule = cib->constraints->first; rule != NULL; rule = rule->next) {
         enum model_rule_kind kind;
@@ -127,8 +125,7 @@ bool saved_protection_collect(struct json_object *saved, struct text *why)
         return check_none_protected(&cause, why);
     if (!resources_are_enabled(&cib))
         return true;
-    CLEANUP_JSON struct json_object *status =
-        plan_child_ask(CHILD_ARGUMENTS("lunvm", "ha", "status", "--json"), why);
+    CLEANUP_JSON struct json_object *status = ha_report_make(why);
     if (status == NULL || !check_whole(status, why))
         return false;
     for (unsigned i = 0; i < json_count(status, "vms"); i++)
@@ -169,8 +166,8 @@ static void name_subject(struct json_object *entry, struct text *subject)
 
 static void drop_rules_with_missing(struct json_object *entry, const struct restoring *restoring)
 {
-    for (int kind = 0; kind < RULE_KINDS; kind++) {
-        struct json_object *ids = json_object_object_get(entry, rule_names[kind]);
+    for (int kind = 0; kind < HA_RULE_KINDS; kind++) {
+        struct json_object *ids = json_object_object_get(entry, ha_rule_names[kind]);
         for (size_t i = json_length(ids); i-- > 0;) {
             const char *id = json_object_get_string(json_at(ids, i));
             char directory[PATH_MAX];
@@ -178,7 +175,7 @@ static void drop_rules_with_missing(struct json_object *entry, const struct rest
             if (vm_id_find(id, NULL, directory, &why) || why.code != CODE_NO_VM)
                 continue;
             restoring_say(restoring, "left out the rule '%s' of %s: no VM has the ID %.40s now",
-                          rule_names[kind], json_text(entry, "directory"), id);
+                          ha_rule_names[kind], json_text(entry, "directory"), id);
             json_object_array_del_idx(ids, i, 1);
         }
     }
@@ -220,17 +217,63 @@ static struct json_object *list_changes(struct json_object *all, struct json_obj
     return changes;
 }
 
+static bool run(struct restoring *restoring, struct subcommand subcommand, struct text *why)
+{
+    TEXT(warning, STORE_WHY_BYTES);
+    text_add(&warning, "warning: ");
+    size_t label = warning.length;
+    subcommand.problems = &warning;
+    if (!subcommand_run(&subcommand, why))
+        return false;
+    if (warning.length > label)
+        restoring_warn(restoring, warning.bytes);
+    return true;
+}
+
+static void read_names(struct json_object *entry, const char *member, struct paths *names)
+{
+    struct json_object *all = json_object_object_get(entry, member);
+    if (all != NULL && json_length(all) == 0)
+        paths_add(names, "none");
+    for (size_t i = 0; i < json_length(all); i++)
+        paths_add(names, json_object_get_string(json_at(all, i)));
+}
+
+static void read_wish(struct json_object *entry, struct ha_wish *wish)
+{
+    wish->priority = json_string(entry, "priority");
+    if (json_object_object_get(entry, "at_boot") != NULL)
+        wish->at_boot = json_flag(entry, "at_boot") ? "yes" : "no";
+    read_names(entry, "hosts", &wish->hosts);
+    for (int kind = 0; kind < HA_RULE_KINDS; kind++)
+        read_names(entry, ha_rule_names[kind], &wish->rules[kind]);
+    for (int name = 0; name < POLICIES; name++)
+        wish->policies[name] = json_string(entry, policy_parameter(name));
+}
+
+static bool change(struct vm *vm, void *entry, const struct remarks *remarks, struct text *why)
+{
+    struct ha_wish wish = {.is_never = json_flag(entry, "never")};
+    if (!wish.is_never)
+        read_wish(entry, &wish);
+    bool is_done = ha_change(vm, &wish, remarks, why);
+    ha_wish_release(&wish);
+    return is_done;
+}
+
 static bool set(struct json_object *entry, struct restoring *restoring, struct text *why)
 {
-    const struct members members = list_members();
-    CLEANUP_PATHS struct paths arguments = {.count = 0};
-    if (json_flag(entry, "never"))
-        paths_add(&arguments, "--never");
-    else
-        saved_entry_add_options(entry, members.each, &arguments);
-    paths_add(&arguments, "--");
-    paths_add(&arguments, json_text(entry, "id"));
-    return restoring_run(restoring, CHILD_ARGUMENTS("lunvm", "ha", "set"), &arguments, why);
+    return run(
+        restoring,
+        (struct subcommand){"ha set", json_text(entry, "id"), .work = change, .context = entry},
+        why);
+}
+
+static bool switch_on(struct vm *none, void *tolerance, const struct remarks *remarks,
+                      struct text *why)
+{
+    (void)none;
+    return ha_enable(tolerance, remarks, why);
 }
 
 // A rule can contradict one that a later entry replaces, or name a VM that is still excluded. So
@@ -265,7 +308,7 @@ static bool enable(struct json_object *now, struct restoring *restoring, struct 
         return false;
     if (json_object_object_get(now, "ha") != NULL)
         return true;
-    if (!restoring_run(restoring, CHILD_ARGUMENTS("lunvm", "ha", "enable"), NULL, why))
+    if (!run(restoring, (struct subcommand){"ha enable", .work = switch_on}, why))
         return false;
     restoring_say(restoring, "enabled " SUBJECT);
     return saved_protection_collect(now, why);
@@ -276,7 +319,7 @@ void saved_protection_restore(struct json_object *saved, struct restoring *resto
 {
     struct json_object *all = json_object_object_get(saved, "ha");
     CLEANUP_JSON struct json_object *now = json_object_new_object();
-    TEXT(option, OPTION_BYTES);
+    TEXT(tolerance, NUMBER_BYTES);
     TEXT(why, STORE_WHY_BYTES);
     if (all == NULL)
         return;
@@ -289,10 +332,10 @@ void saved_protection_restore(struct json_object *saved, struct restoring *resto
     set_all(changes, restoring);
     if (json_signed(all, "tolerate") == json_signed(present, "tolerate"))
         return;
-    text_add(&option, "--tolerate=%s", json_text(all, "tolerate"));
-    if (restoring_run(restoring, CHILD_ARGUMENTS("lunvm", "ha", "enable", option.bytes), NULL,
-                      &why))
-        restoring_say(restoring, "restored admission control (%s)", option.bytes);
+    text_add(&tolerance, "%s", json_text(all, "tolerate"));
+    if (run(restoring,
+            (struct subcommand){"ha enable", .work = switch_on, .context = tolerance.bytes}, &why))
+        restoring_say(restoring, "restored admission control (--tolerate=%s)", tolerance.bytes);
     else
         restoring_fail(restoring, "admission control", &why);
 }

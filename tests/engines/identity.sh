@@ -132,7 +132,22 @@ needs_to_be_a_bus_master() {
     power_off
 }
 
+# An agent that has its port open gets 5 s. The best of three, because the host may be busy.
+does_not_wait_for_no_agent() {
+    local try began
+    new_vm lonely --disk 1M
+    lunvm_on n1 start "$vm"
+    for try in 1 2 3 none; do
+        [ $try != none ] || fail "each snapshot has waited for an agent"
+        began=$(clock_ms)
+        lunvm_on n1 snapshot create "$vm" "try$try" | grep "crash-consistent.*agent does not respond"
+        [ $(($(clock_ms) - began)) -ge 5000 ] || break
+    done
+    power_off
+}
+
 identity_cases() {
+    test_case "$ENGINE: a snapshot does not wait 5 s for the agent of a closed port" does_not_wait_for_no_agent
     test_case "$ENGINE: the generation ID outlasts all but a rollback" keeps_its_generation
     test_case "$ENGINE: a revert, a clone and a restored backup get a new generation ID" gets_a_new_generation
     test_case "$ENGINE: disks and NICs keep their slots and their boot order" devices_keep_their_slots

@@ -79,7 +79,7 @@ class Choice:
         return self.of(VM_NAMES)
 
     def spare_guest(self):
-        """The snapshot of a running VM waits 5 s for a guest agent, so most of them are left out."""
+        """The snapshot of a running VM waits 1 s for a guest agent, so most of them are left out."""
         need(not self.vm.host or self.random.random() < 0.25)
 
     def snapshot(self):

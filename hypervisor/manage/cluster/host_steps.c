@@ -17,6 +17,7 @@
 #include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/manage/cluster/host_request.h"
+#include "hypervisor/manage/cluster/starter.h"
 #include "hypervisor/manage/host/host_shutdown.h"
 #include "hypervisor/manage/host/local_tolerance.h"
 #include "hypervisor/manage/host/local_vms.h"
@@ -43,12 +44,6 @@ static bool shut_down(const char *timeout, struct text *why)
 {
     const char *option = strcmp(timeout, HOST_SHUTDOWN_DEFAULT_TIME) != 0 ? "--timeout" : NULL;
     return command_run((const char *[]){CHILD_SELF, "host", "shutdown", option, timeout, NULL},
-                       NULL, NULL, why);
-}
-
-static bool resume(const char *timeout, struct text *why)
-{
-    return command_run((const char *[]){CHILD_SELF, "host", "start", "--timeout", timeout, NULL},
                        NULL, NULL, why);
 }
 
@@ -141,10 +136,11 @@ static bool use_network(const char *argument, struct text *why)
 static const struct step {
     const char *name;
     bool (*run)(const char *argument, struct text *why);
-} steps[] = {{"ready", do_nothing},       {"close", close_host},         {"shutdown", shut_down},
-             {"unmount", unmount_volume}, {"mount", mount_volume},       {"resume", resume},
-             {"ft-on", enable_tolerance}, {"ft-off", disable_tolerance}, {"ft-quit", quit_standby},
-             {"network", use_network}};
+} steps[] = {{"ready", do_nothing},       {"close", close_host},
+             {"shutdown", shut_down},     {"unmount", unmount_volume},
+             {"mount", mount_volume},     {"resume", starter_start_host},
+             {"ft-on", enable_tolerance}, {"ft-off", disable_tolerance},
+             {"ft-quit", quit_standby},   {"network", use_network}};
 
 static const struct step *find_step(const char *name)
 {

@@ -53,6 +53,15 @@ static const char *find_installed(char path[PATH_MAX])
     return strcmp(name, "lunvm") == 0 && access(path, X_OK) == 0 ? path : NULL;
 }
 
+bool starter_start_host(const char *timeout, struct text *why)
+{
+    char installed[PATH_MAX];
+    struct command_end end;
+    return command_run_with(CHILD_ARGUMENTS("lunvm", "host", "start", "--timeout", timeout),
+                            (struct child_options){.program = find_installed(installed)}, NULL,
+                            &end, why);
+}
+
 bool starter_run(const struct start_order *order, struct command_end *end, struct paths *warnings,
                  struct text *why)
 {

@@ -36,6 +36,8 @@ struct start_order {
     bool ends_with_caller;  // the command, and never the supervisor
 };
 
+// `lunvm host start`, which restores the VMs that a shutdown has saved. False as command_run.
+bool starter_start_host(const char *timeout, struct text *why);
 // `end` and `warnings` may be NULL. False as command_run.
 bool starter_run(const struct start_order *order, struct command_end *end, struct paths *warnings,
                  struct text *why);

@@ -1,25 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-// lunvm rebalance: measures, plans (hypervisor/manage/placement/rebalance.h), prints, and perhaps
-// migrates.
-#include "hypervisor/manage/placement/rebalance.h"
-
-#include <errno.h>
+// lunvm rebalance.
 #include <string.h>
 
-#include "base/cleanup.h"
 #include "base/cli/json.h"
 #include "base/cli/table.h"
 #include "base/cli/value.h"
 #include "base/host/stop_request.h"
 #include "base/json.h"
-#include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/cluster/host_request.h"
-#include "hypervisor/manage/cluster/shared_files.h"
-#include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/manage/placement/layout.h"
-#include "hypervisor/store/locks.h"
+#include "hypervisor/operations/ha/balancing.h"
 #include "hypervisor/tool/ha/ha_commands.h"
 
 enum {
@@ -29,28 +20,18 @@ enum {
     THRESHOLD_MIN = 5,
     PERCENT = 100,
     MOVES = 8,
-    MOVES_MAX = 1000,
     REASON_BYTES = 1024,
 };
 
 static const char *const resource_names[] = {
     [MODEL_CPU] = "CPU", [MODEL_MEMORY] = "memory", [MODEL_DISK] = "disk"};
 
-struct plan {
-    struct inventory_wish wish;
-    uint64_t threshold, moves_max;
-    struct cib cib;
-    struct inventory *inventory;
-    struct rebalance_move moves[MOVES_MAX];
-    size_t count;
-};
-
-static bool parse(const struct cli_call *call, struct plan *plan, struct text *why)
+static bool parse(const struct cli_call *call, struct balancing *plan, struct text *why)
 {
     static const struct value_rule rules[] = {
         {.name = "--measure", .example = "30s", .min = MEASURE_MS_MIN, .max = HOST_MEASURE_MS_MAX},
         {.name = "--threshold", .example = "20", .min = THRESHOLD_MIN, .max = PERCENT},
-        {.name = "--max-moves", .example = "4", .min = 1, .max = MOVES_MAX},
+        {.name = "--max-moves", .example = "4", .min = 1, .max = BALANCING_MOVES_MAX},
         {.name = "--disk-bandwidth", .example = "16Gbit", .min = 1}};
     const char *measure = cli_value(call, "measure"), *moves = cli_value(call, "max-moves");
     const char *bandwidth = cli_value(call, "disk-bandwidth");
@@ -69,40 +50,6 @@ static bool parse(const struct cli_call *call, struct plan *plan, struct text *w
             value_parse_rate(bandwidth, &rules[3], &plan->wish.disk_bytes_per_s, why));
 }
 
-// Ends the plan before the first move that would break admission control.
-static void keep_tolerance(struct plan *plan)
-{
-    struct model trial = plan->inventory->model;
-    int tolerance = resources_get_tolerance(&plan->cib);
-    struct layout layout;
-    TEXT(ignored, 1);
-    if (tolerance == 0 || !admission_check(&trial, tolerance, &ignored))
-        return;
-    CLEANUP_FREE struct model_vm *vms = memory_new((trial.vm_count + 1) * sizeof(*vms));
-    trial.vms = memcpy(vms, trial.vms, trial.vm_count * sizeof(*vms));
-    layout_init(&layout, &plan->inventory->model);
-    for (size_t i = 0; i < plan->count; i++) {
-        layout_move_group(&layout, plan->moves[i].vm, plan->moves[i].to);
-        for (size_t vm = 0; vm < trial.vm_count; vm++)
-            vms[vm].host = layout.host_of[vm];
-        if (!admission_check(&trial, tolerance, &ignored))
-            plan->count = i;
-    }
-    layout_deinit(&layout);
-}
-
-static void make_plan(struct plan *plan)
-{
-    struct model *model = &plan->inventory->model;
-    for (int i = 0; i < model->host_count; i++) {
-        if (model->hosts[i].unusable == NULL &&
-            (plan->inventory->measured & model_host_bit(i)) == 0)
-            model->hosts[i].unusable = "has not reported its load";
-    }
-    plan->count = rebalance_plan(model, (int)plan->threshold, plan->moves, plan->moves_max);
-    keep_tolerance(plan);
-}
-
 // --- printing ------------------------------------------------------------------------------------
 
 static void describe(const struct model *model, const struct rebalance_move *move,
@@ -119,7 +66,7 @@ static unsigned percent_of(const struct layout *layout, int host, enum model_res
     return (unsigned)(layout_usage(layout, host, resource) * PERCENT);
 }
 
-static void print_json(const struct plan *plan, const struct layout *layout)
+static void print_json(const struct balancing *plan, const struct layout *layout)
 {
     static const char *const members[] = {"cpu_percent", "memory_percent", "disk_percent"};
     const struct model *model = layout->model;
@@ -150,7 +97,7 @@ static void print_json(const struct plan *plan, const struct layout *layout)
     json_object_put(all);
 }
 
-static void print_tables(const struct plan *plan, const struct layout *layout)
+static void print_tables(const struct balancing *plan, const struct layout *layout)
 {
     const struct model *model = layout->model;
     struct cli_table table;
@@ -186,87 +133,40 @@ static void print_tables(const struct plan *plan, const struct layout *layout)
 
 // --- the subcommand ------------------------------------------------------------------------------
 
-// Keeps the rest of the plan from choosing that move again.
-static void plan_without(struct plan *plan, struct rebalance_move failed, size_t attempts)
-{
-    plan->inventory->model.vms[failed.vm].banned_hosts |= model_host_bit(failed.to);
-    plan->moves_max -= attempts - 1;
-    make_plan(plan);
-}
-
-static void note_move(struct model *model, const struct rebalance_move *move)
+static int print_and_apply(struct balancing *plan, const struct tool_options *options)
 {
     struct layout layout;
-    layout_init(&layout, model);
-    layout_move_group(&layout, move->vm, move->to);
-    for (size_t vm = 0; vm < model->vm_count; vm++) {
-        model->vms[vm].is_fixed =
-            model->vms[vm].is_fixed || model->vms[vm].host != layout.host_of[vm];
-        model->vms[vm].host = layout.host_of[vm];
-    }
-    layout_deinit(&layout);
-}
-
-// A move is checked against the rules as they are by then. Later moves rely on earlier ones, so
-// after a failure the rest is planned again.
-static int apply(struct plan *plan, const struct tool_options *options)
-{
-    static struct vm vm;
     struct stop_request stop;
     const struct migration migration = tool_migration(options, &stop);
-    int status = TOOL_EXIT_OK;
+    TEXT(why, HA_WHY_BYTES);
+    layout_init(&layout, &plan->inventory->model);
+    (options->json ? print_json : print_tables)(plan, &layout);
+    layout_deinit(&layout);
+    if (!plan->will_apply)
+        return TOOL_EXIT_OK;
     stop_request_init(&stop);
-    for (size_t i = 0; i < plan->count;) {
-        const struct rebalance_move *move = &plan->moves[i++];
-        TEXT(why, HA_WHY_BYTES);
-        if (stop_request_has_come(&stop))
-            return tool_fail(CODE_CANCELLED, "interrupted; the remaining migrations were not made");
-        bool is_loaded = vm_load(&vm, plan->inventory->directories.each[move->vm], &why);
-        const char *host = plan->inventory->model.hosts[move->to].name;
-        int outcome =
-            tool_conclude(is_loaded && migration_run(&vm, host, &migration, &why), CODE_HA, &why);
-        if (is_loaded)
-            vm_unload(&vm);
-        if (outcome == TOOL_EXIT_OK) {
-            note_move(&plan->inventory->model, move);
-            continue;
-        }
-        status = outcome;
-        plan_without(plan, *move, i);
-        i = 0;
-    }
-    return status;
+    return tool_conclude(balancing_apply(plan, &migration, &why), CODE_HA, &why);
 }
 
 static int run_rebalance(const struct cli_call *call)
 {
-    static struct plan plan;
+    struct balancing plan = {.will_apply = cli_has(call, "apply")};
     struct tool_options options;
-    struct layout layout;
     TEXT(why, HA_WHY_BYTES);
-    TEXT(ignored, 1);
     int status = tool_parse(call, &options);
     if (status != CLI_CONTINUE)
         return status;
     if (!parse(call, &plan, &why))
         return tool_refuse("%s", why.bytes);
-    STORE_LOCK(lock);
-    if (cli_has(call, "apply") && !store_lock_take(&lock, STORE_LOCK_REBALANCE, &why) &&
-        why.code != CODE_BUSY)
-        return tool_fail_why(CODE_HA, &why);
-    if (why.length > 0) { // the timer may be enabled on every host
+    status = TOOL_EXIT_OK;
+    if (balancing_plan(&plan, &why))
+        status = print_and_apply(&plan, &options);
+    else if (why.code == CODE_BUSY) // the timer may be enabled on every host
         tool_fail(CODE_BUSY, "another `lunvm rebalance --apply` is running; nothing was done");
-        return TOOL_EXIT_OK;
-    }
-    cib_read(&plan.cib, &ignored);
-    plan.inventory = inventory_read(&plan.cib, &plan.wish, &why);
-    if (plan.inventory == NULL)
-        return tool_fail_why(CODE_HA, &why);
-    make_plan(&plan);
-    layout_init(&layout, &plan.inventory->model);
-    (options.json ? print_json : print_tables)(&plan, &layout);
-    layout_deinit(&layout);
-    return cli_has(call, "apply") ? apply(&plan, &options) : TOOL_EXIT_OK;
+    else
+        status = tool_fail_why(CODE_HA, &why);
+    balancing_end(&plan);
+    return status;
 }
 
 static const struct cli_option rebalance_options[] = {

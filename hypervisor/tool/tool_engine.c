@@ -17,7 +17,6 @@
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/manage/host/default_engine.h"
 #include "hypervisor/operations/settings/alter.h"
-#include "hypervisor/operations/target.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_defaults.h"
 #include "hypervisor/vm/vm_check.h"
@@ -124,14 +123,6 @@ bool tool_engine_choose(struct tool_options *options, bool is_windows, struct te
         (tool_is_given(options, "os") || machine->hardware.engine == HARDWARE_ENGINE_QEMU))
         suit_windows(options);
     return true;
-}
-
-// --- refusals ------------------------------------------------------------------------------------
-
-int tool_engine_require(const struct vm *vm, enum engine_ability ability)
-{
-    TEXT(why, WHY_BYTES);
-    return tool_conclude(target_require(vm, ability, &why), CODE_UNSUPPORTED, &why);
 }
 
 // --- what is shown -------------------------------------------------------------------------------

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What commands do about a VM's engine: choosing it, changing it, and refusing what it lacks. What
+// What commands do about a VM's engine: choosing it, and showing what it lacks. What
 // returns false has put one sentence into `why`.
 #pragma once
 
@@ -13,9 +13,6 @@ struct json_object;
 // `notes`.
 bool tool_engine_choose(struct tool_options *options, bool is_windows, struct text *notes,
                         struct text *why);
-
-// TOOL_EXIT_OK, or it has reported that the VM's engine cannot do that.
-int tool_engine_require(const struct vm *vm, enum engine_ability ability);
 
 // Adds the array "lacks" with the abilities that the VM does not have, if there are any.
 void tool_engine_add_lacks(struct json_object *object, const struct vm *vm);

@@ -58,7 +58,7 @@ def valid_frames(target, outside, number, base):
 
     origin = {"from": "base" if base else ""}
     return [
-        [HELLO, 0, {"version": 1, "request": "send", "directory": target, "family": "f"}],
+        [HELLO, 0, {"version": 1, "request": "send", "directory": target, "family": "f", "takes_busy": True}],
         [BEGIN, 0, {"state": state_name(number), "base": base, "keep": 1000, "entry": 0}],
         entry("top", 0o40755),
         entry("a", 0o120777, target=outside), [END, 0, b""],

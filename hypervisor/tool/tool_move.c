@@ -68,6 +68,7 @@ static int run_drain(const struct cli_call *call)
 
 const struct cli_command tool_migrate_command = {
     .name = "migrate",
+    .alias = "move",
     .operands = "NAME NODE",
     .summary = "Live-migrate a VM to another node",
     .notes =

@@ -244,6 +244,12 @@ int json_record_read(int file, size_t bytes_max, struct json_object **record)
     ssize_t count = TEMP_FAILURE_RETRY(read(file, bytes, (size_t)status.st_size));
     if (count != status.st_size)
         return count < 0 ? -errno : -EIO;
-    *record = only_object(json_tokener_parse(bytes));
+    // Given a 0 at the end, json-c would take a file that ends in a comment for complete.
+    bytes[count++] = '\n';
+    struct json_parsed parsed = tokenize(bytes, (size_t)count, JSON_TOKENER_DEFAULT_DEPTH, 0);
+    if (parsed.end == (size_t)count)
+        *record = only_object(parsed.value);
+    else
+        json_object_put(parsed.value);
     return *record != NULL ? 0 : -EBADMSG;
 }

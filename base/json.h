@@ -74,5 +74,5 @@ const char *json_record_encode(struct json_object *record, int style, size_t *le
 struct json_object *json_record_decode(const char *bytes, size_t length);
 // Reads a file that was just opened; `file` may be the -errno of that, which is then returned. A
 // person may have edited it, so comments and surplus commas are allowed. Returns 0 and sets
-// `*record`, which is the caller's, or -errno: -EBADMSG if it is too large or holds no object.
+// `*record`, which is the caller's, or -errno: -EBADMSG if it is too large or is not one object.
 int json_record_read(int file, size_t bytes_max, struct json_object **record);

@@ -149,6 +149,10 @@ static void a_damaged_record_is_an_error(void **state)
     assert_int_equal(read_record("", 9), -EBADMSG);
     assert_int_equal(read_record("{\"a\"", 9), -EBADMSG);
     assert_int_equal(read_record("[]", 9), -EBADMSG);
+    assert_int_equal(read_record("{\"a\": 1}\"b\": 2}", 99), -EBADMSG);
+    assert_int_equal(read_record("{\"a\": {\"b\": 1} /* cut", 99), -EBADMSG);
+    assert_int_equal(read_record("{\"a\": 1} // whole", 99), 0);
+    assert_int_equal(read_record("{\"a\": 1} /* whole */\r\n\n", 99), 0);
     assert_int_equal(json_record_read(-EIO, 9, &record), -EIO);
 }
 

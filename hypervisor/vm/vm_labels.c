@@ -144,22 +144,52 @@ static void decode_autostart(const struct vm *vm, struct json_object *record,
     text_copy(autostart->host, sizeof(autostart->host), json_text(record, "host"));
 }
 
+static const struct member {
+    const char *name;
+    enum json_type type;
+} members[] = {
+    {"version", json_type_int},      {"folder", json_type_string},
+    {"tags", json_type_array},       {"template", json_type_boolean},
+    {"autostart", json_type_object}, {"delete_protection", json_type_boolean},
+    {"renamed_ms", json_type_int},   {NULL, json_type_null},
+};
+
+// Only a later release can have written another member. Otherwise it is one of ours, damaged.
+static bool has_known_members(struct json_object *record)
+{
+    json_object_object_foreach(record, name, value)
+    {
+        const struct member *member = members;
+        while (member->name != NULL && strcmp(member->name, name) != 0)
+            member++;
+        if (member->name == NULL ? json_number(record, "version") <= VERSION
+                                 : value != NULL && !json_object_is_type(value, member->type))
+            return false;
+    }
+    return json_number(record, "version") > 0;
+}
+
+static bool decode_names(struct json_object *record, struct vm_labels *labels)
+{
+    TEXT(ignored, 1); // the caller calls the whole file damaged
+    bool is_valid = vm_labels_parse_folder(json_text(record, "folder"), labels->folder, &ignored);
+    for (unsigned i = 0; i < json_count(record, "tags") && is_valid; i++) {
+        char tag[VM_TAG_BYTES];
+        struct json_object *item = json_element(record, "tags", i);
+        is_valid = json_object_is_type(item, json_type_string) &&
+                   vm_labels_parse_tag(json_object_get_string(item), tag, &ignored) &&
+                   vm_labels_add_tag(labels, tag, &ignored);
+    }
+    return is_valid;
+}
+
 static bool decode(const struct vm *vm, const char *bytes, size_t length, struct vm_labels *labels,
                    struct text *why)
 {
-    TEXT(ignored, 1); // an invalid name matches no permission, so it is left out
     CLEANUP_JSON struct json_object *record = json_record_decode(bytes, length);
-    if (record == NULL)
+    if (record == NULL || !has_known_members(record) || !decode_names(record, labels)) {
+        *labels = (struct vm_labels){.tag_count = 0};
         return vm_record_fail(vm, VM_LABELS, -EBADMSG, why);
-    const char *folder = json_string(record, "folder");
-    if (folder != NULL)
-        vm_labels_parse_folder(folder, labels->folder, &ignored);
-    for (unsigned i = 0; i < json_count(record, "tags"); i++) {
-        char tag[VM_TAG_BYTES];
-        struct json_object *item = json_element(record, "tags", i);
-        if (json_object_is_type(item, json_type_string) &&
-            vm_labels_parse_tag(json_object_get_string(item), tag, &ignored))
-            vm_labels_add_tag(labels, tag, &ignored);
     }
     labels->is_template = json_flag(record, "template");
     labels->has_delete_protection = json_flag(record, "delete_protection");

@@ -50,8 +50,8 @@ void vm_labels_remove_tag(struct vm_labels *labels, const char *tag);
 // Sets the members "folder", "tags" and "template", and the others that the VM has.
 void vm_labels_describe(const struct vm_labels *labels, struct json_object *object);
 
-// A VM without the file has no labels, and an invalid name in it is left out. A file that cannot be
-// read or parsed is a failure, which leaves them empty. `vm` need only have been found (vm_find).
+// A VM without the file has no labels. A file that cannot be read, or has an invalid name or
+// member, is a failure, which leaves them empty. `vm` need only have been found (vm_find).
 bool vm_labels_read(const struct vm *vm, struct vm_labels *labels, struct text *why);
 // Replaces the file atomically. To change it, hold vm_labels_lock from before the read.
 bool vm_labels_write(const struct vm *vm, const struct vm_labels *labels, struct text *why);

@@ -224,22 +224,32 @@ static bool is_or_has_image(const char *path)
     return count > 0 || is_image(path);
 }
 
+// `unreadable` is the answer for a file that cannot be read.
+static bool text_may_mean(const char *directory, const char *name, const char *real,
+                          bool unreadable)
+{
+    TEXT(path, PATH_MAX);
+    text_add(&path, "%s/%s", directory, name);
+    CLEANUP_CLOSE int file = open(path.bytes, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    CLEANUP_FREE char *text = memory_new(UNREADABLE_BYTES_MAX);
+    if (file < 0 || read(file, text, UNREADABLE_BYTES_MAX - 1) < 0)
+        return unreadable;
+    return has_name(text, strrchr(real, '/') + 1) ||
+           (strcasestr(text, ".vhd") != NULL && is_or_has_image(real));
+}
+
 // A description that cannot be loaded still shows which names it has, and so which files it may
-// mean. The parents of its images are unknown.
+// mean. If it was cut off, the list of disks and the directory show the rest. The parents of its
+// images are unknown.
 static bool may_mean(const char *directory, const char *path)
 {
     struct stat status;
-    TEXT(name, PATH_MAX);
-    text_add(&name, "%s/" VM_DESCRIPTION, directory);
-    CLEANUP_CLOSE int file = open(name.bytes, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    CLEANUP_FREE char *text = memory_new(UNREADABLE_BYTES_MAX);
     CLEANUP_FREE char *real = realpath(path, NULL);
     if (real == NULL || stat(directory, &status) != 0)
         return false;
-    if (file < 0 || read(file, text, UNREADABLE_BYTES_MAX - 1) < 0)
-        return find_on_way(&status, real) != NULL;
-    return has_name(text, strrchr(real, '/') + 1) ||
-           (strcasestr(text, ".vhd") != NULL && is_or_has_image(real));
+    return text_may_mean(directory, VM_DESCRIPTION, real, find_on_way(&status, real) != NULL) ||
+           text_may_mean(directory, VM_DISK_LIST, real, false) ||
+           (is_or_has_image(directory) && is_or_has_image(real));
 }
 
 // False ends the search; with a sentence in `cause` if this VM may use the path.

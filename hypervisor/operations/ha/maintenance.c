@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/host/clock.h"
 #include "base/host/stop_request.h"
 #include "base/json.h"
 #include "base/memory.h"
@@ -19,6 +20,7 @@
 #include "hypervisor/vm/vm_labels.h"
 
 enum { PASSES_MAX = 5, ENDING_S = 3, WHY_BYTES = 2 * PATH_MAX };
+enum { JOINING_MS = 30000, LOOK_EVERY_US = 250000 };
 
 struct maintenance {
     const char *name;                  // of the host, as the user has typed it
@@ -192,10 +194,45 @@ static bool enter(struct maintenance *work, struct text *why)
 
 // --- leave ---------------------------------------------------------------------------------------
 
+// Pacemaker has yet to start a volume's resource there, which sets the attribute.
+static bool is_joining(const char *host)
+{
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    TEXT(ignored, 1); // a Pacemaker that has just stopped moves no VM
+    if (!cib_read(&cib, &ignored) || !resources_are_enabled(&cib) || !cib_node_is_up(&cib, host))
+        return false;
+    resources_list_volumes(&cib, &volumes);
+    for (size_t i = 0; i < volumes.count; i++) {
+        char attribute[RESOURCE_ID_BYTES];
+        resources_volume_id(volumes.each[i], attribute);
+        if (cib_get_transient(&cib, host, attribute) == NULL)
+            return true;
+    }
+    return false;
+}
+
+// Until then the restart plan bans the host, and would send a VM that is migrated there back.
+static void await_volumes(const struct maintenance *work)
+{
+    uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + JOINING_MS;
+    while (work->cib.root != NULL && is_joining(host_name(work))) {
+        if (clock_now_ms(CLOCK_MONOTONIC) >= deadline_ms) {
+            remark_problem(work->remarks,
+                           "Pacemaker has not yet started all volumes on %s; see `lunvm ha status` "
+                           "before you migrate a VM there",
+                           host_name(work));
+            return;
+        }
+        usleep(LOOK_EVERY_US);
+    }
+}
+
 static bool leave(struct maintenance *work, struct text *why)
 {
     if (!maintenance_set(host_name(work), false, why) || !set_standby(work, false, why))
         return failure_or(why, CODE_HOST_STEP);
+    await_volumes(work);
     remark_note(work->remarks, "%s takes VMs again.", host_name(work));
     return true;
 }

@@ -29,6 +29,7 @@ struct command {
     const struct command_event_row *row;
     bool is_due, has_steps;
     bool posts_warnings;
+    size_t first_warning; // earlier ones are of other parts
     uint64_t began_ms;
     enum command_cause cause;
     char errors[EVENT_MESSAGE_BYTES];
@@ -316,7 +317,7 @@ static void post_warnings(const struct command *command)
 {
     const struct paths *warnings = command_warnings();
     char directory[PATH_MAX];
-    for (size_t i = 0; i < warnings->count; i++) {
+    for (size_t i = command->first_warning; i < warnings->count; i++) {
         TEXT(message, EVENT_MESSAGE_BYTES);
         text_add(&message, "warning of %s: %s", command->call->name, warnings->each[i]);
         deliver(command, &(struct event_post){.kind = "command.warning",
@@ -339,6 +340,21 @@ void command_event_end(bool has_succeeded)
         post(command, has_succeeded);
     command->call = NULL;
     command->is_due = command->posts_warnings = false;
+}
+
+bool command_event_run_part(const struct command_event_row *table, const struct cli_call *call,
+                            bool (*work)(void *context), void *context)
+{
+    struct command *command = this_command(), batch = *command;
+    bool is_nested = getenv(COMMAND_EVENT_NESTED_VARIABLE) != NULL;
+    *command = (struct command){.first_warning = command_warnings()->count};
+    command_event_begin(table, call);
+    bool has_succeeded = work(context);
+    command_event_end(has_succeeded);
+    if (!is_nested)
+        unsetenv(COMMAND_EVENT_NESTED_VARIABLE);
+    *command = batch;
+    return has_succeeded;
 }
 
 void command_event_step(const char *path, const struct event_post *event)

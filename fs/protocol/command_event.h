@@ -54,6 +54,11 @@ void command_event_begin(const struct command_event_row *table, const struct cli
 // Posts the event and the warnings (command_warning.h), if one is due. `call` is still valid.
 void command_event_end(bool has_succeeded);
 
+// For a COMMAND_BATCH that does the work of another subcommand itself: brackets `work` in the same
+// way, so that it gets that one's event and warnings. Returns its result.
+bool command_event_run_part(const struct command_event_row *table, const struct cli_call *call,
+                            bool (*work)(void *context), void *context);
+
 // These do nothing outside of a command.
 void command_event_note_error(const char *sentence);
 void command_event_note_cause(enum command_cause cause); // of several, the highest counts

@@ -96,7 +96,9 @@ extern const struct cli_command tool_label_command, tool_nic_command, tool_templ
 // hypervisor/tool/import. Becomes lunvm-import unless the call names disks alone; then it returns
 // CLI_CONTINUE. Any other result is the exit status.
 int tool_import_hand_over(const struct cli_call *call);
-// hypervisor/tool/inventory
+// hypervisor/tool/inventory. The rows of `lunvm host list --json`, which are the caller's; NULL if
+// the hosts are unknown. `problem` gets a sentence then, and if the volumes cannot be read.
+struct json_object *tool_hosts_describe(bool counts_vms, struct text *problem);
 extern const struct cli_command tool_hosts_command, tool_notes_command, tool_passthrough_command,
     tool_users_command, tool_watch_command;
 // hypervisor/tool/ha

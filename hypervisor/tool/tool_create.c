@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "hypervisor/operations/change.h"
+#include "hypervisor/storage/notes.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/tool/tool_defaults.h"
@@ -16,11 +17,12 @@
 #include "hypervisor/tool/tool_labels.h"
 #include "hypervisor/vm/machine_files.h"
 
-static void say_notes(const char *lines)
+void tool_create_tell_notes(const char *lines, const struct remarks *remarks)
 {
     while (*lines != '\0') {
         size_t length = strcspn(lines, "\n");
-        tool_say_note(lines, length);
+        bool is_warning = strncmp(lines, NOTE_WARNING, strlen(NOTE_WARNING)) == 0;
+        (is_warning ? remark_notice : remark_note)(remarks, "%.*s", (int)length, lines);
         lines += length + (lines[length] != '\0');
     }
 }
@@ -116,7 +118,6 @@ static int make(const struct cli_call *call, bool imports)
     if (status >= 0)
         return status;
     wish.imports = imports;
-    wish.id = imports ? NULL : cli_value(call, "declared-id");
     wish.notes = &notes;
     if (!tool_create_prepare(&options, &wish, &why))
         return tool_conclude(false, CODE_EXISTS, &why);
@@ -127,7 +128,7 @@ static int make(const struct cli_call *call, bool imports)
     // With disk files alone on the command line, the user has not chosen the name.
     if (imports && *result.directory != '\0')
         tool_say("Imported VM %s in %s.", basename(result.directory), result.directory);
-    say_notes(notes.bytes);
+    tool_create_tell_notes(notes.bytes, &tool_remarks);
     if (imports)
         advise_on_drivers(&result.hardware);
     return TOOL_EXIT_OK;
@@ -167,10 +168,6 @@ static const struct cli_option create_options[] = {
      .help = "Grow that copy to this size, or by +SIZE (default: the image's size)"},
     {.name = "dry-run",
      .help = "Check the options, show the settings that result, and create no VM"},
-    {.name = "declared-id",
-     .value = "UUID",
-     .help = "For lunvm declare, which has checked it",
-     .is_hidden = true},
     {0},
 };
 

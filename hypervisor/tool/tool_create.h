@@ -10,6 +10,8 @@ void tool_create_wish(const struct tool_options *options, struct create_wish *wi
 // The same with the defaults that depend on other options, the labels and cloud-init, and checks
 // it all. `wish` has its `notes` and `imports`. False with one sentence in `why`.
 bool tool_create_prepare(struct tool_options *options, struct create_wish *wish, struct text *why);
+// A remark for each line of the wish's `notes`.
+void tool_create_tell_notes(const char *lines, const struct remarks *remarks);
 // Names the new VM in the command's event, and in the result of --json.
 void tool_create_report(const struct create_result *result, bool is_done);
 // Creates the VM that `options` describe, with the disks of `supply`. Returns the exit status.

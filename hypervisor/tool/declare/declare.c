@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// lunvm declare: compares a VM with its options, and runs the subcommands that make up the
+// lunvm declare: compares a VM with its options, and calls the operations that make up the
 // difference. Nothing is stored besides the VM, so a repeat continues wherever a command has ended.
 // Declarations of one VM take turns, on any hosts.
 #include <string.h>
@@ -105,7 +105,7 @@ static bool plan_name(struct steps *steps, const struct vm *vm, const char *name
     char directory[PATH_MAX];
     if (name == NULL || strcmp(basename(name), vm->name) == 0)
         return true;
-    paths_add(&steps_add(steps, STEP_FILE, "rename")->operands, basename(name));
+    paths_add(&steps_add(steps, STEP_FILE, STEP_RENAME)->operands, basename(name));
     steps_note(steps, "name", vm->name, basename(name));
     return check_free(basename(name), vm->directory, directory, why);
 }

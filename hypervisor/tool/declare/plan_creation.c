@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/manage/backup/job.h"
 #include "hypervisor/manage/cluster/command.h"
 #include "hypervisor/tool/declare/steps.h"
 #include "hypervisor/tool/tool.h"
@@ -25,8 +26,7 @@ static struct json_object *ask(const char *const *arguments, struct text *why)
 static bool check_volumes(struct text *why)
 {
     TEXT(ignored, 1); // without a cluster, no other host has a volume
-    CLEANUP_JSON struct json_object *hosts =
-        ask(CHILD_ARGUMENTS(CHILD_SELF, "host", "list", "--json", "--no-vms"), &ignored);
+    CLEANUP_JSON struct json_object *hosts = tool_hosts_describe(false, &ignored);
     for (size_t i = 0; i < json_length(hosts); i++) {
         struct json_object *missing = json_element(json_at(hosts, i), "missing_volumes", 0);
         if (missing == NULL || !json_flag(json_at(hosts, i), "local"))
@@ -51,15 +51,18 @@ static bool has_history(struct json_object *events)
     return false;
 }
 
-static bool is_in_job(struct json_object *jobs, const char *id)
+static bool find_in_jobs(const char *id, bool *is_named, struct text *why)
 {
-    for (size_t i = 0; i < json_length(jobs); i++) {
-        for (unsigned k = 0; k < json_count(json_at(jobs, i), "vms"); k++) {
-            if (strcmp(json_text(json_element(json_at(jobs, i), "vms", k), "id"), id) == 0)
-                return true;
-        }
+    CLEANUP_PATHS struct paths names = {.count = 0};
+    if (!record_list(&backup_job_records, &names, why))
+        return false;
+    for (size_t i = 0; i < names.count; i++) {
+        BACKUP_JOB(job);
+        if (!backup_job_load(&job, names.each[i], why))
+            return false;
+        *is_named |= job_vm_find(&job.settings.vms, id) != NULL;
     }
-    return false;
+    return true;
 }
 
 static bool is_of_replica(const char *id)
@@ -79,12 +82,10 @@ static bool check_unused(const char *id, struct text *why)
 {
     CLEANUP_JSON struct json_object *events =
         ask(CHILD_ARGUMENTS("lunfs", "events", "--json", "--vm-id", id), why);
-    CLEANUP_JSON struct json_object *jobs =
-        events != NULL ? ask(CHILD_ARGUMENTS(CHILD_SELF, "backup-job", "list", "--json"), why)
-                       : NULL;
-    if (jobs == NULL)
+    bool is_in_job = false;
+    if (events == NULL || !find_in_jobs(id, &is_in_job, why))
         return false;
-    if (!has_history(events) && !is_in_job(jobs, id) && !is_of_replica(id))
+    if (!has_history(events) && !is_in_job && !is_of_replica(id))
         return true;
     text_fail(why, CODE_EXISTS,
               "%s is the ID of a VM that was deleted or is elsewhere; give the new VM a new ID",
@@ -117,7 +118,7 @@ bool plan_creation(struct steps *steps, const char *id, struct text *why)
 {
     if (!check_volumes(why) || (*id != '\0' && !check_unused(id, why)))
         return false;
-    struct step *create = steps_add(steps, STEP_ADD, "create");
+    struct step *create = steps_add(steps, STEP_ADD, STEP_CREATE);
     for (int i = 0; i < steps->call->given_count; i++) {
         const struct cli_given *given = &steps->call->given[i];
         if (is_passed_on(given->option))
@@ -126,7 +127,7 @@ bool plan_creation(struct steps *steps, const char *id, struct text *why)
     add_list(steps, create, "net", "none");
     add_list(steps, create, "tag", "");
     if (*id != '\0')
-        step_add_option(create, "declared-id", id);
+        steps->new_id = id;
     steps_note(steps, "name", NULL, basename(steps->target));
     return plan_new_disks(steps, create, why);
 }

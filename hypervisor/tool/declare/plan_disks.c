@@ -193,11 +193,11 @@ static bool plan_owned(struct steps *steps, const struct item *item, const struc
     declaration_add_disk(&from, disks, disk, bytes);
     declaration_add_disk(&to, disks, disk, item->bytes);
     if (disk->index < 0) {
-        step_add_option(steps_add(steps, STEP_ADD, "attach"), "disk", disk->path);
+        step_add_option(steps_add(steps, STEP_ADD, STEP_ATTACH), "disk", disk->path);
         steps_note(steps, "disk", NULL, from.bytes);
     }
     if (item->bytes > bytes) {
-        struct step *resize = steps_add(steps, STEP_ADD, "resize");
+        struct step *resize = steps_add(steps, STEP_ADD, STEP_RESIZE);
         paths_add(&resize->operands, disk->path);
         paths_add(&resize->operands, item->size);
         steps_note(steps, "disk", from.bytes, to.bytes);
@@ -220,14 +220,15 @@ bool plan_disks(struct steps *steps, const struct vm *vm, struct text *why)
         if (!is_left_out(&list, vm, disk))
             continue;
         declaration_add_disk(&from, &disks, disk, declaration_disk_bytes(disk));
-        step_add_option(steps_add(steps, STEP_REMOVE, "detach"), "disk", disk->path);
+        step_add_option(steps_add(steps, STEP_REMOVE, STEP_DETACH), "disk", disk->path);
         steps_note(steps, "disk", from.bytes, NULL);
         steps->needs_stop = "detach the disk that is left out";
         detaches = true;
     }
     for (const struct item *item = list.each; item < list.each + list.words.count; item++) {
         if (item->disk == NULL) {
-            step_add_option(steps_add(steps, STEP_ADD, "attach"), "disk", item->name ?: item->size);
+            step_add_option(steps_add(steps, STEP_ADD, STEP_ATTACH), "disk",
+                            item->name ?: item->size);
             steps_note(steps, "disk", NULL, item->name ?: item->size);
         } else if (!plan_owned(steps, item, &disks, detaches, why)) {
             return false;

@@ -57,10 +57,9 @@ static unsigned match(const struct machine_options *wanted, const struct machine
     return taken;
 }
 
-static void add_change(struct steps *steps, const char *subcommand, const char *mac,
-                       const char *value)
+static void add_change(struct steps *steps, enum step_kind kind, const char *mac, const char *value)
 {
-    struct step *step = steps_add(steps, STEP_ADD, subcommand);
+    struct step *step = steps_add(steps, STEP_ADD, kind);
     paths_add(&step->operands, mac);
     paths_add(&step->operands, value);
 }
@@ -72,8 +71,7 @@ static void add_replacement(struct steps *steps, const struct vm *vm,
 {
     TEXT(ignored, 1); // the NIC is checked with the declared settings
     bool fits = vm_nic_check_level(wish, &vm->machine.hardware, &ignored);
-    struct step *attach = steps_add(steps, fits ? STEP_REMOVE : STEP_ADD, "attach");
-    step_add_option(attach, "replace", NULL);
+    struct step *attach = steps_add(steps, fits ? STEP_REMOVE : STEP_ADD, STEP_REPLACE_NIC);
     step_add_option(attach, "net", item);
     steps->needs_stop = "change the model, MTU, queues or slot of a NIC";
 }
@@ -97,15 +95,15 @@ static void plan_one(struct steps *steps, const struct vm *vm, const struct card
         declaration_add_nic(&to, wish);
     }
     if (wish == NULL)
-        step_add_option(steps_add(steps, STEP_REMOVE, "detach"), "net", mac.bytes);
+        step_add_option(steps_add(steps, STEP_REMOVE, STEP_DETACH), "net", mac.bytes);
     else if (card == NULL)
-        step_add_option(steps_add(steps, STEP_ADD, "attach"), "net", to.bytes);
+        step_add_option(steps_add(steps, STEP_ADD, STEP_ATTACH), "net", to.bytes);
     else if (!stays)
         add_replacement(steps, vm, wish, to.bytes);
     if (stays && !has_same_network(wish, card))
-        add_change(steps, "nic", mac.bytes, network.bytes);
+        add_change(steps, STEP_NETWORK, mac.bytes, network.bytes);
     if (stays && wish->is_link_down != card->is_link_down)
-        add_change(steps, "link", mac.bytes, wish->is_link_down ? "down" : "up");
+        add_change(steps, STEP_LINK, mac.bytes, wish->is_link_down ? "down" : "up");
     if (steps->count > count)
         steps_note(steps, "net", card != NULL ? from.bytes : NULL, wish != NULL ? to.bytes : NULL);
 }

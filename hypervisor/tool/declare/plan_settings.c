@@ -121,7 +121,7 @@ static bool goes_with_change(const struct steps *steps, const char *option)
 static void add_set(struct steps *steps, bool is_cloud_init)
 {
     // Its addresses need the NICs.
-    struct step *set = steps_add(steps, is_cloud_init ? STEP_ADD : STEP_SET, "set");
+    struct step *set = steps_add(steps, is_cloud_init ? STEP_ADD : STEP_SET, STEP_SETTINGS);
     step_add_option(set, "allow-pending", NULL);
     for (int i = 0; i < steps->call->given_count; i++) {
         const struct cli_option *option = steps->call->given[i].option;
@@ -199,7 +199,7 @@ bool plan_labels(struct steps *steps, const struct vm *vm, struct text *why)
     declaration_add_labels(to, &wanted);
     if (!steps_note_differences(steps, from, to))
         return true;
-    struct step *label = steps_add(steps, STEP_FILE, "label");
+    struct step *label = steps_add(steps, STEP_FILE, STEP_LABELS);
     if (steps_change(steps, "folder"))
         step_add_option(label, "folder", json_text(to, "folder"));
     add_tags(label, "untag", present, &wanted);

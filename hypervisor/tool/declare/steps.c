@@ -1,46 +1,55 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/tool/declare/steps.h"
 
-#include <signal.h>
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/check.h"
-#include "base/cleanup.h"
-#include "base/host/child.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/errors/relay.h"
-#include "hypervisor/tool/tool.h"
 
 void steps_deinit(struct steps *steps)
 {
     for (size_t i = 0; i < steps->count; i++) {
-        paths_deinit(&steps->each[i].words);
+        free(steps->each[i].given);
+        paths_deinit(&steps->each[i].values);
         paths_deinit(&steps->each[i].operands);
     }
     free(steps->each);
     json_object_put(steps->changes);
 }
 
-struct step *steps_add(struct steps *steps, enum step_phase phase, const char *subcommand)
+struct step *steps_add(struct steps *steps, enum step_phase phase, enum step_kind kind)
 {
     steps->each = memory_resize(steps->each, steps->count + 1, sizeof(*steps->each));
     struct step *step = &steps->each[steps->count++];
-    *step = (struct step){.phase = phase};
-    paths_add(&step->words, subcommand);
-    paths_add(&step->words, "--json");
+    *step = (struct step){.phase = phase, .kind = kind};
     paths_add(&step->operands, steps->target);
     return step;
 }
 
+static const struct cli_option *find_option(const struct cli_command *command, const char *name)
+{
+    for (size_t i = 0; i < CLI_OPTION_SETS_MAX && command->options[i] != NULL; i++) {
+        for (const struct cli_option *option = command->options[i]; option->name != NULL;
+             option++) {
+            if (strcmp(option->name, name) == 0)
+                return option;
+        }
+    }
+    return NULL;
+}
+
 void step_add_option(struct step *step, const char *name, const char *value)
 {
-    CLEANUP_FREE char *word = NULL;
-    CHECK(asprintf(&word, "--%s%s%s", name, value != NULL ? "=" : "", value ?: "") >= 0);
-    paths_add(&step->words, word);
+    const struct cli_option *option = find_option(step_command(step->kind), name);
+    CHECK(option != NULL);
+    paths_add(&step->values, value ?: "");
+    step->given = memory_resize(step->given, step->values.count, sizeof(*step->given));
+    step->given[step->given_count] =
+        (struct cli_given){option, value != NULL ? step->values.each[step->given_count] : NULL};
+    step->given_count++;
 }
 
 void steps_list_given(const struct steps *steps, const char *option, const char *empty,
@@ -99,64 +108,4 @@ bool steps_change(const struct steps *steps, const char *option)
             return true;
     }
     return false;
-}
-
-// --- running -------------------------------------------------------------------------------------
-
-static void relay_warnings(const struct child *child)
-{
-    CLEANUP_FREE char *output = child_read(child->output, SIZE_MAX, NULL);
-    CLEANUP_JSON struct json_object *outcome = json_tokener_parse(output ?: "");
-    for (unsigned i = 0; i < json_count(outcome, "warnings"); i++)
-        tool_say_warning("warning: %s",
-                         json_object_get_string(json_element(outcome, "warnings", i)));
-}
-
-// A step must not outlive our lock, or it would race with the repeat of this command.
-static bool run(const struct step *step, struct text *why)
-{
-    const struct child_options options = {.program = CHILD_SELF,
-                                          .input = CHILD_NOTHING,
-                                          .output = CHILD_CAPTURED,
-                                          .errors = CHILD_CAPTURED,
-                                          .death_signal = SIGKILL};
-    CLEANUP_FREE const char **words =
-        memory_new((step->words.count + step->operands.count + 3) * sizeof(*words));
-    size_t count = 0;
-    words[count++] = "lunvm";
-    for (size_t i = 0; i < step->words.count; i++)
-        words[count++] = step->words.each[i];
-    words[count++] = "--";
-    for (size_t i = 0; i < step->operands.count; i++)
-        words[count++] = step->operands.each[i];
-    words[count] = NULL;
-
-    CLEANUP_CHILD struct child child;
-    struct code_set codes = {.count = 0};
-    int result = child_start(&child, words, &options);
-    child_wait(&child, CHILD_NO_LIMIT);
-    if (result != 0)
-        text_fail(why, CODE_HOST_RESOURCES, "cannot run lunvm %s: %s", words[1], strerror(-result));
-    else if (child.status == 0)
-        relay_warnings(&child);
-    else if (!relay_child_errors(&child, &codes, why))
-        text_fail(why, CODE_CANCELLED, "lunvm %s was interrupted", words[1]);
-    return result == 0 && child.status == 0;
-}
-
-bool steps_run(const struct steps *steps, struct text *why)
-{
-    bool has_begun = false;
-    for (enum step_phase phase = 0; phase < STEP_PHASES; phase++) {
-        for (size_t i = 0; i < steps->count; i++) {
-            if (steps->each[i].phase != phase)
-                continue;
-            if (!run(&steps->each[i], why)) {
-                text_add(why, "%s", has_begun ? " (some other changes were made)" : "");
-                return false;
-            }
-            has_begun = true;
-        }
-    }
-    return true;
 }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What `lunvm declare` is going to do: subcommands of lunvm, and the changes that they make. All
-// are worked out before the first one runs, so invalid input changes nothing, and a dry run stops
-// there.
+// What `lunvm declare` is going to do: operations, and the changes that they make. All are worked
+// out before the first one runs, so invalid input changes nothing, and a dry run stops there.
 #pragma once
 
 #include "base/cli/cli.h"
@@ -11,15 +10,34 @@
 // The order in which they run. A device may stand in the way of a setting, or need it.
 enum step_phase { STEP_REMOVE, STEP_SET, STEP_ADD, STEP_FILE, STEP_PHASES };
 
+enum step_kind {
+    STEP_CREATE,
+    STEP_SETTINGS,
+    STEP_ATTACH,
+    STEP_REPLACE_NIC,
+    STEP_DETACH,
+    STEP_RESIZE,
+    STEP_NETWORK,
+    STEP_LINK,
+    STEP_LABELS,
+    STEP_RENAME,
+};
+
+// Its values are options and operands of the subcommand for that operation, because its event
+// shows them as such.
 struct step {
     enum step_phase phase;
-    struct paths words; // the subcommand and its options
+    enum step_kind kind;
+    struct cli_given *given;
+    int given_count;
+    struct paths values; // of `given`
     struct paths operands;
 };
 
 struct steps {
     const struct cli_call *call; // of lunvm declare
-    const char *target;          // the first operand of each step
+    const char *target;          // the VM's ID, or the name of a new one
+    const char *new_id;          // NULL, or the ID of a new one
     struct step *each;
     size_t count;
     struct json_object *changes; // [{"member", "from", "to"}]
@@ -32,7 +50,7 @@ void steps_deinit(struct steps *steps);
         .call = (of_call), .target = (of_target), .changes = json_object_new_array()}
 
 // The result is valid until the next call.
-struct step *steps_add(struct steps *steps, enum step_phase phase, const char *subcommand);
+struct step *steps_add(struct steps *steps, enum step_phase phase, enum step_kind kind);
 // `value` may be NULL.
 void step_add_option(struct step *step, const char *name, const char *value);
 // Records a change. NULL: there was, or will be, no such value.
@@ -42,6 +60,8 @@ bool steps_note_differences(struct steps *steps, struct json_object *from, struc
 // Whether the member for this option has a change.
 bool steps_change(const struct steps *steps, const char *option);
 
+// step_wishes.c
+const struct cli_command *step_command(enum step_kind kind);
 // Stops at the first that fails, with its sentence in `why`.
 bool steps_run(const struct steps *steps, struct text *why);
 

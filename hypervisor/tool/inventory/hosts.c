@@ -74,13 +74,13 @@ static void count_vms(const struct nodes *nodes, const struct paths *directories
 }
 
 // An object with a member for each host, or a sentence.
-static struct json_object *read_volumes(const void *call)
+static struct json_object *read_volumes(const void *counts_vms)
 {
     static struct nodes nodes;
     CLEANUP_PATHS struct paths directories = {.count = 0};
     struct usage usages[NODES_MAX] = {{0}};
     TEXT(why, WHY_BYTES);
-    bool counts = !cli_has(call, "no-vms");
+    bool counts = *(const bool *)counts_vms;
     if (!nodes_read(&nodes, &why) || (counts && !vm_names_list(NULL, &directories, &why)))
         return json_object_new_string(why.bytes);
     count_vms(&nodes, &directories, usages);
@@ -161,10 +161,12 @@ static void add_missing_volumes(struct json_object *rows, struct json_object *re
     }
 }
 
-// `problem` gets a sentence if the volumes cannot be read.
-static struct json_object *describe_hosts(const struct cli_call *call, const struct nodes *nodes,
-                                          struct text *problem)
+struct json_object *tool_hosts_describe(bool counts_vms, struct text *problem)
 {
+    static struct nodes known;
+    const struct nodes *nodes = &known;
+    if (!nodes_read(&known, problem))
+        return NULL;
     CLEANUP_JSON struct json_object *reports = json_object_new_array();
     struct background jobs[NODES_MAX] = {0};
     struct members members;
@@ -174,7 +176,7 @@ static struct json_object *describe_hosts(const struct cli_call *call, const str
             background_begin(&jobs[i], ask_listener, nodes->each[i].name);
     }
     uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + REPORT_MS;
-    struct json_object *volumes = troubled_list_try(read_volumes, call, problem);
+    struct json_object *volumes = troubled_list_try(read_volumes, &counts_vms, problem);
     if (json_object_is_type(volumes, json_type_string))
         text_add(problem, "%s", json_object_get_string(volumes));
     struct json_object *rows = json_object_new_array();
@@ -236,11 +238,10 @@ static void print_table(struct json_object *rows)
 
 static int run_hosts(const struct cli_call *call)
 {
-    static struct nodes nodes;
     TEXT(why, WHY_BYTES);
-    if (!nodes_read(&nodes, &why))
+    struct json_object *rows = tool_hosts_describe(!cli_has(call, "no-vms"), &why);
+    if (rows == NULL)
         return tool_fail_why(CODE_HOST_STEP, &why);
-    struct json_object *rows = describe_hosts(call, &nodes, &why);
     if (cli_has(call, "json"))
         cli_json_print(rows);
     else

@@ -4,9 +4,12 @@
 #include <errno.h>
 
 #include "base/cleanup.h"
+#include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/dependents/dependents.h"
+#include "hypervisor/manage/ha/protection.h"
+#include "hypervisor/operations/change.h"
 #include "hypervisor/operations/jobs.h"
 #include "hypervisor/storage/disk_writers.h"
 #include "hypervisor/storage/mirror.h"
@@ -19,6 +22,7 @@
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm_labels.h"
+#include "hypervisor/vm/vm_remains.h"
 
 static bool check_not_written(const struct vm *vm, struct text *why)
 {
@@ -39,35 +43,84 @@ static void discard_storage_moves(const struct vm *vm)
         mirror_discard(disks.each[i].path, NULL);
 }
 
-// The labels' lock keeps `lunvm protect` from succeeding for a VM that goes all the same.
-static bool remove_directory(const struct vm *vm, struct text *why)
+struct deletion {
+    struct jobs_owner owner;
+    bool is_committed;
+};
+
+// If the command is killed here, what remains of the directory still tells whose jobs are left.
+static void drop_jobs(void *context)
 {
-    if (vm->lock < 0)
-        return machine_directory_remove_unlocked(vm->directory, why);
-    CLEANUP_CLOSE int lock = vm_labels_lock(vm, why);
-    return lock >= 0 && delete_protection_check_vm(vm, why) &&
-           machine_directory_remove(vm->directory, why);
+    struct deletion *deletion = context;
+    TEXT(ignored, 1); // it is repeated when the files have made room
+    deletion->is_committed = true;
+    jobs_drop(&deletion->owner, &ignored);
 }
 
-bool delete_run(struct vm *vm, bool skips_ha, struct text *why)
+// The labels' lock keeps `lunvm protect` from succeeding for a VM that goes all the same.
+static bool remove_directory(const struct vm *vm, struct deletion *deletion, struct text *why)
 {
+    const struct machine_removal removal = {vm->lock >= 0, drop_jobs, deletion};
+    CLEANUP_CLOSE int lock = removal.is_locked ? vm_labels_lock(vm, why) : -1;
+    return (!removal.is_locked || (lock >= 0 && delete_protection_check_vm(vm, why))) &&
+           machine_directory_remove_vm(vm->directory, &removal, why);
+}
+
+// Nothing that is kept for the VM elsewhere goes before the commit, which may still be refused.
+bool delete_run(struct vm *vm, bool skips_ha, const struct remarks *remarks, struct text *why)
+{
+    CHANGE_SCOPE(vm);
+    CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     struct persistent_id id = {.text = ""};
+    struct deletion deletion = {.owner = {vm->directory, id.text, .has_untied = true}};
     TEXT(ignored, 1); // jobs_drop goes by the path then
-    if (!delete_protection_check_vm(vm, why) || !vm_take_to_delete(vm, why) ||
+    TEXT(left, 2 * PATH_MAX);
+    if (!(skips_ha || protection_open(&protection, vm, why)) ||
+        !delete_protection_check_vm(vm, why) || !vm_take_to_delete(vm, why) ||
         !vm_uses_check_unshared(vm, why) || !disk_exports_prove_idle(vm, why) ||
         !check_not_written(vm, why) || !vm_disks_return_all(vm, why))
         return false;
     discard_storage_moves(vm);
     (void)persistent_id_read_path(vm->directory, &id); // a VM without one is deleted too
     jobs_prepare(vm, &ignored);
-    // If the command is killed once the directory is gone, its repeat no longer knows the VM.
-    jobs_drop(vm, id.text, &ignored);
-    if (!remove_directory(vm, why))
+    bool is_done = remove_directory(vm, &deletion, why);
+    if (!deletion.is_committed)
         return false;
-    dependents_drop(vm, &id, skips_ha, why);
+    dependents_drop(vm, &id, skips_ha, &left);
     vm_transfers_abandon(id.text);
-    jobs_drop(vm, id.text, why); // those that were added meanwhile, or have resisted
-    return true;
+    jobs_drop(&deletion.owner, &left);
+    if (left.length > 0)
+        remark_problem(remarks, "%s was deleted, but not %s", vm->name, left.bytes);
+    return is_done;
+}
+
+// The old directory of a VM that has moved away is removed in the same way, and has its ID too.
+void delete_left_jobs(const char *directory, const struct remarks *remarks)
+{
+    char real[PATH_MAX], name[NAME_MAX + 1], folder[PATH_MAX];
+    struct persistent_id id;
+    TEXT(partial, PATH_MAX + 16);
+    TEXT(former, 2 * PATH_MAX);
+    TEXT(search, 2 * PATH_MAX);
+    TEXT(left, 2 * PATH_MAX);
+    machine_directory_name_partial(directory, &partial);
+    if (persistent_id_read_path(partial.bytes, &id) != 0 ||
+        vm_id_find(id.text, NULL, real, &search) || search.code != CODE_NO_VM)
+        return;
+    CLEANUP_CLOSE int parent = path_named_parent(directory, name);
+    if (parent < 0 || path_of_found(parent, folder) != 0)
+        return; // the caller fails in the same way
+    text_add(&former, "%s/%s", folder, name);
+    if (!jobs_drop(&(struct jobs_owner){.directory = former.bytes, .id = id.text}, &left))
+        remark_problem(remarks, "%s was deleted, but not %s", name, left.bytes);
+}
+
+bool delete_remains(const char *directory, const struct remarks *remarks, struct text *why)
+{
+    if (!vm_uses_check_none(&(struct vm_uses_query){.path = directory}, why))
+        return false;
+    delete_left_jobs(directory, remarks);
+    return vm_remains_remove(directory, why);
 }
 
 // `lock` is the result of disk_lock_to_delete. A user may delete a file that she cannot write.
@@ -108,6 +161,7 @@ bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *
 {
     VM_DISKS(disks);
     TEXT(ignored, 1); // a file that is gone leaves the list by itself
+    CHANGE_SCOPE(vm);
     struct vm_runner runner;
     if (!delete_protection_check_vm(vm, why))
         return false;

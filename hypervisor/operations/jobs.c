@@ -142,29 +142,30 @@ struct json_object *jobs_list_left(const char *mount, bool skips_ha, struct text
     return json_object_get(left);
 }
 
-static bool is_of(struct json_object *row, const char *member, const struct vm *vm, const char *id)
+static bool is_of(struct json_object *row, const char *member, const struct jobs_owner *owner)
 {
-    return strcmp(json_text(row, "directory"), vm->directory) == 0 &&
-           strcmp(json_text_or(row, member, id), id) == 0;
+    const char *id = json_string(row, member);
+    return strcmp(json_text(row, "directory"), owner->directory) == 0 &&
+           (id != NULL ? strcmp(id, owner->id) == 0 : owner->has_untied);
 }
 
-bool jobs_drop(const struct vm *vm, const char *id, struct text *why)
+bool jobs_drop(const struct jobs_owner *owner, struct text *why)
 {
-    if (!can_have_jobs(vm->directory))
+    if (!can_have_jobs(owner->directory))
         return true;
     CLEANUP_JSON struct json_object *schedules = list_jobs("schedule", why);
     CLEANUP_JSON struct json_object *replications = list_jobs("replicate", why);
     bool is_done = schedules != NULL && replications != NULL;
     for (size_t i = 0; i < json_length(schedules); i++) {
         struct json_object *row = json_at(schedules, i);
-        if (is_of(row, "vm_id", vm, id))
+        if (is_of(row, "vm_id", owner))
             is_done &= ask(CHILD_ARGUMENTS("lunfs", "schedule", "remove", "--name",
-                                           json_text(row, "name"), "--", vm->directory),
+                                           json_text(row, "name"), "--", owner->directory),
                            "snapshot schedule", why);
     }
     for (size_t i = 0; i < json_length(replications); i++) {
-        if (is_of(json_at(replications, i), "id", vm, id))
-            is_done &= ask(CHILD_ARGUMENTS("lunfs", "replicate", "remove", "--", vm->directory),
+        if (is_of(json_at(replications, i), "id", owner))
+            is_done &= ask(CHILD_ARGUMENTS("lunfs", "replicate", "remove", "--", owner->directory),
                            "replication", why);
     }
     return is_done;

@@ -25,5 +25,10 @@ bool jobs_follow(const char *from, const char *to, bool skips_ha, struct text *w
 // directory for each ID that `mount` has left behind in this way, which the caller releases; or
 // NULL.
 struct json_object *jobs_list_left(const char *mount, bool skips_ha, struct text *why);
-// The VM, which is still loaded, is being deleted. Its replica stays at the other site.
-bool jobs_drop(const struct vm *vm, const char *id, struct text *why);
+
+struct jobs_owner {
+    const char *directory, *id;
+    bool has_untied; // the jobs of that path which name no ID are its own too
+};
+// The VM has been deleted. Its replica stays at the other site.
+bool jobs_drop(const struct jobs_owner *owner, struct text *why);

@@ -47,7 +47,7 @@ static void name_hidden(const char *target, const char *ending, struct text *hid
              ending);
 }
 
-static void name_partial(const char *target, struct text *partial)
+void machine_directory_name_partial(const char *target, struct text *partial)
 {
     name_hidden(target, "partial", partial);
 }
@@ -142,7 +142,7 @@ bool machine_directory_make(const char *target,
         errno = EEXIST;
         return fail(why, target);
     }
-    name_partial(target, &partial);
+    machine_directory_name_partial(target, &partial);
     if (!has_parent(partial.bytes, why) || !name_lock_acquire(&lock, target, why))
         return false;
     struct unfinished unfinished = {partial.bytes, &lock};
@@ -174,13 +174,14 @@ static bool check_still_unlocked(const char *directory, const char *partial, str
 
 enum removal { REMOVE_VM, REMOVE_UNLOCKED_VM, REMOVE_PARTIAL };
 
-static bool remove_locked(const char *directory, enum removal removal, struct text *why)
+static bool remove_locked(const char *directory, enum removal removal,
+                          const struct machine_removal *wish, struct text *why)
 {
     bool is_partial_only = removal == REMOVE_PARTIAL;
     TEXT(partial, PATH_MAX + 16);
     TEXT(warm, PATH_MAX + 16);
     struct name_lock lock;
-    name_partial(directory, &partial);
+    machine_directory_name_partial(directory, &partial);
     machine_directory_name_warm(directory, &warm);
     // A full volume has no room for the lock file, and deleting a VM must work there.
     bool is_locked = name_lock_acquire(&lock, directory, why);
@@ -189,11 +190,13 @@ static bool remove_locked(const char *directory, enum removal removal, struct te
     text_init(why, why->bytes, why->capacity);
     bool is_removed =
         throw_away(partial.bytes, why) && (!is_partial_only || throw_away(warm.bytes, why));
-    if (is_removed && !is_partial_only)
-        is_removed =
-            (rename_beside(directory, partial.bytes, 0) || fail(why, directory)) &&
-            (removal == REMOVE_VM || check_still_unlocked(directory, partial.bytes, why)) &&
-            throw_away(partial.bytes, why);
+    if (is_removed && !is_partial_only) {
+        is_removed = (rename_beside(directory, partial.bytes, 0) || fail(why, directory)) &&
+                     (removal == REMOVE_VM || check_still_unlocked(directory, partial.bytes, why));
+        if (is_removed && wish != NULL)
+            wish->after_commit(wish->context);
+        is_removed = is_removed && throw_away(partial.bytes, why);
+    }
     if (is_locked)
         name_lock_release(&lock);
     return is_removed;
@@ -201,17 +204,18 @@ static bool remove_locked(const char *directory, enum removal removal, struct te
 
 bool machine_directory_remove(const char *directory, struct text *why)
 {
-    return remove_locked(directory, REMOVE_VM, why);
+    return remove_locked(directory, REMOVE_VM, NULL, why);
 }
 
-bool machine_directory_remove_unlocked(const char *directory, struct text *why)
+bool machine_directory_remove_vm(const char *directory, const struct machine_removal *wish,
+                                 struct text *why)
 {
-    return remove_locked(directory, REMOVE_UNLOCKED_VM, why);
+    return remove_locked(directory, wish->is_locked ? REMOVE_VM : REMOVE_UNLOCKED_VM, wish, why);
 }
 
 bool machine_directory_remove_partial(const char *directory, struct text *why)
 {
-    return remove_locked(directory, REMOVE_PARTIAL, why);
+    return remove_locked(directory, REMOVE_PARTIAL, NULL, why);
 }
 
 // --- files ---------------------------------------------------------------------------------------

@@ -17,8 +17,15 @@ bool machine_directory_make(const char *target,
                             bool (*fill)(void *context, const char *partial, struct text *why),
                             void *context, struct text *why);
 bool machine_directory_remove(const char *directory, struct text *why);
-// The same for a VM that has no lock file. It is refused if another command has created one since.
-bool machine_directory_remove_unlocked(const char *directory, struct text *why);
+struct machine_removal {
+    bool is_locked; // else the VM has no lock file, and stays if another command has created one
+    // The VM has lost its name for good. Its directory, and so its ID, is still in `partial`.
+    void (*after_commit)(void *context);
+    void *context;
+};
+bool machine_directory_remove_vm(const char *directory, const struct machine_removal *wish,
+                                 struct text *why);
+void machine_directory_name_partial(const char *target, struct text *partial);
 // Removes only what one of these has left beside `directory` when it was killed, and the
 // folder of a warm import.
 bool machine_directory_remove_partial(const char *directory, struct text *why);

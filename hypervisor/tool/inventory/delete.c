@@ -90,16 +90,13 @@ static int delete_vm(struct vm *vm, const struct tool_options *options)
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     TEXT(why, WHY_BYTES);
     bool asks = should_ask(vm, options);
-    if ((asks && (!delete_protection_check_vm(vm, &why) || !vm_uses_check_unshared(vm, &why))) ||
-        (!tool_is_given(options, "no-ha") && !protection_open(&protection, vm, &why)))
+    bool skips_ha = tool_is_given(options, "no-ha");
+    if (asks && (!delete_protection_check_vm(vm, &why) || !vm_uses_check_unshared(vm, &why) ||
+                 (!skips_ha && !protection_open(&protection, vm, &why))))
         return tool_fail_why(CODE_CHANGE, &why);
     if (asks && !is_confirmed(vm))
         return tool_fail(CODE_CANCELLED, "%s was not deleted", vm->name);
-    if (!delete_run(vm, tool_is_given(options, "no-ha"), &why))
-        return tool_fail_why(CODE_CHANGE, &why);
-    if (why.length > 0)
-        tool_warn("warning: %s was deleted, but not %s", vm->name, why.bytes);
-    return TOOL_EXIT_OK;
+    return tool_conclude(delete_run(vm, skips_ha, &tool_remarks, &why), CODE_CHANGE, &why);
 }
 
 static int run_delete(const struct cli_call *call)
@@ -111,9 +108,7 @@ static int run_delete(const struct cli_call *call)
         return status;
     if (!vm_remains_exist(options.target))
         return tool_on_target(&options, delete_vm);
-    bool is_done = vm_uses_check_none(&(struct vm_uses_query){.path = options.target}, &why) &&
-                   vm_remains_remove(options.target, &why);
-    return is_done ? TOOL_EXIT_OK : tool_fail_why(CODE_CHANGE, &why);
+    return tool_conclude(delete_remains(options.target, &tool_remarks, &why), CODE_CHANGE, &why);
 }
 
 // --- command line --------------------------------------------------------------------------------

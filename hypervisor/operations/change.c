@@ -40,6 +40,17 @@ void change_end(struct vm *const *vm)
     (*vm)->lock = -1;
 }
 
+bool change_is_uncommitted(const struct vm *vm, struct json_object *before)
+{
+    struct vm stored;
+    TEXT(ignored, 1); // then it is not known, and the change has its own failure
+    if (!vm_load(&stored, vm->directory, &ignored))
+        return false;
+    CLEANUP_JSON struct json_object *now = vm_describe(&stored);
+    vm_unload(&stored);
+    return json_object_equal(before, now) != 0;
+}
+
 bool change_refuse(struct text *why)
 {
     why->code = CODE_USAGE;

@@ -24,6 +24,9 @@ bool change_ask(const struct vm *vm, const char *command, struct json_object *ar
 bool change_tell(const struct vm *vm, const char *command, struct json_object *arguments,
                  struct text *why);
 bool change_is_running(const struct vm *vm);
+// A write of vm.json can fail and yet take effect. So what was prepared for it may be undone only
+// if this finds the description `before` (vm_describe) still stored.
+bool change_is_uncommitted(const struct vm *vm, struct json_object *before);
 // Makes the failure in `why` one of usage, whatever its code was. Returns false.
 bool change_refuse(struct text *why);
 // After a change of the description: warns if the saved state no longer fits.

@@ -90,8 +90,10 @@ static bool attach_resting(struct vm *vm, const struct attach_wish *wish,
 {
     const char *made[MACHINE_DISKS_MAX];
     unsigned made_count = 0;
+    CLEANUP_JSON struct json_object *before = vm_describe(vm);
     bool is_done = attach_all(vm, wish, made, &made_count, why);
-    while (!is_done && made_count > 0)
+    bool undoes = !is_done && made_count > 0 && change_is_uncommitted(vm, before);
+    while (undoes && made_count > 0)
         path_named_unlink(made[--made_count]);
     if (is_done)
         change_warn_of_saved_state(vm, remarks);

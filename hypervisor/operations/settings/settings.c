@@ -294,8 +294,11 @@ static bool set_pending(const struct vm *vm, const struct settings_wish *wish,
     bool is_done = is_ready && (change_is_live(vm) ? change_running(vm, &changed, remarks, why)
                                                    : change_media(&changed, wish, false, why) &&
                                                          vm_save(&changed, changed.directory, why));
-    if (has_files)
-        vm_pending_handle_copies(vm, is_done ? PENDING_COPIES_DROP : PENDING_COPIES_RESTORE);
+    if (has_files) {
+        CLEANUP_JSON struct json_object *before = vm_describe(vm);
+        bool undoes = !is_ready || (!is_done && change_is_uncommitted(vm, before));
+        vm_pending_handle_copies(vm, undoes ? PENDING_COPIES_RESTORE : PENDING_COPIES_DROP);
+    }
     is_done = is_done && (!change_is_live(vm) || change_devices(&changed, wish, why));
     vm_unload(&changed);
     finish(vm, is_done ? result : NULL, remarks);

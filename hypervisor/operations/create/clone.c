@@ -18,6 +18,7 @@
 #include "hypervisor/operations/devices/nic.h"
 #include "hypervisor/operations/hold.h"
 #include "hypervisor/operations/target.h"
+#include "hypervisor/storage/cloud_init/seed.h"
 #include "hypervisor/storage/import/warm_record.h"
 #include "hypervisor/vm/catalog/clone_snapshot.h"
 #include "hypervisor/vm/catalog/snapshot.h"
@@ -164,7 +165,6 @@ static bool fill(void *context, const char *partial, struct text *why)
     bool is_done = check_boot_files(vm, &clone, why) &&
                    (cloning->snapshot != NULL ? make_disks_private(&clone, why)
                                               : take_in_disks(vm, &clone, why));
-    vm_remove_file(&clone, VM_DISK_LIST);
     for (unsigned i = 0; i < clone.machine.card_count && is_done; i++) {
         struct card_options *card = &clone.machine.cards[i];
         is_done = nic_choose_mac(card->mac) && vm_access_check_bridge(vm, card, why) &&
@@ -174,6 +174,9 @@ static bool fill(void *context, const char *partial, struct text *why)
     if (is_done && !wish->is_linked)
         is_done = cloud_init_clone(&wish->cloud_init, &clone, wish->target, cloning->remarks, why);
     is_done = is_done && vm_save(&clone, partial, why) && labels_begin(partial, &wish->labels, why);
+    // Only a linked clone keeps the original's seed, and so needs the record of its role.
+    if (!wish->is_linked || seed_find_disk(&clone) < 0)
+        vm_remove_file(&clone, VM_DISK_LIST);
     vm_unload(&clone);
     return is_done;
 }

@@ -15,6 +15,7 @@
 #include "hypervisor/storage/cloud_init/guest_network.h"
 #include "hypervisor/storage/cloud_init/seed.h"
 #include "hypervisor/storage/cloud_init/ssh_keys.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/files/vm_pending.h"
 #include "hypervisor/vm/hardware/pci_places.h"
@@ -215,7 +216,7 @@ static bool write_seed(struct vm *vm, const char *directory, struct json_object 
     if (index < 0 && pci_places_are_kept(&vm->machine) &&
         (pci_places_used(&vm->machine, vm->disk_count) >> last_slot & 1) == 0)
         vm->machine.disk_slots[vm->disk_count] = last_slot;
-    vm->disks[index >= 0 ? (unsigned)index : vm->disk_count++] = SEED_DISK;
+    vm->disks[index >= 0 ? (unsigned)index : vm->disk_count++] = VM_SEED_DISK;
     return true;
 }
 
@@ -262,6 +263,8 @@ bool cloud_init_clone(const struct cloud_init_wish *wish, struct vm *clone, cons
                       const struct remarks *remarks, struct text *why)
 {
     CLEANUP_STORED struct stored stored = {.settings = NULL};
+    if (vm_disks_find_seed(clone, why) == VM_SEED_UNKNOWN)
+        return false;
     if (wish->is_off) {
         drop_seed(clone);
         seed_remove_files(clone);
@@ -309,7 +312,9 @@ bool cloud_init_change(const struct cloud_init_wish *wish, struct vm *vm,
                   vm->name);
         return false;
     }
-    int index = seed_find_disk(vm);
+    int index = vm_disks_find_seed(vm, why);
+    if (index == VM_SEED_UNKNOWN)
+        return false;
     if (index >= 0 &&
         !vm_uses_check_none(&(struct vm_uses_query){.path = vm->disks[index], .except = vm}, why))
         return false;

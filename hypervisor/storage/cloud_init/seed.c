@@ -18,6 +18,7 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/cloud_init/guest_network.h"
 #include "hypervisor/storage/cloud_init/user_text.h"
+#include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
@@ -27,16 +28,10 @@
 
 // --- what a VM has -------------------------------------------------------------------------------
 
-// A storage migration may change the extension, and a clone may add a number in front.
 int seed_find_disk(const struct vm *vm)
 {
-    for (unsigned i = 0; i < vm->disk_count; i++) {
-        const char *name = basename(vm->disks[i]);
-        name += strspn(name, "0123456789-");
-        if (strncmp(name, SEED_DISK, strcspn(SEED_DISK, ".") + 1) == 0)
-            return (int)i;
-    }
-    return -1;
+    TEXT(ignored, 1); // whatever changes the seed asks vm_disks_find_seed first
+    return vm_disks_find_seed(vm, &ignored);
 }
 
 // Leaves `text` empty if there is no such file.
@@ -83,7 +78,7 @@ bool seed_load_user_data(const struct vm *vm, struct user_text *data, struct tex
 
 void seed_remove_files(const struct vm *vm)
 {
-    vm_remove_file(vm, SEED_DISK);
+    vm_remove_file(vm, VM_SEED_DISK);
     vm_remove_file(vm, SEED_USER_DATA);
     vm_remove_file(vm, SEED_SETTINGS);
 }
@@ -185,7 +180,7 @@ static bool make_image(const char *scratch, struct text *why)
     TEXT(image, PATH_MAX);
     TEXT(said, PATH_MAX);
     text_add(&content, "%s/" CONTENT, scratch);
-    text_add(&image, "%s/" SEED_DISK, scratch);
+    text_add(&image, "%s/" VM_SEED_DISK, scratch);
     const char *const arguments[] = {"xorriso", "-no_rc",    "-report_about", "SORRY",   "-as",
                                      "mkisofs", "-volid",    "cidata",        "-joliet", "-rock",
                                      "-output", image.bytes, content.bytes,   NULL};
@@ -210,7 +205,7 @@ static bool install(const char *directory, const char *scratch, bool has_data, s
 {
     TEXT(data, VM_PATH_BYTES);
     text_add(&data, "%s/" SEED_USER_DATA, directory);
-    if (!take_in(directory, scratch, SEED_DISK, SEED_DISK, why))
+    if (!take_in(directory, scratch, VM_SEED_DISK, VM_SEED_DISK, why))
         return false;
     if (!has_data)
         path_named_unlink(data.bytes);

@@ -16,7 +16,6 @@ struct text;
 struct user_text;
 struct vm;
 
-#define SEED_DISK      "lunvm-seed.raw"
 #define SEED_SETTINGS  "cloud-init.json"
 #define SEED_USER_DATA "cloud-init.user-data"
 
@@ -24,7 +23,8 @@ struct vm;
 #define SEED_INSTANCE "instance-id"
 #define SEED_MAC      "mac" // of the NIC that has the addresses
 
-// The index of the seed among the VM's disks, also after a storage migration; -1 if it has none.
+// The index of the seed among the VM's disks, also after a storage migration; negative if it has
+// none, or if that cannot be told.
 int seed_find_disk(const struct vm *vm);
 // The caller's; an empty object if the VM has none, NULL if they cannot be read.
 struct json_object *seed_load_settings(const struct vm *vm, struct text *why);

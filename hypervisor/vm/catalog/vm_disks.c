@@ -27,6 +27,8 @@
 
 enum { VERSION = 1 };
 
+#define ROLE_SEED "cloud-init"
+
 struct reading {
     const struct vm *vm;
     struct vm_disks *disks;
@@ -78,6 +80,32 @@ static struct json_object *find_entry(struct json_object *list, const char *name
             return json_element(list, "disks", i);
     }
     return NULL;
+}
+
+static bool has_seed_role(struct json_object *entry)
+{
+    return strcmp(json_text(entry, "role"), ROLE_SEED) == 0;
+}
+
+// A revert gives a disk's ID to another file.
+static bool is_id_of_seed(struct json_object *list, const char *id)
+{
+    for (unsigned i = 0; i < json_count(list, "disks"); i++) {
+        struct json_object *entry = json_element(list, "disks", i);
+        if (has_seed_role(entry) && strcmp(json_text(entry, "id"), id) == 0)
+            return true;
+    }
+    return false;
+}
+
+// A seed that is new, or whose entry release 0.4.0 has written, is known by its name. A move may
+// have changed the extension, and a clone may have added a number in front.
+static bool is_seed(struct json_object *list, const char *name)
+{
+    const char *last = basename(name);
+    last += strspn(last, "0123456789-");
+    return has_seed_role(find_entry(list, name)) ||
+           strncmp(last, VM_SEED_DISK, strcspn(VM_SEED_DISK, ".") + 1) == 0;
 }
 
 static bool has_id(const struct vm_disks *disks, const char *id)
@@ -181,6 +209,8 @@ static void add(const struct reading *reading, const char *path, int index)
     text_copy(disk->path, sizeof(disk->path), path);
     find_place(reading->vm, disk);
     choose_id(reading, entry, disk);
+    disk->is_seed = is_seed(reading->stored, name_of(reading->vm, path)) ||
+                    is_id_of_seed(reading->stored, disk->id);
     if (disk->place == VM_DISK_OUTSIDE)
         choose_member(reading, entry, disk);
     disks->count++;
@@ -360,6 +390,17 @@ const char *vm_disks_find_foreign(const struct vm *vm)
     return NULL;
 }
 
+int vm_disks_find_seed(const struct vm *vm, struct text *why)
+{
+    CLEANUP_JSON struct json_object *stored = NULL;
+    bool is_new = *vm->directory == '\0', is_read = is_new || load(vm, &stored, why);
+    for (unsigned i = 0; i < vm->disk_count; i++) {
+        if (is_seed(stored, is_new ? vm->disks[i] : name_of(vm, vm->disks[i])))
+            return (int)i;
+    }
+    return is_read ? VM_SEED_NONE : VM_SEED_UNKNOWN;
+}
+
 const struct vm_disk *vm_disks_select(const struct vm_disks *disks, const char *wish,
                                       struct text *why)
 {
@@ -406,6 +447,8 @@ static struct json_object *add_entry(struct json_object *list, const struct vm_d
     struct json_object *entry = json_append_object(json_object_object_get(list, "disks"));
     json_add_text(entry, "id", disk->id);
     json_add_text(entry, "file", name);
+    if (disk->is_seed)
+        json_add_text(entry, "role", ROLE_SEED);
     if (*disk->member != '\0' && strcmp(disk->member, name) != 0)
         json_add_text(entry, "member", disk->member);
     return entry;
@@ -450,18 +493,22 @@ static bool is_imposed(struct json_object *ids, const char *id)
 
 // `list` gets the entries of the files that are yet to come.
 static void impose_ids(const struct vm *vm, struct vm_disks *disks, struct json_object *ids,
-                       struct json_object *list)
+                       struct json_object *stored, struct json_object *list)
 {
     for (struct vm_disk *disk = disks->each; disk < disks->each + disks->count; disk++) {
-        if (json_string(ids, disk->path) != NULL)
-            text_copy(disk->id, sizeof(disk->id), json_string(ids, disk->path));
-        else if (is_imposed(ids, disk->id))
+        const char *imposed = json_string(ids, disk->path);
+        if (imposed != NULL && strcmp(imposed, disk->id) != 0) {
+            text_copy(disk->id, sizeof(disk->id), imposed);
+            disk->is_seed = is_id_of_seed(stored, imposed);
+        } else if (imposed == NULL && is_imposed(ids, disk->id)) {
             persistent_id_make(disk->id);
+        }
     }
     json_object_object_foreach(ids, path, id)
     {
         struct vm_disk coming = {.index = -1};
         text_copy(coming.id, sizeof(coming.id), json_object_get_string(id));
+        coming.is_seed = is_id_of_seed(stored, coming.id);
         if (!has_path(disks, path))
             add_entry(list, &coming, name_of(vm, path));
     }
@@ -484,7 +531,7 @@ static bool record_locked(const struct vm *vm, const struct vm_disks_change *cha
     CLEANUP_JSON struct json_object *list = new_list(&disks);
     if (change->ids != NULL &&
         (change->ids_depend_on == NULL || has_path(&disks, change->ids_depend_on)))
-        impose_ids(vm, &disks, change->ids, list);
+        impose_ids(vm, &disks, change->ids, stored, list);
     for (const struct vm_disk *disk = disks.each; disk < disks.each + disks.count; disk++) {
         const char *name = name_of(vm, disk->path);
         if (disk->index < 0 && change->released != NULL &&

@@ -4,6 +4,9 @@
 //
 //   DIRECTORY/disks.json   {"version": 1, "vm": ID, "salt", "disks": [{"id", "file", "member"}]}
 //
+// The entry of a cloud-init seed has "role": "cloud-init". Release 0.4.0 ignores it, and drops it
+// when it writes the list.
+//
 // "file" is as in vm.json; "member" is the name that a disk from outside has in a snapshot. During
 // a move, the entry of the source has "left": its ID if it stays behind. A disk that the file lacks
 // has an ID that follows from the VM's, its name and the optional "salt", so VMs of earlier
@@ -38,6 +41,7 @@ struct vm_disk {
     int index;                 // in vm->disks; -1: it is unused
     enum vm_disk_place place;
     bool is_on_other_volume;
+    bool is_seed; // of cloud-init
 };
 
 struct vm_disks {
@@ -60,6 +64,11 @@ bool vm_disks_read_attached(const struct vm *vm, struct vm_disks *disks, struct 
 bool vm_disks_are_plain(const struct vm_disks *disks);
 // The first attached disk that no snapshot can hold, or NULL.
 const char *vm_disks_find_foreign(const struct vm *vm);
+// The index of the attached cloud-init seed, or one of these. `vm` may be a new one, without a
+// directory.
+enum { VM_SEED_NONE = -1, VM_SEED_UNKNOWN = -2 };
+#define VM_SEED_DISK "lunvm-seed.raw" // the name with which it is made
+int vm_disks_find_seed(const struct vm *vm, struct text *why);
 // By ID, path or file name. NULL with a sentence in `why`.
 const struct vm_disk *vm_disks_select(const struct vm_disks *disks, const char *wish,
                                       struct text *why);

@@ -162,7 +162,7 @@ def clone(choice):
 
     def effect(world):
         vm = world.vm(choice.vm.id)
-        world.add(Vm(volume, name, copies_of(vm.disks), vm.folder, list(vm.tags)))
+        world.add(Vm(volume, name, copies_of([disk for disk in vm.disks if disk.attached]), vm.folder, list(vm.tags)))
     return Command(f"lunvm clone {choice.address()} {directory(volume, name)}", effect)
 
 

@@ -131,6 +131,25 @@ static void fit_for_link(struct vm *clone)
         clone->machine.pages = GUEST_PAGES_THP;
 }
 
+// They may hold what a revert or a detach was meant to take away from the guest.
+static bool remove_unused_disks(const char *partial, struct text *why)
+{
+    struct vm clone;
+    VM_DISKS(disks);
+    if (!vm_load(&clone, partial, why))
+        return false;
+    bool is_done = vm_disks_read(&clone, &disks, why);
+    for (size_t i = clone.disk_count; i < disks.count && is_done; i++) {
+        const char *path = disks.each[i].path;
+        is_done = disks.each[i].place != VM_DISK_INSIDE ||
+                  vm_remove_file(&clone, vm_inside(&clone, path));
+        if (!is_done)
+            text_fail(why, code_of_errno(errno), "%s: %s", path, path_beneath_error_text(-errno));
+    }
+    vm_unload(&clone);
+    return is_done;
+}
+
 static bool fill(void *context, const char *partial, struct text *why)
 {
     struct vm clone;
@@ -173,7 +192,8 @@ static bool fill(void *context, const char *partial, struct text *why)
     // A linked clone continues with the disks as they are.
     if (is_done && !wish->is_linked)
         is_done = cloud_init_clone(&wish->cloud_init, &clone, wish->target, cloning->remarks, why);
-    is_done = is_done && vm_save(&clone, partial, why) && labels_begin(partial, &wish->labels, why);
+    is_done = is_done && vm_save(&clone, partial, why) && remove_unused_disks(partial, why) &&
+              labels_begin(partial, &wish->labels, why);
     // Only a linked clone keeps the original's seed, and so needs the record of its role.
     if (!wish->is_linked || seed_find_disk(&clone) < 0)
         vm_remove_file(&clone, VM_DISK_LIST);

@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/host/node_name.h"
+#include "base/host/paths.h"
 #include "base/host/stop_request.h"
 #include "base/memory.h"
 #include "hypervisor/errors/failure.h"
@@ -21,6 +22,7 @@
 #include "hypervisor/vm/catalog/snapshot.h"
 #include "hypervisor/vm/catalog/snapshot_tree.h"
 #include "hypervisor/vm/vm_drives.h"
+#include "hypervisor/vm/vm_parts.h"
 
 // A shared CD image is not part of a snapshot, and may have been removed since, or have stayed on
 // the volume that the VM has left.
@@ -69,6 +71,19 @@ static bool check_stopped(const struct vm *vm, const char *name, struct text *wh
     return true;
 }
 
+static void note_detached(const struct vm *vm, const struct paths *before,
+                          const struct remarks *remarks)
+{
+    struct stat found;
+    for (size_t i = 0; i < before->count; i++) {
+        if (vm_find_disk(vm, before->each[i]) == -1 && stat(before->each[i], &found) == 0)
+            remark_note(remarks,
+                        "The snapshot does not use %s, which is detached now and keeps its data; "
+                        "see `lunvm disk list %s`.",
+                        before->each[i], vm->name);
+    }
+}
+
 static bool revert_stopped(struct vm *vm, const struct revert_wish *wish,
                            const struct remarks *remarks, struct text *why)
 {
@@ -76,12 +91,16 @@ static bool revert_stopped(struct vm *vm, const struct revert_wish *wish,
         return failure_or(why, CODE_SNAPSHOT);
     if (!check_bandwidth(vm, wish, why))
         return false;
+    CLEANUP_PATHS struct paths attached = {.count = 0};
+    for (unsigned i = 0; i < vm->disk_count; i++)
+        paths_add(&attached, vm->disks[i]);
     saved_state_release_detached(vm);
     int state = snapshot_lock_state(vm, true);
     bool is_reverted = outside_disks_revert(vm, wish->snapshot, why);
     cleanup_close_descriptor(&state);
     if (!is_reverted)
         return failure_or(why, CODE_SNAPSHOT);
+    note_detached(vm, &attached, remarks);
     snapshot_note_done(vm, &(struct snapshot_note){.name = wish->snapshot, .is_current = true},
                        remarks);
     if (!eject_missing_medium(vm, 0, remarks, why) || !eject_missing_medium(vm, 1, remarks, why))

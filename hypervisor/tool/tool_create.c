@@ -2,7 +2,6 @@
 #include "hypervisor/tool/tool_create.h"
 
 #include <string.h>
-#include <sys/param.h>
 
 #include "base/cli/value.h"
 #include "base/json.h"
@@ -13,7 +12,6 @@
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/tool/tool_defaults.h"
-#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_labels.h"
 #include "hypervisor/vm/machine_files.h"
 
@@ -50,12 +48,15 @@ static void choose_display(struct tool_options *options, bool imports)
         hardware->display = HARDWARE_DISPLAY_VGA;
 }
 
-// With the usual default, Debian's installer begins with a warning and drops its translations.
-void tool_choose_memory(struct tool_options *options)
+struct chosen_settings tool_create_chosen(const struct cli_call *call)
 {
-    if (options->machine.cdroms[0].is_present && !tool_is_given(options, "memory") &&
-        !tool_is_given(options, "memory-max"))
-        options->machine.memory_bytes = MAX(options->machine.memory_bytes, UINT64_C(2) << 30);
+    return (struct chosen_settings){.os = cli_value(call, "os"),
+                                    .engine = cli_has(call, "engine"),
+                                    .hyperv = cli_has(call, "hyperv"),
+                                    .clock = cli_has(call, "clock"),
+                                    .display = cli_has(call, "display"),
+                                    .memory = cli_has(call, "memory"),
+                                    .memory_max = cli_has(call, "memory-max")};
 }
 
 void tool_create_wish(const struct tool_options *options, struct create_wish *wish)
@@ -76,12 +77,17 @@ void tool_create_wish(const struct tool_options *options, struct create_wish *wi
 bool tool_create_prepare(struct tool_options *options, struct create_wish *wish, struct text *why)
 {
     const struct cli_call *call = options->call;
-    if (!tool_engine_choose(options, false, wish->notes, why)) {
+    const struct chosen_settings chosen = tool_create_chosen(call);
+    bool is_windows = false;
+    if (!new_defaults_choose_engine(&options->machine, options->target, &chosen, &is_windows,
+                                    wish->notes, why)) {
         why->code = why->code == CODE_SETTING ? CODE_USAGE : code_or(why, CODE_FILE);
         return false;
     }
+    if (is_windows && call->command == &tool_create_command) // an import keeps what the guest had
+        tool_defaults_suit_windows(options);
     choose_display(options, wish->imports);
-    tool_choose_memory(options);
+    new_defaults_choose_memory(&options->machine, &chosen);
     tool_create_wish(options, wish);
     wish->image_size = cli_value(call, "image-size");
     wish->accepts_stale = wish->imports && cli_has(call, "allow-stale");
@@ -142,18 +148,6 @@ static int run_create(const struct cli_call *call)
 int tool_import_disks(const struct cli_call *call)
 {
     return make(call, true);
-}
-
-int tool_create_supplied(const struct tool_options *options, create_supply *supply, void *context)
-{
-    struct create_result result = {.directory = ""};
-    CREATE_WISH(wish);
-    TEXT(why, PATH_MAX);
-    tool_create_wish(options, &wish);
-    wish.supply = supply;
-    wish.supply_context = context;
-    return tool_labels_parse(&wish.labels, options->call, &why) ? create(&wish, &result)
-                                                                : tool_fail_why(CODE_FAILED, &why);
 }
 
 // --- command line --------------------------------------------------------------------------------

@@ -3,8 +3,10 @@
 #pragma once
 
 #include "hypervisor/operations/create/create.h"
+#include "hypervisor/operations/create/new_defaults.h"
 #include "hypervisor/tool/tool_options.h"
 
+struct chosen_settings tool_create_chosen(const struct cli_call *call);
 // Gives `wish` the settings and the disks as the options have them. It refers to `options`.
 void tool_create_wish(const struct tool_options *options, struct create_wish *wish);
 // The same with the defaults that depend on other options, the labels and cloud-init, and checks
@@ -14,5 +16,3 @@ bool tool_create_prepare(struct tool_options *options, struct create_wish *wish,
 void tool_create_tell_notes(const char *lines, const struct remarks *remarks);
 // Names the new VM in the command's event, and in the result of --json.
 void tool_create_report(const struct create_result *result, bool is_done);
-// Creates the VM that `options` describe, with the disks of `supply`. Returns the exit status.
-int tool_create_supplied(const struct tool_options *options, create_supply *supply, void *context);

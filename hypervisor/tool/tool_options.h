@@ -93,7 +93,5 @@ bool tool_interpret(const struct cli_call *call, struct tool_options *options,
                     const struct remarks *remarks, struct text *why);
 // tool_arguments.c, for tool_parse. Returns 0, or the exit status after it has reported the error.
 int tool_take_arguments(const struct cli_call *call, struct tool_options *options);
-// tool_create.c. The default memory of a new VM, which is larger with a CD.
-void tool_choose_memory(struct tool_options *options);
 // `name` is the option's long name.
 bool tool_is_given(const struct tool_options *options, const char *name);

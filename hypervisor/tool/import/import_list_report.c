@@ -9,7 +9,7 @@
 #include "base/host/child.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "hypervisor/tool/import/import_plan.h"
+#include "hypervisor/tool/import/import_options.h"
 #include "hypervisor/tool/tool.h"
 
 enum { NS_PER_MS = 1000000, MS_PER_S = 1000, MINUTE_S = 60, HOUR_S = 3600 };
@@ -93,7 +93,7 @@ static void warn_of_unused_networks(const struct cli_call *call,
         for (unsigned i = 0; i < json_count(result->json, "networks_used"); i++)
             json_append_text(used, text_at(result->json, "networks_used", i));
     }
-    import_networks_warn_of_unused(call, 0, used);
+    import_options_warn_of_networks(call, 0, used);
 }
 
 // `owners` maps what only one VM can have to the line that has it.

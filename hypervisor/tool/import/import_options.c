@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/json.h"
 #include "hypervisor/tool/tool.h"
 
 // A call can be in several modes.
@@ -161,4 +162,18 @@ int import_options_find_own(const struct cli_call *call)
             return i + 1;
     }
     return 0;
+}
+
+void import_options_warn_of_networks(const struct cli_call *call, int first,
+                                     struct json_object *used)
+{
+    for (int i = first; i < call->given_count; i++) {
+        bool is_unused = strcmp(call->given[i].option->name, "network") == 0;
+        for (size_t k = 0; k < json_length(used) && is_unused; k++)
+            is_unused = strcmp(json_object_get_string(json_at(used, k)), call->given[i].value) != 0;
+        if (is_unused)
+            tool_say_warning(
+                "Warning: --network '%s' matches no NIC of any VM, or other options override it.",
+                call->given[i].value);
+    }
 }

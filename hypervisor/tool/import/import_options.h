@@ -6,6 +6,7 @@
 #include <stdbool.h>
 
 struct cli_call;
+struct json_object;
 
 // Refuses the first option that would have no effect. Returns the exit status.
 int import_options_check(const struct cli_call *call);
@@ -14,3 +15,6 @@ bool import_options_need_finish(const struct cli_call *call);
 // The index of the first option that is meant for this VM alone. Those before it are of a whole
 // list.
 int import_options_find_own(const struct cli_call *call);
+// Warns of each --network, from the option `first` on, that is not in the array `used`.
+void import_options_warn_of_networks(const struct cli_call *call, int first,
+                                     struct json_object *used);

@@ -4,9 +4,11 @@
 
 #include "base/json.h"
 #include "base/text.h"
-#include "hypervisor/tool/import/import_plan.h"
+#include "hypervisor/operations/import/import_plan.h"
+#include "hypervisor/tool/import/import_run.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/hardware/engine_settings.h"
+#include "hypervisor/vm/hardware/topology.h"
 #include "hypervisor/vm/vm_nics.h"
 #include "hypervisor/vm/vm_uuid.h"
 
@@ -14,7 +16,7 @@ enum { LINE_BYTES = 2 * PATH_MAX };
 
 static const char *firmware_name(const struct import_plan *plan)
 {
-    const struct hardware *hardware = &plan->options.machine.hardware;
+    const struct hardware *hardware = &plan->create.machine.hardware;
     if (plan->has_uefi_file)
         return "uefi";
     return hardware->uefi == HARDWARE_UEFI_SECURE ? "uefi-secure"
@@ -61,7 +63,7 @@ static void describe_devices(const struct import_plan *plan, struct json_object 
 static struct json_object *describe(const struct import_plan *plan)
 {
     const struct source_vm *vm = &plan->source->vm;
-    const struct machine_options *machine = &plan->options.machine;
+    const struct machine_options *machine = &plan->create.machine;
     const struct hardware *hardware = &machine->hardware;
     struct topology topology = topology_of(hardware, machine->vcpu_count);
     struct json_object *object = json_object_new_object();
@@ -71,7 +73,7 @@ static struct json_object *describe(const struct import_plan *plan)
     json_add_text(object, "guest", or_null(vm->guest));
     json_add_text(object, "description", or_null(vm->notes));
     json_add_text(object, "engine",
-                  plan->is_for_libvirt ? NULL : vm_engine_names[hardware->engine]);
+                  plan->wish->is_for_libvirt ? NULL : vm_engine_names[hardware->engine]);
     json_add_number(object, "memory_bytes", machine->memory_bytes);
     json_add_number(object, "vcpus", machine->vcpu_count);
     json_add_number(object, "sockets", topology.sockets);
@@ -99,7 +101,7 @@ static void show_line(const char *title, const char *value)
 
 static void show_settings(const struct import_plan *plan)
 {
-    const struct machine_options *machine = &plan->options.machine;
+    const struct machine_options *machine = &plan->create.machine;
     const struct hardware *hardware = &machine->hardware;
     struct topology topology = topology_of(hardware, machine->vcpu_count);
     TEXT(memory, 32);
@@ -113,7 +115,7 @@ static void show_settings(const struct import_plan *plan)
     vm_uuid_format(hardware, &uuid);
     show_line("name", plan->name);
     show_line("guest", plan->source->vm.guest);
-    show_line("engine", plan->is_for_libvirt ? "" : vm_engine_names[hardware->engine]);
+    show_line("engine", plan->wish->is_for_libvirt ? "" : vm_engine_names[hardware->engine]);
     show_line("memory", memory.bytes);
     show_line("vCPUs", vcpus.bytes);
     show_line("firmware", firmware.bytes);
@@ -152,10 +154,9 @@ static void show_nic(const struct import_nic *nic)
     show_line("NIC", line.bytes);
 }
 
-void import_plan_show(const struct import_plan *plan)
+void import_plan_show(void *plans, const struct import_plan *plan)
 {
     const struct source_vm *vm = &plan->source->vm;
-    struct json_object *plans = plan->batch->plans;
     if (plans != NULL)
         json_object_array_add(plans, describe(plan));
     if (plans != NULL ? tool_outcome_add("plans", json_object_get(plans))

@@ -5,6 +5,7 @@
 
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/engine/engine.h"
 #include "hypervisor/manage/cluster/vm_state.h"
 #include "hypervisor/manage/ha/vm_status.h"
 #include "hypervisor/manage/tolerance/standby_status.h"

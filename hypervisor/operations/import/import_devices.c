@@ -4,14 +4,14 @@
 
 #include "base/text.h"
 #include "hypervisor/engine/engine.h"
+#include "hypervisor/operations/import/import_plan.h"
 #include "hypervisor/storage/notes.h"
-#include "hypervisor/tool/import/import_plan.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
 #include "hypervisor/vm/vm_drives.h"
 
 bool import_plan_is_on_qemu(const struct import_plan *plan)
 {
-    return plan->options.machine.hardware.engine == HARDWARE_ENGINE_QEMU;
+    return plan->create.machine.hardware.engine == HARDWARE_ENGINE_QEMU;
 }
 
 enum hardware_bus import_bus_on_qemu(const struct source_disk *disk)
@@ -35,11 +35,10 @@ enum card_model import_model_on_qemu(const struct source_nic *nic)
 void import_plan_cdroms(struct import_plan *plan)
 {
     struct source_vm *vm = &plan->source->vm;
-    struct machine_cdrom *drives = plan->options.machine.cdroms;
+    struct machine_cdrom *drives = plan->create.machine.cdroms;
     for (unsigned i = 0; i < vm->cdrom_count; i++) {
         bool is_kept = import_plan_is_on_qemu(plan) && i < MACHINE_CDROMS_MAX &&
-                       !tool_is_given(&plan->options, vm_cdrom_names[i]) &&
-                       (i == 0 || drives[0].is_present);
+                       !plan->wish->also_chosen.cdroms[i] && (i == 0 || drives[0].is_present);
         if (is_kept)
             drives[i].is_present = true;
         source_omit(vm, "%sCD-ROM drive %s", is_kept ? "the medium of " : "", vm->cdroms[i]);
@@ -48,9 +47,9 @@ void import_plan_cdroms(struct import_plan *plan)
 
 void import_plan_fit_boot_disk(struct import_plan *plan)
 {
-    struct hardware *hardware = &plan->options.machine.hardware;
+    struct hardware *hardware = &plan->create.machine.hardware;
     enum hardware_bus bus = plan->disks[0].bus;
-    if (hardware->uefi == HARDWARE_UEFI_OFF || tool_is_given(&plan->options, "disk-bus") ||
+    if (hardware->uefi == HARDWARE_UEFI_OFF || plan->wish->also_chosen.disk_bus ||
         uefi_can_boot_from(bus))
         return;
     text_add(plan->source->notes,
@@ -83,11 +82,11 @@ static void advise_qemu(const struct import_plan *plan)
 
 void import_plan_advise(const struct import_plan *plan)
 {
-    const struct machine_options *machine = &plan->options.machine;
+    const struct machine_options *machine = &plan->create.machine;
     TEXT(why, 300);
-    if (plan->is_for_libvirt || plan->adds_drivers)
+    if (plan->wish->is_for_libvirt || plan->wish->adds_drivers)
         return;
-    if (!import_plan_is_on_qemu(plan) && !tool_is_given(&plan->options, "engine"))
+    if (!import_plan_is_on_qemu(plan) && !plan->wish->chosen.engine)
         advise_qemu(plan);
     if (!engine_can(engine_of(machine), machine, ENGINE_MOVES, &why))
         text_add(plan->source->notes, NOTE_WARNING "%s. See --disk-bus.\n", why.bytes);

@@ -6,7 +6,7 @@
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"
-#include "hypervisor/tool/import/import_plan.h"
+#include "hypervisor/operations/import/import_plan.h"
 #include "hypervisor/vm/signal_cleanup.h"
 
 static void remove_scratch(void *path)

@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// What an import will create: the source's settings, changed by the command line and fitted to the
+// What an import will create: the source's settings, changed by the wish and fitted to the
 // devices that the guest can be expected to have drivers for. A dry run shows the same plan that a
 // real one carries out.
 #pragma once
 
-#include "hypervisor/storage/import/source.h"
-#include "hypervisor/tool/tool_options.h"
-
-struct json_object;
+#include "hypervisor/operations/import/import.h"
 
 #define IMPORT_DOMAIN "domain.xml"
 
@@ -21,23 +18,17 @@ struct import_nic {
     struct card_options card;
 };
 
-// The VMs of a vApp are imported one after another. A single VM is a batch of one.
-struct import_batch {
-    unsigned member, count;
-    struct json_object *plans;    // NULL without --select all
-    struct json_object *networks; // an array of the values of --network that have applied to a NIC
-    // Of the earlier VMs in a dry run, which has not created them:
-    struct paths targets, addresses;
-    uint64_t space_bytes;
-};
-
 struct import_plan {
-    struct tool_options options; // of the new VM; its disks and NICs are below
+    const struct import_wish *wish;
+    struct import_outcome *outcome;
+    const struct remarks *remarks;
+    struct create_wish create; // of the new VM; its disks and NICs are below
+    char directory[PATH_MAX];  // its target
     struct source *source;
     struct import_batch *batch;
     char name[NAME_MAX + 1];
     bool has_target; // a dry run needs no volume
-    bool is_dry_run, is_for_libvirt, adds_drivers, is_windows;
+    bool is_windows;
     bool is_finished;
     bool detects_firmware; // from the first disk
     bool has_uefi_file;    // in place of --uefi, on hardware level 1
@@ -51,7 +42,7 @@ struct import_plan {
     int problem_code;      // for these; 0: CODE_IMPORT
 };
 
-// With `options`, `source`, `batch` and `name` set. False with one sentence in `why` if an option
+// With the members up to `has_target` set. False with one sentence in `why` if an option
 // does not fit the source. The plan is finished unless the source is packed.
 bool import_plan_make(struct import_plan *plan, struct text *why);
 // Decides all that depends on what the disks hold; nothing changes the plan afterwards. A packed
@@ -91,12 +82,6 @@ void import_plan_advise(const struct import_plan *plan);
 // import_networks.c. As import_plan_make, for the NICs. Without `has_virtio`, those that were not
 // virtio and that the engine lacks become e1000.
 bool import_plan_nics(struct import_plan *plan, bool has_virtio, struct text *why);
-// Warns of each --network, from the option `first` on, that is not in the array `used`.
-void import_networks_warn_of_unused(const struct cli_call *call, int first,
-                                    struct json_object *used);
-
-// import_report.c. As lines, or in the member "plan" or "plans" of the JSON result.
-void import_plan_show(const struct import_plan *plan);
 
 // import_libvirt.c. Writes the domain into `path`, durably, for disks that will be in `directory`.
 bool import_write_domain(const struct import_plan *plan, const char *directory, const char *path,

@@ -9,10 +9,9 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/operations/devices/nic.h"
-#include "hypervisor/tool/import/import_options.h"
-#include "hypervisor/tool/import/import_plan.h"
-#include "hypervisor/tool/tool.h"
+#include "hypervisor/operations/import/import_plan.h"
 #include "hypervisor/vm/catalog/vm_names.h"
 #include "hypervisor/vm/vm_nics.h"
 
@@ -45,19 +44,14 @@ static enum fit fit_of(const char *value, const struct source_nic *nic)
                                                     : FITS_NOT;
 }
 
-static bool is_network(const struct cli_given *given)
-{
-    return strcmp(given->option->name, "network") == 0;
-}
-
-// Among the options from `first` on, the last of those that fit best; or NULL.
-static const char *find_value(const struct cli_call *call, int first, const struct source_nic *nic)
+// Among the values from `first` on, the last of those that fit best; or NULL.
+static const char *find_value(const struct paths *values, size_t first,
+                              const struct source_nic *nic)
 {
     const char *best = NULL;
-    for (int i = first; i < call->given_count; i++) {
-        if (is_network(&call->given[i]) &&
-            fit_of(call->given[i].value, nic) >= (best != NULL ? fit_of(best, nic) : FITS_ALL))
-            best = call->given[i].value;
+    for (size_t i = first; i < values->count; i++) {
+        if (fit_of(values->each[i], nic) >= (best != NULL ? fit_of(best, nic) : FITS_ALL))
+            best = values->each[i];
     }
     return best;
 }
@@ -65,30 +59,16 @@ static const char *find_value(const struct cli_call *call, int first, const stru
 // The VM's own line wins over the options of its list, however well those fit.
 static const char *take_target(const struct import_plan *plan, const struct source_nic *nic)
 {
-    const struct cli_call *call = plan->options.call;
-    const char *value = find_value(call, import_options_find_own(call), nic);
+    const struct import_wish *wish = plan->wish;
+    const char *value = find_value(&wish->networks, wish->shared_network_count, nic);
     if (value == NULL)
-        value = find_value(call, 0, nic);
+        value = find_value(&wish->networks, 0, nic);
     if (value == NULL)
         return NULL;
     json_append_text(plan->batch->networks, value);
     enum fit fit = fit_of(value, nic);
     return fit == FITS_ALL ? value
                            : skip_name(value, fit == FITS_LABEL ? nic->label : nic->network);
-}
-
-void import_networks_warn_of_unused(const struct cli_call *call, int first,
-                                    struct json_object *used)
-{
-    for (int i = first; i < call->given_count; i++) {
-        bool is_unused = is_network(&call->given[i]);
-        for (size_t k = 0; k < json_length(used) && is_unused; k++)
-            is_unused = strcmp(json_object_get_string(json_at(used, k)), call->given[i].value) != 0;
-        if (is_unused)
-            tool_say_warning(
-                "Warning: --network '%s' matches no NIC of any VM, or other options override it.",
-                call->given[i].value);
-    }
 }
 
 static bool check_value(const struct source_vm *vm, const char *value, struct text *why)
@@ -118,10 +98,10 @@ static bool is_host_bridge(const char *name)
 static enum card_model choose_model(const struct import_plan *plan, const struct source_nic *nic,
                                     bool has_virtio)
 {
-    if (import_plan_is_on_qemu(plan) && !plan->adds_drivers &&
+    if (import_plan_is_on_qemu(plan) && !plan->wish->adds_drivers &&
         import_model_on_qemu(nic) != CARD_E1000)
         return import_model_on_qemu(nic);
-    if (plan->is_for_libvirt && !has_virtio && import_model_on_qemu(nic) == CARD_E1000E)
+    if (plan->wish->is_for_libvirt && !has_virtio && import_model_on_qemu(nic) == CARD_E1000E)
         return CARD_E1000E;
     return has_virtio || strcasestr(nic->model, "virtio") != NULL ? CARD_VIRTIO : CARD_E1000;
 }
@@ -210,7 +190,8 @@ static void check_batch(struct import_plan *plan)
     uint8_t mac[CARD_MAC_BYTES];
     for (size_t i = 0; i < earlier->count && value_parse_mac(earlier->each[i], mac, NULL); i++)
         check_address(plan, mac, 0, "another VM of the vApp");
-    for (unsigned i = 0; i < plan->nic_count && plan->is_dry_run && !plan->is_for_libvirt; i++) {
+    for (unsigned i = 0;
+         i < plan->nic_count && plan->wish->is_dry_run && !plan->wish->is_for_libvirt; i++) {
         TEXT(address, 20);
         card_add_mac(&address, plan->nics[i].card.mac);
         paths_add(earlier, address.bytes);
@@ -220,13 +201,13 @@ static void check_batch(struct import_plan *plan)
 // Creating the VM checks this under a lock, but only after the disks have been copied.
 static void check_addresses(struct import_plan *plan)
 {
-    static struct vm other;
+    struct vm other;
     CLEANUP_PATHS struct paths directories = {.count = 0};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the check under the lock decides
     for (unsigned i = 0; i < plan->nic_count; i++)
         check_address(plan, plan->nics[i].card.mac, i + 1, "another NIC of this VM");
     check_batch(plan);
-    if (!plan->is_for_libvirt && plan->nic_count > 0)
+    if (!plan->wish->is_for_libvirt && plan->nic_count > 0)
         vm_names_list(NULL, &directories, &ignored);
     for (size_t i = 0; i < directories.count; i++) {
         if (!vm_load(&other, directories.each[i], &ignored))
@@ -240,16 +221,14 @@ static void check_addresses(struct import_plan *plan)
 // A VM need not have the networks of its list or its vApp.
 static bool check_values(const struct import_plan *plan, struct text *why)
 {
-    const struct cli_call *call = plan->options.call;
-    for (int i = import_options_find_own(call); i < call->given_count; i++) {
-        if (!is_network(&call->given[i]))
-            continue;
-        if (cli_has(call, "net")) {
+    const struct import_wish *wish = plan->wish;
+    for (size_t i = wish->shared_network_count; i < wish->networks.count; i++) {
+        if (wish->also_chosen.nics) {
             text_fail(why, CODE_IMPORT,
                       "--net replaces the NICs of the source, so it cannot be used with --network");
             return false;
         }
-        if (plan->batch->count == 1 && !check_value(&plan->source->vm, call->given[i].value, why))
+        if (plan->batch->count == 1 && !check_value(&plan->source->vm, wish->networks.each[i], why))
             return false;
     }
     return true;
@@ -257,10 +236,9 @@ static bool check_values(const struct import_plan *plan, struct text *why)
 
 bool import_plan_nics(struct import_plan *plan, bool has_virtio, struct text *why)
 {
-    const struct cli_call *call = plan->options.call;
-    struct machine_options *machine = &plan->options.machine;
+    struct machine_options *machine = &plan->create.machine;
     struct source_vm *vm = &plan->source->vm;
-    bool is_replaced = cli_has(call, "net");
+    bool is_replaced = plan->wish->also_chosen.nics;
     if (!check_values(plan, why))
         return false;
     for (unsigned i = 0; i < machine->card_count; i++)
@@ -271,7 +249,7 @@ bool import_plan_nics(struct import_plan *plan, bool has_virtio, struct text *wh
         else if (!add_nic(plan, &vm->nics[i], has_virtio, why))
             return false;
     }
-    if (plan->nic_count > MACHINE_CARDS_MAX && !plan->is_for_libvirt)
+    if (plan->nic_count > MACHINE_CARDS_MAX && !plan->wish->is_for_libvirt)
         import_plan_add_problem(plan,
                                 "%u NICs are more than the %d that lunvm supports; use --libvirt, "
                                 "or leave some out with --network NIC=none",

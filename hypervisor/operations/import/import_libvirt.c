@@ -10,7 +10,8 @@
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/tool/import/import_plan.h"
+#include "hypervisor/operations/import/import_plan.h"
+#include "hypervisor/vm/hardware/topology.h"
 #include "hypervisor/vm/vm_uuid.h"
 
 enum { LETTERS = 26, LARGE_SECTOR_BYTES = 4096 };
@@ -29,7 +30,7 @@ static void put_between(FILE *out, const char *before, const char *text, const c
 
 static void put_os(FILE *out, const struct import_plan *plan)
 {
-    const struct hardware *hardware = &plan->options.machine.hardware;
+    const struct hardware *hardware = &plan->create.machine.hardware;
     const char *secure = hardware->uefi == HARDWARE_UEFI_SECURE ? "yes" : "no";
     fprintf(out, "  <os%s>\n    <type arch='x86_64' machine='%s'>hvm</type>\n",
             hardware->uefi != HARDWARE_UEFI_OFF ? " firmware='efi'" : "",
@@ -52,7 +53,7 @@ static void put_os(FILE *out, const struct import_plan *plan)
 
 static void put_settings(FILE *out, const struct import_plan *plan)
 {
-    const struct machine_options *machine = &plan->options.machine;
+    const struct machine_options *machine = &plan->create.machine;
     struct topology topology = topology_of(&machine->hardware, machine->vcpu_count);
     TEXT(uuid, 40);
     vm_uuid_format(&machine->hardware, &uuid);
@@ -134,7 +135,7 @@ static void put_nic(FILE *out, const struct import_nic *nic)
 
 static void put_devices(FILE *out, const struct import_plan *plan, const char *directory)
 {
-    const struct hardware *hardware = &plan->options.machine.hardware;
+    const struct hardware *hardware = &plan->create.machine.hardware;
     unsigned counts[2] = {0};
     fputs("  <devices>\n", out);
     for (unsigned i = 0; i < plan->source->vm.disk_count; i++)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/tool/import/import_warm.h"
+#include "hypervisor/operations/import/import_warm.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,9 +11,10 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "fs/protocol/command_event.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/import/source_chain.h"
 #include "hypervisor/storage/import/warm_copy.h"
-#include "hypervisor/tool/tool.h"
+#include "hypervisor/storage/notes.h"
 #include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/name_lock.h"
 
@@ -39,7 +40,7 @@ static struct stage *stage_new(struct import_plan *plan, struct text *why)
     stage->folder = -ENOENT;
     stage->why = why;
     text_init(&path, stage->path, sizeof(stage->path));
-    machine_directory_name_warm(plan->options.target, &path);
+    machine_directory_name_warm(plan->directory, &path);
     return stage;
 }
 
@@ -87,7 +88,7 @@ static bool open_folder(struct stage *stage, bool creates)
     if (stage->folder == -ENOENT && stage->is_final)
         text_fail(stage->why, CODE_IMPORT,
                   "%s has no warm import; begin with --warm, or import it without --finish",
-                  stage->plan->options.target);
+                  stage->plan->directory);
     else if (stage->folder < 0 && (stage->folder != -ENOENT || creates))
         text_fail(stage->why, code_of_errno(stage->folder), "%s: %s", stage->path,
                   path_beneath_error_text(stage->folder));
@@ -158,17 +159,17 @@ static bool describe_origin(const struct stage *stage, struct paths *origin)
 bool import_warm_is_finished(struct import_plan *plan)
 {
     struct source *source = plan->source;
-    TEXT(ignored, WHY_BYTES);
+    TEXT(ignored, WHY_BYTES); // the import is then refused, because the VM exists
     CLEANUP_STAGE struct stage *stage = stage_new(plan, &ignored);
     CLEANUP_PATHS struct paths origin = {0};
-    if (!stage->is_final || !plan->has_target || access(plan->options.target, F_OK) != 0 ||
+    if (!stage->is_final || !plan->has_target || access(plan->directory, F_OK) != 0 ||
         !source_verify_stopped(source, &ignored))
         return false;
     for (unsigned i = 0; i < source->vm.disk_count; i++) {
         if (!source_has_chain(source, i) || !plan_disk(stage, i))
             return false;
     }
-    return describe_origin(stage, &origin) && warm_record_has_origin(plan->options.target, &origin);
+    return describe_origin(stage, &origin) && warm_record_has_origin(plan->directory, &origin);
 }
 
 // --- reporting -----------------------------------------------------------------------------------
@@ -178,21 +179,23 @@ static void show_disk(const struct stage *stage, const struct warm_copy *copy)
     TEXT(size, 32);
     text_add_size(&size, copy->bytes);
     if (copy->end == 0)
-        tool_say_warning(
-            "Warning: disk %s has no snapshot, so the final stage will copy all of it.",
-            copy->label);
+        remark_note(stage->plan->remarks,
+                    NOTE_WARNING "disk %s has no snapshot, so the final stage will copy all of it.",
+                    copy->label);
     else if (copy->finding == WARM_BASE_CHANGED)
-        tool_say_warning(
-            "Warning: %s has changed since it was copied, so disk %s is copied again: %s.",
-            copy->chain.images[0].name, copy->label, size.bytes);
+        remark_note(stage->plan->remarks,
+                    NOTE_WARNING
+                    "%s has changed since it was copied, so disk %s is copied again: %s.",
+                    copy->chain.images[0].name, copy->label, size.bytes);
     else if (copy->finding == WARM_SNAPSHOT_CHANGED)
-        tool_say("A snapshot of disk %s has changed since it was copied: %s to copy.", copy->label,
-                 size.bytes);
+        remark_note(stage->plan->remarks,
+                    "A snapshot of disk %s has changed since it was copied: %s to copy.",
+                    copy->label, size.bytes);
     else if (copy->finding == WARM_NOTHING_COPIED && stage->is_final)
-        tool_say_warning("Warning: disk %s was not copied before: %s to copy.", copy->label,
-                         size.bytes);
+        remark_note(stage->plan->remarks, NOTE_WARNING "disk %s was not copied before: %s to copy.",
+                    copy->label, size.bytes);
     else
-        tool_say("Disk %s: %s to copy.", copy->label, size.bytes);
+        remark_note(stage->plan->remarks, "Disk %s: %s to copy.", copy->label, size.bytes);
 }
 
 // Not a refusal: zeroes and overwrites take no space, and a stage that fills the volume resumes.
@@ -210,8 +213,9 @@ static void warn_of_space(const struct stage *stage)
         return;
     text_add_size(&needed, bytes);
     text_add_size(&left, (uint64_t)status.f_bavail * status.f_frsize);
-    tool_say_warning("Warning: this stage may need up to %s, and %s has %s free.", needed.bytes,
-                     folder, left.bytes);
+    remark_note(stage->plan->remarks,
+                NOTE_WARNING "this stage may need up to %s, and %s has %s free.", needed.bytes,
+                folder, left.bytes);
 }
 
 static void show(const struct stage *stage)
@@ -235,8 +239,8 @@ static void show(const struct stage *stage)
         show_disk(stage, copy);
     }
     warn_of_space(stage);
-    tool_outcome_add("warm", disks);
-    fflush(stdout);
+    json_object_put(stage->plan->outcome->warm);
+    stage->plan->outcome->warm = disks;
 }
 
 void import_warm_inspect(struct import_plan *plan)
@@ -244,11 +248,11 @@ void import_warm_inspect(struct import_plan *plan)
     TEXT(why, WHY_BYTES);
     CLEANUP_STAGE struct stage *stage = stage_new(plan, &why);
     if (plan->source->stage == SOURCE_COLD) {
-        if (!machine_directory_check_unreserved(plan->options.target, &why))
+        if (!machine_directory_check_unreserved(plan->directory, &why))
             import_plan_add_problem(plan, "%s", why.bytes);
     } else if (plan->source->kind != SOURCE_VMX && plan->source->kind != SOURCE_STORE) {
         import_plan_add_problem(plan, "a warm import needs a .vmx file, or a VM of --vmfs");
-    } else if (plan->problems.count == 0 && tool_is_given(&plan->options, "dry-run")) {
+    } else if (plan->problems.count == 0 && plan->wish->is_dry_run) {
         if (plan_disks(stage))
             show(stage);
         else
@@ -292,26 +296,27 @@ static bool run(struct stage *stage)
     return update_disks(stage) && verify_disks(stage);
 }
 
-int import_warm_copy(struct import_plan *plan)
+bool import_warm_copy(struct import_plan *plan, struct text *why)
 {
-    const char *target = plan->options.target;
+    const char *target = plan->directory;
     struct name_lock lock;
-    TEXT(why, WHY_BYTES);
-    CLEANUP_STAGE struct stage *stage = stage_new(plan, &why);
+    CLEANUP_STAGE struct stage *stage = stage_new(plan, why);
     command_event_note_vm(target);
-    if (!name_lock_acquire(&lock, target, &why))
-        return tool_fail_why(CODE_IMPORT, &why);
+    if (!name_lock_acquire(&lock, target, why))
+        return false;
     // Another command may have finished it since the plan was made.
-    if (access(target, F_OK) == 0)
-        text_fail(&why, CODE_EXISTS, "%s already exists", target);
-    bool is_copied = why.length == 0 && run(stage);
+    bool exists = access(target, F_OK) == 0;
+    if (exists)
+        text_fail(why, CODE_EXISTS, "%s already exists", target);
+    bool is_copied = !exists && run(stage);
     name_lock_release(&lock);
-    if (!is_copied)
-        return tool_fail_why(CODE_IMPORT, &why);
-    tool_say("Copied %s up to its newest snapshot. Do not delete its snapshots. Shut it down on "
-             "VMware, and repeat this command with --finish in place of --warm.",
-             plan->name);
-    return TOOL_EXIT_OK;
+    if (is_copied)
+        remark_note(
+            plan->remarks,
+            "Copied %s up to its newest snapshot. Do not delete its snapshots. Shut it down "
+            "on VMware, and repeat this command with --finish in place of --warm.",
+            plan->name);
+    return is_copied;
 }
 
 bool import_warm_supply(struct import_plan *plan, const char *partial, struct text *why)
@@ -340,6 +345,7 @@ void import_warm_conclude(const struct import_plan *plan)
 {
     TEXT(why, WHY_BYTES);
     if (plan->source->stage == SOURCE_STOPPED &&
-        !machine_directory_remove_partial(plan->options.target, &why))
-        tool_say_warning("Warning: the copy of the first stage was not removed: %s", why.bytes);
+        !machine_directory_remove_partial(plan->directory, &why))
+        remark_note(plan->remarks, NOTE_WARNING "the copy of the first stage was not removed: %s",
+                    why.bytes);
 }

@@ -10,12 +10,11 @@
 #include "base/host/path_beneath.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/operations/import/import_plan.h"
 #include "hypervisor/operations/settings/alter.h"
+#include "hypervisor/storage/import/import_drivers.h"
 #include "hypervisor/storage/import/source_chain.h"
 #include "hypervisor/storage/notes.h"
-#include "hypervisor/tool/import/import_drivers.h"
-#include "hypervisor/tool/import/import_plan.h"
-#include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
 #include "hypervisor/vm/vm_check.h"
 #include "hypervisor/vm/vm_drives.h"
@@ -54,7 +53,7 @@ static void check_stopped(struct import_plan *plan)
 
 void import_plan_check_options(struct import_plan *plan)
 {
-    const struct machine_options *machine = &plan->options.machine;
+    const struct machine_options *machine = &plan->create.machine;
     const struct source_vm *vm = &plan->source->vm;
     TEXT(drivers, WHY_BYTES);
     check_file(plan, machine->boot.kernel, false);
@@ -64,24 +63,23 @@ void import_plan_check_options(struct import_plan *plan)
         check_file(plan, machine->cdroms[i].file, true);
     if (machine->boot.kernel == NULL && machine->boot.initrd != NULL)
         import_plan_add_problem(plan, "--initrd needs --kernel");
-    for (unsigned i = 0; i < machine->card_count && !plan->is_for_libvirt; i++) {
+    for (unsigned i = 0; i < machine->card_count && !plan->wish->is_for_libvirt; i++) {
         TEXT(why, WHY_BYTES);
         if (machine->cards[i].tap != NULL && !vm_check_tap_name(machine->cards[i].tap, &why))
             import_plan_add_problem(plan, "%s", why.bytes);
     }
-    for (unsigned i = 0; i < plan->nic_count && plan->is_for_libvirt; i++) {
+    for (unsigned i = 0; i < plan->nic_count && plan->wish->is_for_libvirt; i++) {
         if (plan->nics[i].card.slot != 0)
             import_plan_add_problem(plan, "a NIC's slot= cannot be used with --libvirt");
     }
-    if (plan->adds_drivers && !import_drivers_check(plan->is_windows, &drivers))
+    if (plan->wish->adds_drivers && !import_drivers_check(plan->is_windows, &drivers))
         import_plan_add_problem(plan, "%s", drivers.bytes);
-    if (vm->disk_count > MACHINE_DISKS_MAX && !plan->is_for_libvirt)
+    if (vm->disk_count > MACHINE_DISKS_MAX && !plan->wish->is_for_libvirt)
         import_plan_add_problem(plan,
                                 "%u disks are more than the %d that lunvm supports; use --libvirt, "
                                 "or leave some out with --disk-file DISK=none",
                                 vm->disk_count, MACHINE_DISKS_MAX);
-    if (vm->disk_count == 0 && !tool_is_given(&plan->options, "cdrom") &&
-        machine->boot.kernel == NULL)
+    if (vm->disk_count == 0 && !plan->wish->also_chosen.cdroms[0] && machine->boot.kernel == NULL)
         import_plan_add_problem(plan, "the VM has no disk, so there is nothing to boot");
     check_stopped(plan);
 }
@@ -101,11 +99,11 @@ static void check_disk(struct import_plan *plan, unsigned index)
     const struct import_disk *disk = &plan->disks[index];
     const char *label = plan->source->vm.disks[index].label;
     if (disk->file.sector_bytes > SMALL_SECTOR_BYTES && plan->source->wants_raw &&
-        !(plan->is_for_libvirt && disk->bus == HARDWARE_BUS_VIRTIO))
+        !(plan->wish->is_for_libvirt && disk->bus == HARDWARE_BUS_VIRTIO))
         import_plan_add_problem(plan, "disk %s: it has 4096-byte sectors; %s", label,
-                                plan->is_for_libvirt ? "give --disk-bus virtio"
-                                                     : "import it without --virt-v2v");
-    if (plan->adds_drivers && disk->file.name[0] == '/')
+                                plan->wish->is_for_libvirt ? "give --disk-bus virtio"
+                                                           : "import it without --virt-v2v");
+    if (plan->wish->adds_drivers && disk->file.name[0] == '/')
         import_plan_add_problem(plan, "--virt-v2v would change %s, which is not a copy",
                                 disk->file.name);
     for (unsigned i = 0; i < index; i++) {
@@ -119,7 +117,7 @@ bool import_plan_find_folder(const struct import_plan *plan, char folder[PATH_MA
     char copy[PATH_MAX];
     if (!plan->has_target)
         return false;
-    text_copy(copy, sizeof(copy), plan->options.target);
+    text_copy(copy, sizeof(copy), plan->directory);
     text_copy(folder, PATH_MAX, dirname(copy));
     if (access(folder, F_OK) != 0) { // a dry run has not made vms/
         text_copy(copy, sizeof(copy), folder);
@@ -157,11 +155,11 @@ static void check_space(struct import_plan *plan, const char *folder)
     struct statvfs status;
     TEXT(needed, 32);
     TEXT(left, 32);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the first inspection has succeeded, and the copy reads it all
     if (statvfs(folder, &status) != 0 || status.f_blocks == 0)
         return;
     uint64_t free_bytes = (uint64_t)status.f_bavail * status.f_frsize;
-    bool is_carried = plan->batch->count > 1 && plan->is_dry_run; // to the next VM
+    bool is_carried = plan->batch->count > 1 && plan->wish->is_dry_run; // to the next VM
     if (add_up(plan, folder).most_bytes <= free_bytes && !is_carried)
         return;
     plan->source->counts_data = true;
@@ -186,13 +184,13 @@ static void check_space(struct import_plan *plan, const char *folder)
 
 void import_plan_check_result(struct import_plan *plan)
 {
-    const struct machine_options *machine = &plan->options.machine;
+    const struct machine_options *machine = &plan->create.machine;
     char folder[PATH_MAX];
     TEXT(why, WHY_BYTES);
     for (unsigned i = 0; i < plan->source->vm.disk_count; i++)
         check_disk(plan, i);
-    if (!plan->is_for_libvirt &&
-        (!vm_check_memory(vm_memory_sizes_of(machine, &plan->options.memory),
+    if (!plan->wish->is_for_libvirt &&
+        (!vm_check_memory(vm_memory_sizes_of(machine, &plan->create.memory),
                           (struct vm_memory_sizes){0}, &why) ||
          !vm_check_hardware(machine, &why) || !settings_check_engine(machine, &why) ||
          (machine->hardware.uefi != HARDWARE_UEFI_OFF &&

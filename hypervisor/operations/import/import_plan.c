@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/tool/import/import_plan.h"
+#include "hypervisor/operations/import/import_plan.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/notes.h"
-#include "hypervisor/tool/tool_engine.h"
+#include "hypervisor/vm/hardware/topology.h"
 #include "hypervisor/vm/vm_uuid.h"
 
 enum { SENTENCE_BYTES = 3 * PATH_MAX };
@@ -25,18 +25,13 @@ void import_plan_add_problem(struct import_plan *plan, const char *format, ...)
     paths_add(&plan->problems, sentence.bytes);
 }
 
-static bool is_given(const struct import_plan *plan, const char *option)
-{
-    return tool_is_given(&plan->options, option);
-}
-
 // --- the guest -----------------------------------------------------------------------------------
 
 static bool is_windows(const struct import_plan *plan)
 {
     const char *guest = plan->source->vm.guest;
-    if (is_given(plan, "os"))
-        return strcasecmp(cli_value(plan->options.call, "os"), "windows") == 0;
+    if (plan->wish->chosen.os != NULL)
+        return strcasecmp(plan->wish->chosen.os, "windows") == 0;
     return strncasecmp(guest, "win", strlen("win")) == 0 ||
            strcasestr(guest, "microsoft") != NULL ||
            strncasecmp(guest, "longhorn", strlen("longhorn")) == 0;
@@ -68,10 +63,10 @@ static bool has_virtio_nic(const char *guest)
 static void plan_memory(struct import_plan *plan)
 {
     const uint64_t step = MACHINE_MEMORY_BYTES_STEP;
-    uint64_t wanted = plan->source->vm.memory_bytes, *bytes = &plan->options.machine.memory_bytes;
+    uint64_t wanted = plan->source->vm.memory_bytes, *bytes = &plan->create.machine.memory_bytes;
     if (wanted == 0)
-        tool_choose_memory(&plan->options);
-    if (is_given(plan, "memory") || wanted == 0)
+        new_defaults_choose_memory(&plan->create.machine, &plan->wish->chosen);
+    if (plan->wish->chosen.memory || wanted == 0)
         return;
     *bytes = wanted < MACHINE_MEMORY_BYTES_MIN ? MACHINE_MEMORY_BYTES_MIN
                                                : (wanted + step - 1) / step * step;
@@ -79,7 +74,7 @@ static void plan_memory(struct import_plan *plan)
     text_add_size(&size, wanted);
     if (*bytes != wanted)
         source_omit(&plan->source->vm, "the exact memory size of %s: it is rounded up", size.bytes);
-    if (*bytes > MACHINE_MEMORY_BYTES_MAX && !plan->is_for_libvirt)
+    if (*bytes > MACHINE_MEMORY_BYTES_MAX && !plan->wish->is_for_libvirt)
         import_plan_add_problem(plan, "%s of memory is more than lunvm supports; give --memory",
                                 size.bytes);
 }
@@ -87,13 +82,13 @@ static void plan_memory(struct import_plan *plan)
 static void plan_processors(struct import_plan *plan)
 {
     struct source_vm *vm = &plan->source->vm;
-    struct machine_options *machine = &plan->options.machine;
+    struct machine_options *machine = &plan->create.machine;
     struct hardware *hardware = &machine->hardware;
     unsigned threads = vm->threads > 0 ? vm->threads : 1;
-    TEXT(ignored, 1);
-    if (is_given(plan, "vcpus") || vm->vcpu_count == 0)
+    TEXT(ignored, 1); // the plan lists what does not fit
+    if (plan->wish->also_chosen.vcpus || vm->vcpu_count == 0)
         return;
-    if (is_given(plan, "sockets") || is_given(plan, "cores") || is_given(plan, "threads")) {
+    if (plan->wish->also_chosen.topology) {
         if (topology_check(hardware, vm->vcpu_count, &ignored))
             machine->vcpu_count = vm->vcpu_count;
         else
@@ -110,7 +105,7 @@ static void plan_processors(struct import_plan *plan)
         if (vm->cores > 0)
             source_omit(vm, "the topology (cores %u, threads %u)", vm->cores, threads);
     }
-    if (machine->vcpu_count > MACHINE_VCPUS_MAX && !plan->is_for_libvirt)
+    if (machine->vcpu_count > MACHINE_VCPUS_MAX && !plan->wish->is_for_libvirt)
         import_plan_add_problem(plan,
                                 "%u vCPUs are more than the %d that lunvm supports; give --vcpus",
                                 machine->vcpu_count, MACHINE_VCPUS_MAX);
@@ -124,16 +119,16 @@ static void plan_uuid(struct import_plan *plan)
     uint8_t bytes[sizeof(vm->uuid)];
     TEXT(of_windows, 40);
     TEXT(of_others, 40);
-    TEXT(ignored, 1);
-    if (is_given(plan, "uuid") || memory_is_zero(vm->uuid, sizeof(vm->uuid)))
+    TEXT(ignored, 1); // both texts are valid
+    if (plan->wish->also_chosen.uuid || memory_is_zero(vm->uuid, sizeof(vm->uuid)))
         return;
     memcpy(bytes, vm->uuid, sizeof(bytes));
     text_add_uuid(&of_windows, bytes);
     if (vm->has_old_smbios)
         source_swap_uuid(bytes);
     text_add_uuid(&of_others, bytes);
-    bool is_guessed = vm->guest[0] == '\0' && vm->has_hyperv && !is_given(plan, "os");
-    vm_uuid_parse(&plan->options.machine.hardware,
+    bool is_guessed = vm->guest[0] == '\0' && vm->has_hyperv && plan->wish->chosen.os == NULL;
+    vm_uuid_parse(&plan->create.machine.hardware,
                   plan->is_windows || is_guessed ? of_windows.bytes : of_others.bytes, &ignored);
     if (is_guessed && vm->has_old_smbios)
         text_add(plan->source->notes,
@@ -144,16 +139,16 @@ static void plan_uuid(struct import_plan *plan)
 static void plan_board(struct import_plan *plan)
 {
     struct source_vm *vm = &plan->source->vm;
-    struct hardware *hardware = &plan->options.machine.hardware;
-    if (!is_given(plan, "clock") && (vm->has_local_clock || plan->is_windows))
+    struct hardware *hardware = &plan->create.machine.hardware;
+    if (!plan->wish->chosen.clock && (vm->has_local_clock || plan->is_windows))
         hardware->clock = HARDWARE_CLOCK_LOCAL;
-    if (!is_given(plan, "hyperv") && hardware_has_level(hardware, 2))
+    if (!plan->wish->chosen.hyperv && hardware_has_level(hardware, 2))
         hardware->has_hyperv = hardware->has_hyperv || vm->has_hyperv != 0 || plan->is_windows;
-    else if (!is_given(plan, "hyperv") && vm->has_hyperv)
+    else if (!plan->wish->chosen.hyperv && vm->has_hyperv)
         source_omit(vm, "the Hyper-V enlightenments, which need hardware level 2");
-    if (!is_given(plan, "tpm"))
+    if (!plan->wish->also_chosen.tpm)
         hardware->has_tpm = vm->has_tpm != 0;
-    if (!is_given(plan, "display") && hardware_has_level(hardware, 2))
+    if (!plan->wish->chosen.display && hardware_has_level(hardware, 2))
         hardware->display = HARDWARE_DISPLAY_VGA;
     if (vm->has_tpm)
         source_omit(vm, "the contents of the TPM: the guest cannot unseal its disk keys");
@@ -162,20 +157,21 @@ static void plan_board(struct import_plan *plan)
 static void plan_firmware(struct import_plan *plan)
 {
     struct source_vm *vm = &plan->source->vm;
-    struct hardware *hardware = &plan->options.machine.hardware;
-    if (is_given(plan, "uefi") || is_given(plan, "kernel"))
+    struct hardware *hardware = &plan->create.machine.hardware;
+    if (plan->wish->also_chosen.uefi || plan->wish->also_chosen.kernel)
         return;
-    plan->detects_firmware = vm->firmware == SOURCE_FIRMWARE_UNKNOWN && !is_given(plan, "firmware");
+    plan->detects_firmware =
+        vm->firmware == SOURCE_FIRMWARE_UNKNOWN && !plan->wish->also_chosen.firmware;
     if (vm->firmware == SOURCE_SECURE_BOOT)
         hardware->uefi = HARDWARE_UEFI_SECURE;
     else if (vm->firmware == SOURCE_UEFI)
         hardware->uefi = HARDWARE_UEFI_ON;
 }
 
-// Level 1 has no --uefi, but takes a firmware file, as in tool_create.c.
+// Level 1 has no --uefi, but takes a firmware file, as in create.c.
 static void choose_uefi(struct import_plan *plan)
 {
-    struct machine_options *machine = &plan->options.machine;
+    struct machine_options *machine = &plan->create.machine;
     text_add(plan->source->notes, "The first disk boots with UEFI, so the VM has that firmware.\n");
     if (hardware_has_level(&machine->hardware, 2)) {
         machine->hardware.uefi = HARDWARE_UEFI_ON;
@@ -190,13 +186,13 @@ static void choose_uefi(struct import_plan *plan)
 static void finish_firmware(struct import_plan *plan)
 {
     struct source_vm *vm = &plan->source->vm;
-    struct hardware *hardware = &plan->options.machine.hardware;
+    struct hardware *hardware = &plan->create.machine.hardware;
     if (plan->detects_firmware && plan->disks[0].file.needs_uefi)
         choose_uefi(plan);
     if (hardware->uefi != HARDWARE_UEFI_OFF || plan->has_uefi_file)
         source_omit(vm, "UEFI variables: the firmware starts EFI/BOOT/BOOTX64.EFI");
-    else if (plan->disks[0].file.needs_uefi && !is_given(plan, "kernel") &&
-             !is_given(plan, "firmware"))
+    else if (plan->disks[0].file.needs_uefi && !plan->wish->also_chosen.kernel &&
+             !plan->wish->also_chosen.firmware)
         text_add(plan->source->notes, NOTE_WARNING
                  "the VM has a BIOS, but its first disk seems to need UEFI; see --uefi.\n");
 }
@@ -205,8 +201,8 @@ static void finish_firmware(struct import_plan *plan)
 
 static bool check_buses(const struct import_plan *plan, struct text *why)
 {
-    for (unsigned i = 0; plan->is_for_libvirt && i < MACHINE_DISKS_MAX; i++) {
-        if (hardware_disk_bus(&plan->options.machine.hardware, i) > HARDWARE_BUS_AHCI) {
+    for (unsigned i = 0; plan->wish->is_for_libvirt && i < MACHINE_DISKS_MAX; i++) {
+        if (hardware_disk_bus(&plan->create.machine.hardware, i) > HARDWARE_BUS_AHCI) {
             text_fail(why, CODE_IMPORT, "with --libvirt, --disk-bus is virtio or ahci");
             return false;
         }
@@ -217,15 +213,15 @@ static bool check_buses(const struct import_plan *plan, struct text *why)
 bool import_plan_make(struct import_plan *plan, struct text *why)
 {
     struct source *source = plan->source;
-    plan->is_for_libvirt = is_given(plan, "libvirt");
-    plan->adds_drivers = is_given(plan, "virt-v2v");
     plan->is_windows = is_windows(plan);
-    source->wants_raw = plan->is_for_libvirt || plan->adds_drivers;
-    source->reads_compressed = plan->is_dry_run;
+    bool suits_windows = plan->is_windows;
+    source->wants_raw = plan->wish->is_for_libvirt || plan->wish->adds_drivers;
+    source->reads_compressed = plan->wish->is_dry_run;
     if (!import_plan_take_disk_options(plan, why) || !check_buses(plan, why) ||
-        (!plan->is_for_libvirt &&
-         !tool_engine_choose(&plan->options, plan->is_windows, source->notes, why)) ||
-        !import_plan_nics(plan, plan->adds_drivers || has_virtio_nic(source->vm.guest), why))
+        (!plan->wish->is_for_libvirt &&
+         !new_defaults_choose_engine(&plan->create.machine, plan->directory, &plan->wish->chosen,
+                                     &suits_windows, source->notes, why)) ||
+        !import_plan_nics(plan, plan->wish->adds_drivers || has_virtio_nic(source->vm.guest), why))
         return false;
     plan_memory(plan);
     plan_processors(plan);
@@ -244,7 +240,7 @@ void import_plan_finish(struct import_plan *plan, const char *staging)
 {
     TEXT(why, SENTENCE_BYTES);
     bool prepares = (staging != NULL || !source_is_packed(plan->source)) &&
-                    (plan->is_dry_run || plan->problems.count == 0);
+                    (plan->wish->is_dry_run || plan->problems.count == 0);
     if (prepares && !source_prepare(plan->source, staging, &why)) {
         plan->problem_code = plan->problems.count == 0 ? why.code : 0;
         import_plan_add_problem(plan, "%s", why.bytes);

@@ -5,8 +5,8 @@
 
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/operations/import/import_plan.h"
 #include "hypervisor/storage/notes.h"
-#include "hypervisor/tool/import/import_plan.h"
 #include "hypervisor/vm/vm_drives.h"
 
 enum { IDE_DISKS_MAX = 4 };
@@ -66,14 +66,12 @@ static bool take_boot_disk(struct source *source, const char *value, struct text
 
 bool import_plan_take_disk_options(struct import_plan *plan, struct text *why)
 {
-    const struct cli_call *call = plan->options.call;
-    for (int i = 0; i < call->given_count; i++) {
-        if (strcmp(call->given[i].option->name, "disk-file") == 0 &&
-            !place_disk(plan->source, call->given[i].value, why))
+    const struct import_wish *wish = plan->wish;
+    for (size_t i = 0; i < wish->disk_files.count; i++) {
+        if (!place_disk(plan->source, wish->disk_files.each[i], why))
             return false;
     }
-    return !cli_has(call, "boot-disk") ||
-           take_boot_disk(plan->source, cli_value(call, "boot-disk"), why);
+    return wish->boot_disk == NULL || take_boot_disk(plan->source, wish->boot_disk, why);
 }
 
 // --- the boot disk -------------------------------------------------------------------------------
@@ -82,7 +80,7 @@ static enum vhd_bios_boot judge(const struct import_plan *plan, unsigned index)
 {
     const struct disk_imported *disk = &plan->disks[index].file;
     enum vhd_bios_boot for_uefi = disk->has_efi ? VHD_BIOS_LOADER : VHD_BIOS_NOTHING;
-    if (plan->options.machine.hardware.uefi != HARDWARE_UEFI_OFF)
+    if (plan->create.machine.hardware.uefi != HARDWARE_UEFI_OFF)
         return for_uefi;
     if (disk->needs_uefi)
         return plan->detects_firmware ? for_uefi : VHD_BIOS_NOTHING;
@@ -142,7 +140,7 @@ void import_plan_inspect_disks(struct import_plan *plan)
         if (plan->disks[i].file.image_count > 1)
             source_omit(vm, "snapshots: each disk has its current state");
     }
-    if (has_all && vm->disk_count > 1 && !tool_is_given(&plan->options, "kernel"))
+    if (has_all && vm->disk_count > 1 && !plan->wish->also_chosen.kernel)
         choose_boot_disk(plan);
 }
 
@@ -164,9 +162,9 @@ static bool lacks_ahci(const char *guest)
 static enum hardware_bus choose_bus(const struct import_plan *plan, unsigned index)
 {
     const struct source_disk *disk = &plan->source->vm.disks[index];
-    if (tool_is_given(&plan->options, "disk-bus"))
-        return hardware_disk_bus(&plan->options.machine.hardware, index);
-    if (plan->adds_drivers || disk->is_virtio)
+    if (plan->wish->also_chosen.disk_bus)
+        return hardware_disk_bus(&plan->create.machine.hardware, index);
+    if (plan->wish->adds_drivers || disk->is_virtio)
         return HARDWARE_BUS_VIRTIO;
     return import_plan_is_on_qemu(plan) ? import_bus_on_qemu(disk) : HARDWARE_BUS_AHCI;
 }
@@ -188,10 +186,10 @@ void import_plan_choose_buses(struct import_plan *plan)
     for (unsigned i = 0; i < vm->disk_count; i++)
         plan->disks[i].bus = choose_bus(plan, i);
     for (unsigned i = 0; i < vm->disk_count && i < MACHINE_DISKS_MAX; i++)
-        vm_set_disk_bus(&plan->options.machine.hardware, i, plan->disks[i].bus);
+        vm_set_disk_bus(&plan->create.machine.hardware, i, plan->disks[i].bus);
     import_plan_fit_boot_disk(plan);
     bool is_old = plan->disks[0].bus == HARDWARE_BUS_AHCI && lacks_ahci(vm->guest);
-    plan->needs_ide = is_old && plan->is_for_libvirt && vm->disk_count <= IDE_DISKS_MAX;
+    plan->needs_ide = is_old && plan->wish->is_for_libvirt && vm->disk_count <= IDE_DISKS_MAX;
     if (is_old && !plan->needs_ide)
         text_add(plan->source->notes,
                  NOTE_WARNING "this Windows has no AHCI driver of its own. With "

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "hypervisor/tool/import/import_drivers.h"
+#include "hypervisor/storage/import/import_drivers.h"
 
 #include <ctype.h>
 #include <dirent.h>

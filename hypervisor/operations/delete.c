@@ -182,7 +182,7 @@ bool delete_disk(struct vm *vm, const char *wish, bool keeps_file, struct text *
     }
     const struct vm_disks_change change = {.released = disk->path};
     if (keeps_file) {
-        unused_disk_free_unless_offered(vm, disk->path, &ignored);
+        unused_disk_free_unless_offered(vm, disk->path);
         return vm_disks_record(vm->directory, &change, why);
     }
     if (!unused_disk_free(vm, disk->path, why))

@@ -37,7 +37,7 @@ static int open_locked(const struct name_lock *lock)
     return result;
 }
 
-static bool acquire(struct name_lock *lock, const char *directory, int tries, struct text *why)
+static bool acquire(struct name_lock *lock, const char *directory, int tries)
 {
     char name[NAME_MAX + 1] = "";
     lock->parent = path_named_parent(directory, name);
@@ -48,25 +48,25 @@ static bool acquire(struct name_lock *lock, const char *directory, int tries, st
         usleep(REST_US);
         lock->file = open_locked(lock);
     }
-    if (lock->file >= 0)
+    if (lock->file < 0 && lock->parent >= 0)
+        close(lock->parent);
+    return lock->file >= 0;
+}
+
+bool name_lock_acquire(struct name_lock *lock, const char *directory, struct text *why)
+{
+    if (acquire(lock, directory, TRIES))
         return true;
     text_fail(why, lock->file == -EAGAIN ? CODE_BUSY : code_of_errno(lock->file), "%s: %s",
               directory,
               lock->file == -EAGAIN ? "another command is creating or deleting this VM"
                                     : path_beneath_error_text(lock->file));
-    if (lock->parent >= 0)
-        close(lock->parent);
     return false;
 }
 
-bool name_lock_acquire(struct name_lock *lock, const char *directory, struct text *why)
+bool name_lock_try(struct name_lock *lock, const char *directory)
 {
-    return acquire(lock, directory, TRIES, why);
-}
-
-bool name_lock_try(struct name_lock *lock, const char *directory, struct text *why)
-{
-    return acquire(lock, directory, 1, why);
+    return acquire(lock, directory, 1);
 }
 
 void name_lock_release(struct name_lock *lock)

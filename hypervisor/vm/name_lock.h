@@ -17,7 +17,7 @@ struct name_lock {
 // Waits half a second at most. False with one sentence in `why`, and -errno in lock->file.
 bool name_lock_acquire(struct name_lock *lock, const char *directory, struct text *why);
 // Does not wait.
-bool name_lock_try(struct name_lock *lock, const char *directory, struct text *why);
+bool name_lock_try(struct name_lock *lock, const char *directory);
 // Removes the file.
 void name_lock_release(struct name_lock *lock);
 // Leaves the file, as a kill does.

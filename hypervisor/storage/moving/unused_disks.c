@@ -58,10 +58,12 @@ bool unused_disk_free(const struct vm *vm, const char *file, struct text *why)
     return end_claim(vm, file, &claim, why);
 }
 
-bool unused_disk_free_unless_offered(const struct vm *vm, const char *file, struct text *why)
+void unused_disk_free_unless_offered(const struct vm *vm, const char *file)
 {
     const struct disk_export_claim claim = disk_exports_read_claim(file);
-    return claim.is_offered || end_claim(vm, file, &claim, why);
+    TEXT(ignored, 1); // a claim that stays is reported by the disk's next user
+    if (!claim.is_offered)
+        end_claim(vm, file, &claim, &ignored);
 }
 
 bool unused_disk_free_unless_saved(const struct vm *vm, const char *file, struct text *why)

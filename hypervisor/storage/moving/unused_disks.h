@@ -11,7 +11,8 @@ struct vm;
 // Before such a disk of `vm` is deleted, moved or replaced: ends that claim. False with a sentence
 // in `why` if the disk keeps a claim, as when it is served or the VM's saved state needs it.
 bool unused_disk_free(const struct vm *vm, const char *file, struct text *why);
-// The same, but an offer stays and is no failure, so that every saved state remains usable.
-bool unused_disk_free_unless_offered(const struct vm *vm, const char *file, struct text *why);
-// The same only for an offer that the saved state of `vm` needs.
+// The same, but leaves an offer that the saved state of `vm` needs.
 bool unused_disk_free_unless_saved(const struct vm *vm, const char *file, struct text *why);
+// For a disk whose file stays: ends the claim if it can, but no offer, so that every saved state
+// remains usable.
+void unused_disk_free_unless_offered(const struct vm *vm, const char *file);

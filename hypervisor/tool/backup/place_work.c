@@ -55,9 +55,15 @@ static bool check_unused(const char *place, struct text *why)
         return false;
     for (size_t i = 0; i < names.count; i++) {
         BACKUP_JOB(job);
-        TEXT(ignored, 1);
-        if (record_load(&job.record, &backup_job_records, names.each[i], &ignored) &&
-            backup_job_decode_any(&job, &ignored) && strcmp(job.settings.place, place) == 0) {
+        TEXT(problem, WORK_WHY_BYTES);
+        // A damaged job cannot run, and so uses no place.
+        if (!record_find(&job.record, &backup_job_records, names.each[i], &problem) &&
+            !job.record.is_damaged) {
+            text_fail(why, problem.code, "%s", problem.bytes);
+            return false;
+        }
+        if (job.record.value != NULL && backup_job_decode_any(&job, &problem) &&
+            strcmp(job.settings.place, place) == 0) {
             text_fail(why, CODE_PLACE, "the backup job %s uses %s; change or remove that job first",
                       job.record.name, place);
             return false;

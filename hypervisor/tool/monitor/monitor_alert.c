@@ -112,7 +112,7 @@ static bool add(struct json_object *destinations, const void *context, struct te
     const struct change *change = context;
     CLEANUP_JSON struct json_object *destination =
         destination_new(change->name, &change->wish, why);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a new name is not found
     if (destination == NULL || !check_service(destination, why))
         return false;
     if (find(destinations, json_text(destination, "name"), &ignored) != SIZE_MAX)

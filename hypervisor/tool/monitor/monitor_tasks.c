@@ -32,7 +32,7 @@ static void append(struct json_object *to, struct json_object *from)
 static void read_archives(struct gathering *gathering)
 {
     CLEANUP_PATHS struct paths hosts = {.count = 0};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the problems say what is missing
     if (!record_list(&task_records, &hosts, &ignored))
         json_append_text(
             gathering->problems,
@@ -42,6 +42,8 @@ static void read_archives(struct gathering *gathering)
         if (record_find(&archive, &task_records, hosts.each[i], &ignored))
             append(gathering->tasks[nodes_find_host(&gathering->nodes, hosts.each[i])],
                    json_object_object_get(archive.value, "tasks"));
+        else
+            json_append_text(gathering->problems, "the earlier tasks of a host cannot be read");
     }
 }
 

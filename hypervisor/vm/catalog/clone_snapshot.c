@@ -54,10 +54,9 @@ void clone_snapshot_sweep(const struct vm *vm)
         CLEANUP_FREE struct dirent *entry = locks[i];
         struct clone_snapshot snapshot;
         TEXT(path, VM_PATH_BYTES);
-        TEXT(ignored, 1); // without the lock the snapshot stays
         text_copy(snapshot.name, sizeof(snapshot.name), entry->d_name + 1);
         locate(&snapshot, vm, &path);
-        if (name_lock_try(&snapshot.lock, path.bytes, &ignored))
+        if (name_lock_try(&snapshot.lock, path.bytes))
             clone_snapshot_end(&snapshot, vm);
     }
 }

@@ -206,7 +206,12 @@ static bool is_joining(const char *host)
     for (size_t i = 0; i < volumes.count; i++) {
         char attribute[RESOURCE_ID_BYTES];
         resources_volume_id(volumes.each[i], attribute);
-        if (cib_get_transient(&cib, host, attribute) == NULL)
+        const struct xml *history = resources_first_history(&cib, host);
+        while (history != NULL && !xml_has(history, "id", attribute))
+            history = history->next;
+        struct resource_activity activity = resources_read_activity(history);
+        if (!activity.is_active || activity.is_pending ||
+            cib_get_transient(&cib, host, attribute) == NULL)
             return true;
     }
     return false;

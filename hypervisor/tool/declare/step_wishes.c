@@ -35,7 +35,7 @@ static void show_warning(void *context, enum remark_kind kind, int code, const c
     static const char label[] = "warning: ";
     (void)context;
     (void)code;
-    if (kind != REMARK_NOTE)
+    if (kind != REMARK_NOTE && kind != REMARK_HINT)
         tool_say_warning(
             "%s%s", label,
             sentence + (strncasecmp(sentence, label, strlen(label)) == 0 ? strlen(label) : 0));

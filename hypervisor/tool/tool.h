@@ -78,8 +78,6 @@ int tool_on_target(const struct tool_options *options,
 bool tool_check_screen(const struct vm *vm, struct text *why);
 extern const struct cli_command tool_screenshot_command, tool_sendkey_command, tool_view_command;
 
-// What its keeper answers, on whichever node; the caller's, or NULL.
-struct json_object *tool_ask(const struct vm *vm, const char *command);
 // An array with the capacity of each disk as the guest sees it, null where unknown; the caller's.
 struct json_object *tool_disk_capacities(const struct vm *vm);
 

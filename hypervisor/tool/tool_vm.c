@@ -11,7 +11,6 @@
 #include "base/memory.h"
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
-#include "hypervisor/link/control_call.h"
 #include "hypervisor/operations/target.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/catalog/vm_id.h"
@@ -40,13 +39,6 @@ int tool_on_vm(const struct cli_call *call,
     return status >= 0 ? status : tool_on_target(&options, work);
 }
 
-struct json_object *tool_ask(const struct vm *vm, const char *command)
-{
-    struct json_object *answer = NULL;
-    TEXT(ignored, 1024);
-    int socket = vm_connect(vm, "control", &ignored);
-    return socket >= 0 && control_call(socket, command, NULL, &answer, &ignored) ? answer : NULL;
-}
 void tool_execute_helper(char **arguments)
 {
     static const char *const folders[] = {"../libexec/lunvm", "."};

@@ -69,7 +69,7 @@ static void add_ability(struct json_object *rows, enum engine_ability ability)
 static void add_hardware(struct json_object *rows, struct machine_options machine, const char *what)
 {
     bool has[ENGINES], have_all = true;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the failure is the answer
     for (unsigned i = 0; i < ENGINES; i++) {
         machine.hardware.engine = i;
         has[i] = vm_check_hardware(&machine, &ignored);
@@ -84,7 +84,7 @@ static void add_setting(struct json_object *rows, const char *option, const char
                         const char *what)
 {
     struct machine_options machine = plain_machine(HARDWARE_ENGINE_COMPACT);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the value is a constant
     CHECK(vm_setting_parse(vm_setting_of_option(option), &machine.hardware, value, &ignored));
     add_hardware(rows, machine, what);
 }
@@ -140,7 +140,7 @@ static void add_abilities(struct json_object *rows)
 static void add_engines(struct json_object *rows)
 {
     struct cpu_features features;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the failure is the answer
     bool has_kvm = engine_find_cpu(&features, &ignored);
     for (unsigned i = 0; i < ENGINES; i++) {
         const struct machine_options machine = plain_machine(i);

@@ -32,7 +32,7 @@ static struct json_object *describe_vm(const char *directory)
 {
     static struct vm vm;
     struct vm_runner runner = {.is_running = false};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // what cannot be read is not counted; `lunvm list` reports it
     if (vm_find(&vm, directory, &ignored))
         vm_find_runner(&vm, &runner);
     if (!runner.is_running)
@@ -101,7 +101,7 @@ static struct json_object *read_volumes(const void *counts_vms)
 
 static struct json_object *ask_listener(const void *host)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the row says that the host is not listening
     return host_request_report(host, 0, NULL, &ignored);
 }
 

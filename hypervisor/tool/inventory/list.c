@@ -58,7 +58,7 @@ struct usage_question {
 static struct json_object *ask_usage(struct json_object *row, struct json_object *survey)
 {
     static struct vm vm;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the row has no usage then
     if (!vm_load(&vm, json_text_or(row, "directory", NULL), &ignored))
         return NULL;
     const char *host = json_text_or(row, "node", NULL);

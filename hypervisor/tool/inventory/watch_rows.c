@@ -68,7 +68,7 @@ static void add_run_folder(struct json_object *row, const char *directory,
 {
     static struct vm vm;
     char folder[VM_RUN_NAME_BYTES];
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the VM has gone since its row was made
     if (!vm_find(&vm, directory, &ignored))
         return;
     vm_survey_name_folder(survey, &vm, json_text(row, "node"), folder);

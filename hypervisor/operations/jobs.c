@@ -142,11 +142,26 @@ struct json_object *jobs_list_left(const char *mount, bool skips_ha, struct text
     return json_object_get(left);
 }
 
-static bool is_of(struct json_object *row, const char *member, const struct jobs_owner *owner)
+// By its ID, because a VM that has had the same path may have left a job too. `name` may be NULL.
+static bool drop_if_own(const struct jobs_owner *owner, struct json_object *row, const char *member,
+                        const char *command, const char *name, const char *noun, struct text *why)
 {
+    enum { WORDS_MAX = 9 };
     const char *id = json_string(row, member);
-    return strcmp(json_text(row, "directory"), owner->directory) == 0 &&
-           (id != NULL ? strcmp(id, owner->id) == 0 : owner->has_untied);
+    const char *words[WORDS_MAX] = {"lunfs", command, "remove", owner->directory};
+    size_t count = 4;
+    if (strcmp(json_text(row, "directory"), owner->directory) != 0 ||
+        (id != NULL ? strcmp(id, owner->id) != 0 : !owner->has_untied))
+        return true;
+    if (name != NULL) {
+        words[count++] = "--name";
+        words[count++] = name;
+    }
+    if (id != NULL) {
+        words[count++] = "--by-id";
+        words[count++] = id;
+    }
+    return ask(words, noun, why);
 }
 
 bool jobs_drop(const struct jobs_owner *owner, struct text *why)
@@ -158,15 +173,11 @@ bool jobs_drop(const struct jobs_owner *owner, struct text *why)
     bool is_done = schedules != NULL && replications != NULL;
     for (size_t i = 0; i < json_length(schedules); i++) {
         struct json_object *row = json_at(schedules, i);
-        if (is_of(row, "vm_id", owner))
-            is_done &= ask(CHILD_ARGUMENTS("lunfs", "schedule", "remove", "--name",
-                                           json_text(row, "name"), "--", owner->directory),
-                           "snapshot schedule", why);
+        is_done &= drop_if_own(owner, row, "vm_id", "schedule", json_text(row, "name"),
+                               "snapshot schedule", why);
     }
-    for (size_t i = 0; i < json_length(replications); i++) {
-        if (is_of(json_at(replications, i), "id", owner))
-            is_done &= ask(CHILD_ARGUMENTS("lunfs", "replicate", "remove", "--", owner->directory),
-                           "replication", why);
-    }
+    for (size_t i = 0; i < json_length(replications); i++)
+        is_done &= drop_if_own(owner, json_at(replications, i), "id", "replicate", NULL,
+                               "replication", why);
     return is_done;
 }

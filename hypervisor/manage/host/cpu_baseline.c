@@ -286,7 +286,7 @@ void cpu_nodes_hint_unrecorded(const struct cpu_nodes *recorded, const struct re
     for (unsigned i = 0; i < cluster->count; i++) {
         if (!is_recorded[i])
             remark_hint(remarks,
-                        " node %s has not recorded its CPU and does not count for a "
+                        "node %s has not recorded its CPU and does not count for a "
                         "baseline; if it runs VMs, run `lunvm host cpu` there",
                         cluster->each[i].name);
     }

@@ -294,7 +294,7 @@ static bool apply(struct change *change, struct text *why)
     TEXT(shortage, WHY_BYTES);
     int tolerance = resources_get_tolerance(cib);
     if (!admission_check(model, tolerance, &shortage))
-        remark_problem(change->remarks, " the cluster does not tolerate %d failed host%s: %s",
+        remark_problem(change->remarks, "the cluster does not tolerate %d failed host%s: %s",
                        tolerance, plural_s((uint64_t)tolerance), shortage.bytes);
     return true;
 }

@@ -114,7 +114,7 @@ static void protect_one(struct protection *protection, struct inventory *invento
         entry->host = (int)node;
     if (entry->host != MODEL_NOWHERE && (!is_loaded || !protection_add(protection, vm, &why)) &&
         remarks != NULL)
-        remark_problem(remarks, " %s is not protected: %s", entry->name, why.bytes);
+        remark_problem(remarks, "%s is not protected: %s", entry->name, why.bytes);
     if (protection->resource != NULL)
         resources_set_running(&protection->cib, protection->resource,
                               inventory->model.hosts[entry->host].name);
@@ -284,7 +284,7 @@ static void warn_of_agents(const struct remarks *remarks)
     CLEANUP_CIB struct cib cib = {.root = NULL};
     TEXT(sentence, WHY_BYTES);
     if (!cib_read(&cib, &sentence) || ha_warnings_of_agents(&cib, &sentence))
-        remark_problem(remarks, " %s", sentence.bytes);
+        remark_problem(remarks, "%s", sentence.bytes);
 }
 
 bool ha_enable(const char *tolerance, const struct remarks *remarks, struct text *why)

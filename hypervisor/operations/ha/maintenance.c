@@ -116,7 +116,7 @@ static bool replace_standby(const struct maintenance *work, const struct vm *vm,
         return true;
     const char *name = host != MODEL_NOWHERE ? work->inventory->model.hosts[host].name : NULL;
     if (name == NULL || !standby_start(vm, name, &wish, &lock, &problem))
-        remark_problem(work->remarks, " %s runs without a standby: %s", vm->name, problem.bytes);
+        remark_problem(work->remarks, "%s runs without a standby: %s", vm->name, problem.bytes);
     else if (work->migration->wish.tell == NULL)
         remark_note(work->remarks, "%s now has its standby on %s.", vm->name, name);
     return true;

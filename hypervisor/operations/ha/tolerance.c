@@ -109,7 +109,7 @@ static void undo(struct enabling *work)
         return;
     if (lock < 0 || !(work->before.is_enabled ? vm_tolerance_write(work->vm, &work->before, &why)
                                               : switch_off(work->vm, &why)))
-        remark_problem(work->remarks, " %s; run `lunvm ft disable`", why.bytes);
+        remark_problem(work->remarks, "%s; run `lunvm ft disable`", why.bytes);
 }
 
 // Whether the VM has, or is getting, a standby as it is wished.

@@ -134,7 +134,7 @@ static bool leave_store(const struct volume_work *work, struct text *why)
     if (home[0] != '\0')
         remark_note(work->remarks, "The cluster's settings have moved to %s.", home);
     if (!has_left && work->is_forced)
-        remark_warning(work->remarks, " %s", why->bytes);
+        remark_warning(work->remarks, "%s", why->bytes);
     return has_left || work->is_forced;
 }
 

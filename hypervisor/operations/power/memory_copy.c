@@ -185,7 +185,7 @@ static void warn_of_detour(const struct watch *watch)
     const char *reason = json_string(watch->last, "detour");
     if (reason != NULL)
         remark_problem(watch->remarks,
-                       " %s used corosync's links in place of the migration network: %s",
+                       "%s used corosync's links in place of the migration network: %s",
                        watch->vm->name, reason);
 }
 

@@ -187,7 +187,7 @@ bool migration_run(const struct vm *vm, const char *host, const struct migration
     bool has_tolerated = admission_check(&inventory->model, tolerance, &shortage);
     bool is_done = migration_move_group(inventory, &protection.cib, index, target, migration, why);
     if (has_tolerated && !admission_check(&inventory->model, tolerance, &shortage))
-        remark_problem(migration->remarks, " the cluster no longer tolerates %d failed host%s: %s",
+        remark_problem(migration->remarks, "the cluster no longer tolerates %d failed host%s: %s",
                        tolerance, plural_s((uint64_t)tolerance), shortage.bytes);
     return is_done;
 }

@@ -296,7 +296,7 @@ static void warn_of_emulation(const struct vm *vm, const struct remarks *remarks
     const struct hardware *hardware = &vm->machine.hardware;
     remark_problem(
         remarks,
-        " %s was booted on a host without KVM, so its vCPUs are emulated "
+        "%s was booted on a host without KVM, so its vCPUs are emulated "
         "and it runs many times slower%s%s; enable virtualization in that host's firmware",
         vm->name, hardware->has_hyperv ? "; --hyperv has no effect" : "",
         hardware->has_pmu ? "; --pmu has no effect" : "");

@@ -67,7 +67,7 @@ static void warn_of_bridges(const struct machine_options *machine, const struct 
             bridge_find_warnings(machine->cards[i].bridge, machine->cards[i].vlan, &warnings);
     }
     for (size_t i = 0; i < warnings.count; i++)
-        remark_problem(remarks, " %s", warnings.each[i]);
+        remark_problem(remarks, "%s", warnings.each[i]);
 }
 
 bool start_here_boot(struct vm *vm, bool is_forced, const struct remarks *remarks, struct text *why)

@@ -36,7 +36,7 @@ static bool eject_missing_medium(struct vm *vm, unsigned drive, const struct rem
     bool exists = stat(file, &medium) == 0;
     if (exists ? stat(vm->directory, &home) != 0 || home.st_dev == medium.st_dev : errno != ENOENT)
         return true;
-    remark_warning(remarks, " the CD image %s %s, so the drive is empty", file,
+    remark_warning(remarks, "the CD image %s %s, so the drive is empty", file,
                    exists ? "is not on the VM's volume" : "no longer exists");
     return vm_medium_set(vm, drive, NULL, why) && vm_save(vm, vm->directory, why);
 }

@@ -270,6 +270,13 @@ static void on_watchdog(struct keeper *keeper)
         keeper_outcome_crash(keeper, RUN_WATCHDOG, "the guest's watchdog expired");
 }
 
+// The first port is that of the guest agent.
+static void hear_port(struct keeper *keeper, const struct message *report)
+{
+    if (report->index == 0)
+        keeper->freeze.lacks_agent = report->number == 0;
+}
+
 static void on_report(int channel, short what, void *context)
 {
     struct keeper *keeper = context;
@@ -284,8 +291,8 @@ static void on_report(int channel, short what, void *context)
             on_panic(keeper, report.number != 0);
         else if (report.what == REPORT_ALIVE)
             keeper_pulse_hear(keeper);
-        else if (report.what == REPORT_PORT && report.index == 0)
-            keeper->freeze.lacks_agent = report.number == 0;
+        else if (report.what == REPORT_PORT)
+            hear_port(keeper, &report);
         else if (report.what == REPORT_WATCHDOG)
             on_watchdog(keeper);
         else if (report.what == REPORT_MEMORY && report.index < VIRTIO_MEM_KINDS)

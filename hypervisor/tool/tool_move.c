@@ -59,7 +59,6 @@ static int run_drain(const struct cli_call *call)
     if (status != CLI_CONTINUE)
         return status;
     const struct migration migration = tool_migration(&options, &stop);
-    stop_request_init(&stop);
     return tool_conclude(drain_run(options.target, options.second, &migration, &why), CODE_MOVE,
                          &why);
 }

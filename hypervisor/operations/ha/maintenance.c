@@ -163,6 +163,7 @@ static bool enter(struct maintenance *work, struct text *why)
     size_t staying = 0, found = 1;
     if (!maintenance_set(host_name(work), true, why))
         return failure_or(why, CODE_HOST_STEP);
+    stop_request_init(work->migration->stop);
     for (int pass = 0; pass < PASSES_MAX && found > 0 && staying == 0; pass++) {
         if (!look(work, why))
             return failure_or(why, CODE_HOST_STEP);

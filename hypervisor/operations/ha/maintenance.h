@@ -6,6 +6,7 @@
 
 #include "hypervisor/operations/power/migration.h"
 
-// Each VM or standby that stays is told as a cause.
+// Each VM or standby that stays is told as a cause. It initializes `migration->stop`, which is not
+// NULL, once the mode is set: until then a signal ends the process with nothing changed.
 bool maintenance_enter(const char *host, const struct migration *migration, struct text *why);
 bool maintenance_leave(const char *host, const struct remarks *remarks, struct text *why);

@@ -130,6 +130,7 @@ bool drain_run(const char *directory, const char *node_name, const struct migrat
         return failure_or(why, CODE_MOVE);
     drain->migration = migration;
     drain->node = (unsigned)(node - drain->nodes.each);
+    stop_request_init(migration->stop);
     find_leavers(drain, &directories);
     return send_all_off(drain, node_name, why);
 }

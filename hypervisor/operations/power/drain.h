@@ -6,6 +6,7 @@
 #include "hypervisor/operations/power/migration.h"
 
 // Of the VMs below `directory`, or with NULL of all. Each migration that fails is told as a cause.
-// False with one sentence in `why`.
+// It initializes `migration->stop`, which is not NULL, once it has listed the VMs. False with one
+// sentence in `why`.
 bool drain_run(const char *directory, const char *node_name, const struct migration *migration,
                struct text *why);

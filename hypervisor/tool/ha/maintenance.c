@@ -14,7 +14,6 @@ static int run_enter(const struct cli_call *call)
         return status;
     struct stop_request stop;
     const struct migration migration = tool_migration(&options, &stop);
-    stop_request_init(&stop);
     return tool_conclude(maintenance_enter(options.target, &migration, &why), CODE_HOST_STEP, &why);
 }
 

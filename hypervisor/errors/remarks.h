@@ -18,15 +18,12 @@ struct remarks {
     void *context;
 };
 
-void remark_note(const struct remarks *remarks, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-void remark_hint(const struct remarks *remarks, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-void remark_warning(const struct remarks *remarks, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-void remark_notice(const struct remarks *remarks, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-void remark_problem(const struct remarks *remarks, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-void remark_cause(const struct remarks *remarks, int code, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+void remark_tell(const struct remarks *remarks, enum remark_kind kind, int code, const char *format,
+                 ...) __attribute__((format(printf, 4, 5)));
+
+#define remark_note(remarks, ...)        remark_tell((remarks), REMARK_NOTE, 0, __VA_ARGS__)
+#define remark_hint(remarks, ...)        remark_tell((remarks), REMARK_HINT, 0, __VA_ARGS__)
+#define remark_warning(remarks, ...)     remark_tell((remarks), REMARK_WARNING, 0, __VA_ARGS__)
+#define remark_notice(remarks, ...)      remark_tell((remarks), REMARK_NOTICE, 0, __VA_ARGS__)
+#define remark_problem(remarks, ...)     remark_tell((remarks), REMARK_PROBLEM, 0, __VA_ARGS__)
+#define remark_cause(remarks, code, ...) remark_tell((remarks), REMARK_CAUSE, (code), __VA_ARGS__)

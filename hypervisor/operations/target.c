@@ -15,7 +15,6 @@ static bool note_id(struct vm *vm, const char *operand, struct text *why)
 {
     char named[PERSISTENT_ID_BYTES];
     struct persistent_id id;
-
     bool is_by_id = persistent_id_parse(operand, named) && strcmp(operand, vm->name) != 0;
     if (!vm_id_read(vm, &id, why))
         return false;

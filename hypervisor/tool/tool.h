@@ -38,8 +38,6 @@ void tool_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 // printed as tool_say does; the second on standard error and among the errors, without a code.
 void tool_say_warning(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void tool_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
-// Each as tool_say_warning does, after "warning: ".
-void tool_warn_all(const struct paths *warnings);
 // One line of the notes of an import (hypervisor/storage/notes.h).
 void tool_say_note(const char *line, size_t length);
 // With CODE_USAGE. Returns TOOL_EXIT_USAGE.

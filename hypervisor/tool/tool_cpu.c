@@ -18,7 +18,6 @@
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/hardware/cpu_features.h"
-#include "hypervisor/vm/hardware/topology.h"
 #include "hypervisor/vm/vm_settings.h"
 
 static unsigned or_else(unsigned count, unsigned other)

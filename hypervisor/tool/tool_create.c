@@ -20,7 +20,8 @@ void tool_create_tell_notes(const char *lines, const struct remarks *remarks)
     while (*lines != '\0') {
         size_t length = strcspn(lines, "\n");
         bool is_warning = strncmp(lines, NOTE_WARNING, strlen(NOTE_WARNING)) == 0;
-        (is_warning ? remark_notice : remark_note)(remarks, "%.*s", (int)length, lines);
+        remark_tell(remarks, is_warning ? REMARK_NOTICE : REMARK_NOTE, CODE_NONE, "%.*s",
+                    (int)length, lines);
         lines += length + (lines[length] != '\0');
     }
 }

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // What lunvm-guests.service runs when the host shuts down, and when it is back.
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>

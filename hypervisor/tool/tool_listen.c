@@ -20,7 +20,6 @@ void tool_check_promise(const char *ability, const char *path)
 static int run_service(const struct cli_call *call)
 {
     const struct service_config config = {.is_listener_only = call->command->id == LISTEN,
-
                                           .execute_helper = tool_execute_helper};
     TEXT(why, WHY_BYTES);
     if (!config.is_listener_only && geteuid() != 0)

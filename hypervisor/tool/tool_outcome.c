@@ -135,12 +135,6 @@ void tool_say_warning(const char *format, ...)
     va_end(arguments);
 }
 
-void tool_warn_all(const struct paths *warnings)
-{
-    for (size_t i = 0; i < warnings->count; i++)
-        tool_say_warning("warning: %s", warnings->each[i]);
-}
-
 void tool_say_note(const char *line, size_t length)
 {
     if (strncmp(line, NOTE_WARNING, strlen(NOTE_WARNING)) == 0)

@@ -7,14 +7,10 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/host/paths.h"
-#include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "fs/protocol/command_event.h"
 #include "hypervisor/operations/target.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/vm/catalog/vm_id.h"
-#include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/vm.h"
 
 int tool_on_target(const struct tool_options *options,

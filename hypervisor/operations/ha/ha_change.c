@@ -9,7 +9,6 @@
 #include "fs/protocol/promises/abilities.h"
 #include "fs/protocol/promises/promise.h"
 #include "hypervisor/errors/failure.h"
-#include "hypervisor/manage/cluster/shared_files.h"
 #include "hypervisor/manage/ha/resource_owner.h"
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/manage/placement/layout.h"
@@ -68,11 +67,10 @@ static bool set_policies(struct change *change, struct text *why)
             return false;
         policy_format(name, value, &plain);
         if (!resources_set_policy(&change->protection.cib, change->protection.resource,
-                                  policy_action(name), policy_parameter(name), plain.bytes)) {
-            text_fail(why, CODE_SETTING, "--%s needs the operation %s, which the resource lacks",
-                      policy_option(name), policy_action(name));
-            return false;
-        }
+                                  policy_action(name), policy_parameter(name), plain.bytes))
+            return failure(why, CODE_SETTING,
+                           "--%s needs the operation %s, which the resource lacks",
+                           policy_option(name), policy_action(name));
     }
     return true;
 }

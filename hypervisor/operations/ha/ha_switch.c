@@ -28,12 +28,10 @@ enum { WHY_BYTES = 2 * PATH_MAX };
 static bool check_mount_points(const struct paths *volumes, struct text *why)
 {
     for (size_t i = 0; i < volumes->count; i++) {
-        if (strchr(volumes->each[i], ',') != NULL || !xml_can_hold(volumes->each[i])) {
-            text_fail(why, CODE_SETTING,
-                      "%s: a mount point must be UTF-8 without commas or control characters",
-                      volumes->each[i]);
-            return false;
-        }
+        if (strchr(volumes->each[i], ',') != NULL || !xml_can_hold(volumes->each[i]))
+            return failure(why, CODE_SETTING,
+                           "%s: a mount point must be UTF-8 without commas or control characters",
+                           volumes->each[i]);
     }
     return true;
 }
@@ -44,13 +42,11 @@ static bool check_agents(struct text *why)
     for (size_t i = 0; i < sizeof(agents) / sizeof(agents[0]); i++) {
         TEXT(ignored, 1); // the sentence below says more
         if (!command_run((const char *[]){"crm_resource", "--show-metadata", agents[i], NULL}, NULL,
-                         NULL, &ignored)) {
-            text_fail(why, CODE_NO_PACEMAKER,
-                      "Pacemaker does not find the agent %s; install lunfs and lunvm with "
-                      "OCFDIR=/usr/lib/ocf/resource.d and FENCEDIR=/usr/sbin",
-                      agents[i]);
-            return false;
-        }
+                         NULL, &ignored))
+            return failure(why, CODE_NO_PACEMAKER,
+                           "Pacemaker does not find the agent %s; install lunfs and lunvm with "
+                           "OCFDIR=/usr/lib/ocf/resource.d and FENCEDIR=/usr/sbin",
+                           agents[i]);
     }
     return true;
 }
@@ -91,8 +87,7 @@ enum {
 // Indices of the inventory's VMs.
 struct batch {
     size_t first, end;
-    bool is_trial;                 // all of them
-    const struct remarks *remarks; // NULL in a trial
+    const struct remarks *remarks; // NULL in a trial, which takes all of them
 };
 
 // It may have ended or moved since the inventory was read.
@@ -134,7 +129,7 @@ static size_t choose_batch_size(const struct cib *cib)
 static void protect_batch(struct protection *protection, struct inventory *inventory,
                           struct batch *batch)
 {
-    size_t size = batch->is_trial ? SIZE_MAX : choose_batch_size(&protection->cib);
+    size_t size = batch->remarks == NULL ? SIZE_MAX : choose_batch_size(&protection->cib);
     for (size_t added = 0; batch->end < inventory->model.vm_count && added < size; batch->end++) {
         size_t i = batch->end;
         // Templates and other VMs that are off get their resource when they first start.
@@ -170,16 +165,12 @@ static bool set_tolerance(const char *value, struct cib *cib, const struct model
     TEXT(text, WHY_BYTES);
     if (!value_parse_number(value, &rule, &hosts, why))
         return false;
-    if (hosts >= (uint64_t)model->host_count) {
-        text_fail(why, CODE_SETTING, "a cluster of %d hosts cannot tolerate %s failed ones",
-                  model->host_count, value);
-        return false;
-    }
-    if (!admission_check(model, (int)hosts, &text)) {
-        text_fail(why, CODE_ADMISSION, "the running VMs do not tolerate %d failed host%s: %s",
-                  (int)hosts, plural_s(hosts), text.bytes);
-        return false;
-    }
+    if (hosts >= (uint64_t)model->host_count)
+        return failure(why, CODE_SETTING, "a cluster of %d hosts cannot tolerate %s failed ones",
+                       model->host_count, value);
+    if (!admission_check(model, (int)hosts, &text))
+        return failure(why, CODE_ADMISSION, "the running VMs do not tolerate %d failed host%s: %s",
+                       (int)hosts, plural_s(hosts), text.bytes);
     text_add(&text, "%d", (int)hosts);
     cib_set_option(cib, RESOURCE_TOLERATE, text.bytes);
     return true;
@@ -193,7 +184,7 @@ static bool try_tolerance(const char *value, struct cib *cib, struct inventory *
     if (value == NULL)
         return true;
     cib_copy(&trial.cib, cib);
-    protect_batch(&trial, inventory, &(struct batch){.is_trial = true});
+    protect_batch(&trial, inventory, &(struct batch){.remarks = NULL});
     bool is_set = set_tolerance(value, cib, &inventory->model, why);
     inventory_follow(inventory, cib);
     return is_set;
@@ -293,7 +284,6 @@ bool ha_enable(const char *tolerance, const struct remarks *remarks, struct text
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     CLEANUP_INVENTORY struct inventory *inventory = NULL;
     struct cib *cib = &protection.cib;
-
     shared_volumes(&volumes);
     STORE_LOCK(lock);
     if (!store_lock_take(&lock, STORE_LOCK_PLACEMENT, why) || !read_after_probes(cib, why) ||
@@ -323,7 +313,6 @@ bool ha_disable(const struct remarks *remarks, struct text *why)
     CLEANUP_PATHS struct paths directories = {.count = 0};
     CLEANUP_PATHS struct paths removed = {.count = 0};
     struct cib *cib = &protection.cib;
-
     if (!cib_read(cib, why))
         return failure_or(why, CODE_HA);
     for (const struct xml *vm = NULL; (vm = resources_next_vm(cib, vm)) != NULL;)

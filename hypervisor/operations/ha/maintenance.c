@@ -250,12 +250,11 @@ static bool check_pacemaker(const struct maintenance *work, struct text *why)
     for (size_t i = 0; work->cib.root == NULL && i < work->inventory->model.vm_count; i++) {
         TEXT(ignored, 1); // it has just been deleted
         if (vm_find(vm, work->inventory->directories.each[i], &ignored) &&
-            run_record_is_protected(vm)) {
-            text_fail(why, CODE_NO_PACEMAKER,
-                      "VMs are protected by high availability, but Pacemaker is not running on "
-                      "this host; start it, or use another host");
-            return false;
-        }
+            run_record_is_protected(vm))
+            return failure(
+                why, CODE_NO_PACEMAKER,
+                "VMs are protected by high availability, but Pacemaker is not running on "
+                "this host; start it, or use another host");
     }
     return true;
 }

@@ -58,12 +58,9 @@ static bool switch_off(const struct vm *vm, struct text *why)
     if (!vm_tolerance_write(vm, &(struct vm_tolerance){.timeout_ms = TOLERANCE_TIMEOUT_MS}, why))
         return false;
     tell_host(vm, false, &ignored); // otherwise it finds out before it makes a standby
-    if (is_alone)
-        return true;
-    text_init(why, why->bytes, why->capacity);
-    text_fail(why, problem.code, "%s gets no new standby, but may still have one: %s", vm->name,
-              problem.bytes);
-    return false;
+    return is_alone ||
+           failure(why, problem.code, "%s gets no new standby, but may still have one: %s",
+                   vm->name, problem.bytes);
 }
 
 bool tolerance_disable(const struct vm *vm, struct text *why)
@@ -131,10 +128,8 @@ static bool await_ready(const struct vm *vm, struct text *why)
         CLEANUP_JSON struct json_object *answer = standby_query(vm, why);
         if (answer == NULL || standby_is_in_state(answer, "ready"))
             return answer != NULL;
-        if (!standby_is_in_state(answer, "copying")) {
-            text_fail(why, CODE_STANDBY, "the copy of its memory was not completed");
-            return false;
-        }
+        if (!standby_is_in_state(answer, "copying"))
+            return failure(why, CODE_STANDBY, "the copy of its memory was not completed");
     }
 }
 
@@ -245,12 +240,10 @@ static bool await_take_over(const struct vm *vm, const struct vm_runner *old, st
     for (; clock_now_ms(CLOCK_MONOTONIC) < deadline_ms; usleep(LOOK_EVERY_US)) {
         struct vm_runner runner;
         vm_find_runner(vm, &runner);
-        if (!runner.is_running) {
-            text_fail(why, CODE_VM_OFF,
-                      "the standby has not taken over, and the VM is off; see `lunvm log %s`",
-                      vm->name);
-            return false;
-        }
+        if (!runner.is_running)
+            return failure(why, CODE_VM_OFF,
+                           "the standby has not taken over, and the VM is off; see `lunvm log %s`",
+                           vm->name);
         CLEANUP_JSON struct json_object *answer =
             strcmp(runner.node, old->node) != 0 ? ask_status(vm) : NULL;
         if (answer != NULL && strcmp(json_text(answer, "status"), "standby") != 0 &&

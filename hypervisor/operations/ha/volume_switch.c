@@ -185,7 +185,6 @@ static bool offline(struct volume_work *work, struct text *why)
 {
     if (!take_offline(work, why))
         return false;
-
     remark_note(work->remarks,
                 "%s is unmounted on all hosts that are up. A host that boots mounts it again.",
                 work->mount);

@@ -11,7 +11,6 @@
 #include "base/memory.h"
 #include "base/plural.h"
 #include "hypervisor/errors/failure.h"
-#include "hypervisor/link/moving/saved_state.h"
 #include "hypervisor/manage/cluster/host_request.h"
 #include "hypervisor/manage/cluster/vm_state.h"
 #include "hypervisor/manage/ha/protection.h"

@@ -20,7 +20,6 @@
 #include "hypervisor/vm/catalog/vm_id.h"
 #include "hypervisor/vm/events/vm_event.h"
 #include "hypervisor/vm/hardware/bridge.h"
-#include "hypervisor/vm/machine_files.h"
 #include "hypervisor/vm/nvram/uefi_files.h"
 #include "hypervisor/vm/status/run_record.h"
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/operations/snapshots/revert.h"
 
-#include <string.h>
 #include <sys/stat.h>
 
 #include "base/cleanup.h"

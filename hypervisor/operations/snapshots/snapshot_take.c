@@ -7,7 +7,6 @@
 #include "base/host/stop_request.h"
 #include "base/memory.h"
 #include "hypervisor/errors/failure.h"
-#include "hypervisor/link/moving/saved_state.h"
 #include "hypervisor/operations/boot/firmware.h"
 #include "hypervisor/operations/freeze.h"
 #include "hypervisor/operations/hold.h"

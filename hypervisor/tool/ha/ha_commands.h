@@ -4,6 +4,4 @@
 
 #include "hypervisor/tool/tool_power.h"
 
-enum { HA_WHY_BYTES = 2 * PATH_MAX };
-
 extern const struct cli_command ha_set_command, ha_status_command;

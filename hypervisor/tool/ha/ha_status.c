@@ -42,7 +42,7 @@ static void print_vms(struct json_object *rows)
     cli_table_init(&table, "VM\tHOST\tNEXT\tSTATE\tPRIORITY\tSETTINGS");
     for (size_t i = 0; i < json_object_array_length(rows); i++) {
         struct json_object *row = json_object_array_get_idx(rows, i);
-        TEXT(settings, HA_WHY_BYTES);
+        TEXT(settings, TOOL_POWER_WHY_BYTES);
         if (json_flag(row, "protected"))
             describe_settings(row, &settings);
         else
@@ -91,7 +91,7 @@ static void print(struct json_object *all)
 
 static int run_status(const struct cli_call *call)
 {
-    TEXT(why, HA_WHY_BYTES);
+    TEXT(why, TOOL_POWER_WHY_BYTES);
     CLEANUP_JSON struct json_object *report = ha_report_make(&why);
     if (report == NULL)
         return tool_fail_why(CODE_HA, &why);

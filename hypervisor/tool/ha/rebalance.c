@@ -138,7 +138,7 @@ static int print_and_apply(struct balancing *plan, const struct tool_options *op
     struct layout layout;
     struct stop_request stop;
     const struct migration migration = tool_migration(options, &stop);
-    TEXT(why, HA_WHY_BYTES);
+    TEXT(why, TOOL_POWER_WHY_BYTES);
     layout_init(&layout, &plan->inventory->model);
     (options->json ? print_json : print_tables)(plan, &layout);
     layout_deinit(&layout);
@@ -152,7 +152,7 @@ static int run_rebalance(const struct cli_call *call)
 {
     struct balancing plan = {.will_apply = cli_has(call, "apply")};
     struct tool_options options;
-    TEXT(why, HA_WHY_BYTES);
+    TEXT(why, TOOL_POWER_WHY_BYTES);
     int status = tool_parse(call, &options);
     if (status != CLI_CONTINUE)
         return status;

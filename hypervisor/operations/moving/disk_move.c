@@ -258,7 +258,8 @@ static bool release_source(const struct vm *vm, const struct mirror *mirror, con
         CLEANUP_JSON struct json_object *ids = json_object_new_object();
         TEXT(source, 2 * PATH_MAX);
         TEXT(target, 2 * PATH_MAX);
-        TEXT(ignored, 1); // the caller says that the file has stayed
+        if (*tried != '\0' && !is_removed) // this attempt has its own outcome
+            text_init(mirror->why, mirror->why->bytes, mirror->why->capacity);
         follow(vm, directory, mirror->source, &source);
         follow(vm, directory, mirror->target, &target);
         json_add_text(ids, target.bytes, disk_id);
@@ -266,7 +267,7 @@ static bool release_source(const struct vm *vm, const struct mirror *mirror, con
             is_removed ||
             (is_inside &&
              vm_uses_check_none(&(struct vm_uses_query){.path = source.bytes}, mirror->why) &&
-             vm_id_unlink(vm, directory, source.bytes, &ignored));
+             vm_id_unlink(vm, directory, source.bytes, mirror->why));
         record(directory, &(struct vm_disks_change){
                               .released = source.bytes, .ids = ids, .ids_depend_on = target.bytes});
         text_copy(tried, sizeof(tried), directory);
@@ -293,7 +294,10 @@ static bool copy_and_switch(struct moving *moving, unsigned index, struct mirror
         return fail_unswitched(vm, mirror, is_copied, why);
     moving->result->has_left |= !vm_holds(vm, mirror->target);
     bool is_removed = release_source(vm, mirror, disks.each[index].id, is_inside);
-    remark_note(moving->remarks, "%s moved to %s%s%s%s", mirror->source, mirror->target,
+    // The path counts too, because vm_holds is false after an I/O error.
+    bool is_left_over = !is_removed && (is_inside || vm_inside(vm, mirror->source) != NULL);
+    remark_tell(moving->remarks, is_left_over ? REMARK_WARNING : REMARK_NOTE, CODE_NONE,
+                "%s moved to %s%s%s%s", mirror->source, mirror->target,
                 is_removed ? "" : "; the old file was kept", mirror->why->length > 0 ? ": " : "",
                 mirror->why->bytes);
     return true;

@@ -24,6 +24,7 @@ struct disk_move_result {
     bool has_left; // a disk is now outside the VM's directory, also after a failure
 };
 
-// Each disk that has moved is a note. A stopped VM stays locked until it is unloaded.
+// Each disk that has moved is a note, or a warning if its old file stays in the VM's directory. A
+// stopped VM stays locked until it is unloaded.
 bool disk_move(struct vm *vm, const struct disk_move_wish *wish, struct disk_move_result *result,
                const struct remarks *remarks, struct text *why);

@@ -1,22 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // `lunvm disk move`.
-#include "base/host/stop_request.h"
 #include "hypervisor/operations/moving/disk_move.h"
 #include "hypervisor/tool/tool.h"
 
 static int move_disks(struct vm *vm, const struct tool_options *options)
 {
-    struct stop_request stop;
     struct disk_move_result result;
     const struct disk_move_wish wish = {.folder = options->second,
                                         .disks = options->disks,
                                         .disk_count = options->disk_count,
                                         .format = options->format,
                                         .is_forced = options->is_forced,
-                                        .abandons = tool_is_given(options, "abandon"),
-                                        .stop = &stop};
+                                        .abandons = tool_is_given(options, "abandon")};
     TEXT(why, 3 * PATH_MAX);
-    stop_request_init(&stop);
     int status =
         tool_conclude(disk_move(vm, &wish, &result, &tool_remarks, &why), CODE_STORAGE, &why);
     if (result.has_left)

@@ -33,6 +33,7 @@ enum { LITTLE_BYTES = 4 << 20, STILL_BEARABLE_BYTES = 256 << 20 };
 struct moving {
     struct vhd_progress progress; // first
     struct progress bar;
+    struct stop_request stop;
     struct vm *vm;
     const struct disk_move_wish *wish;
     struct disk_move_result *result;
@@ -46,7 +47,7 @@ static bool report(struct vhd_progress *progress, uint64_t done_bytes, uint64_t 
 {
     struct moving *moving = (struct moving *)progress;
     progress_update(&moving->bar, clock_now_ns(CLOCK_MONOTONIC), done_bytes, total_bytes);
-    return !stop_request_has_come(moving->wish->stop);
+    return !stop_request_has_come(&moving->stop);
 }
 
 // Without a clone, the last round copies the `bytes` that are left. A guest waits for that.
@@ -365,6 +366,7 @@ bool disk_move(struct vm *vm, const struct disk_move_wish *wish, struct disk_mov
     if (!take(&moving, why))
         return false;
     progress_init(&moving.bar);
+    stop_request_init(&moving.stop);
     unsigned count = wish->disk_count > 0 ? wish->disk_count : vm->disk_count;
     for (unsigned i = 0; i < count; i++) {
         int index =

@@ -6,7 +6,6 @@
 #include <stdbool.h>
 
 struct remarks;
-struct stop_request;
 struct text;
 struct vm;
 
@@ -17,7 +16,6 @@ struct disk_move_wish {
     const char *format;       // the ending of the new files; NULL: each keeps its format
     bool is_forced;           // even if the guest has to wait for a large last round
     bool abandons;            // only removes what an interrupted move has left
-    struct stop_request *stop;
 };
 
 struct disk_move_result {
@@ -25,6 +23,7 @@ struct disk_move_result {
 };
 
 // Each disk that has moved is a note, or a warning if its old file stays in the VM's directory. A
-// stopped VM stays locked until it is unloaded.
+// stopped VM stays locked until it is unloaded. Once it has the VM, signals wait as
+// stop_request_init has it.
 bool disk_move(struct vm *vm, const struct disk_move_wish *wish, struct disk_move_result *result,
                const struct remarks *remarks, struct text *why);

@@ -81,7 +81,11 @@ bool change_tell(const struct vm *vm, const char *command, struct json_object *a
                  struct text *why)
 {
     TEXT(problem, WHY_BYTES);
-    if (change_ask(vm, command, arguments, NULL, &problem))
+    CLEANUP_JSON struct json_object *owned = arguments;
+    int socket = vm_connect(vm, "control", why); // its sentence has the name already
+    if (socket < 0)
+        return false;
+    if (control_call(socket, command, owned, NULL, &problem))
         return true;
     text_fail(why, code_or(&problem, CODE_CHANGE), "%s: %s", vm->name, problem.bytes);
     return false;

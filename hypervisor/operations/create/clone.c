@@ -8,10 +8,11 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/error.h"
 #include "base/host/path_beneath.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/failure.h"
 #include "hypervisor/link/moving/linked_clone.h"
 #include "hypervisor/operations/boot/firmware.h"
 #include "hypervisor/operations/change.h"
@@ -19,6 +20,7 @@
 #include "hypervisor/operations/hold.h"
 #include "hypervisor/operations/target.h"
 #include "hypervisor/storage/cloud_init/seed.h"
+#include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/storage/import/warm_record.h"
 #include "hypervisor/vm/catalog/clone_snapshot.h"
 #include "hypervisor/vm/catalog/snapshot.h"
@@ -29,6 +31,8 @@
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
 #include "hypervisor/vm/vm_uuid.h"
+#include "vhd/host/file_posix.h"
+#include "vhd/host/name.h"
 
 static bool share(const char *from, const char *to, struct text *why)
 {
@@ -131,6 +135,28 @@ static void fit_for_link(struct vm *clone)
         clone->machine.pages = GUEST_PAGES_THP;
 }
 
+// A parent looks like an unused disk if its child could not be read at that moment.
+static bool check_parents(const struct vm *clone, struct text *why)
+{
+    struct vhd_posix_opener opener;
+    vhd_posix_opener_init(&opener, VHD_POSIX_NO_LOCK);
+    for (unsigned i = 0; i < clone->disk_count; i++) {
+        const char *disk = clone->disks[i];
+        struct vhd_image *image;
+        TEXT(problem, 2 * PATH_MAX);
+        if (!disk_is_image(disk))
+            continue;
+        int result = vhd_chain_open(&opener.opener, disk, vhd_format_of_name(disk),
+                                    VHD_CHAIN_SAME_UUID, &image, &problem);
+        if (result == 0)
+            vhd_image_close(image);
+        if (result == -ERROR_IMAGE_PARENT)
+            return failure(why, CODE_IMAGE, "%s: cannot be cloned: %s", basename(disk),
+                           problem.bytes);
+    }
+    return true;
+}
+
 // They may hold what a revert or a detach was meant to take away from the guest.
 static bool remove_unused_disks(const char *partial, struct text *why)
 {
@@ -138,14 +164,16 @@ static bool remove_unused_disks(const char *partial, struct text *why)
     VM_DISKS(disks);
     if (!vm_load(&clone, partial, why))
         return false;
-    bool is_done = vm_disks_read(&clone, &disks, why);
+    bool is_done = vm_disks_read(&clone, &disks, why), has_image = false;
     for (size_t i = clone.disk_count; i < disks.count && is_done; i++) {
         const char *path = disks.each[i].path;
+        has_image |= disk_is_image(path);
         is_done = disks.each[i].place != VM_DISK_INSIDE ||
                   vm_remove_file(&clone, vm_inside(&clone, path));
         if (!is_done)
             text_fail(why, code_of_errno(errno), "%s: %s", path, path_beneath_error_text(-errno));
     }
+    is_done = is_done && (!has_image || check_parents(&clone, why));
     vm_unload(&clone);
     return is_done;
 }

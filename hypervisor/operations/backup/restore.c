@@ -254,10 +254,7 @@ static bool renew_identity(const char *partial, struct text *why)
     vm_uuid_renew(&vm->machine.hardware);
     memset(vm->machine.former_cards, 0, sizeof(vm->machine.former_cards));
     for (unsigned i = 0; i < vm->machine.card_count; i++)
-        has_addresses = has_addresses && nic_choose_mac(vm->machine.cards[i].mac);
-    if (!has_addresses)
-        text_fail(why, CODE_HOST_RESOURCES,
-                  "cannot choose a MAC address: the host provides no random numbers");
+        has_addresses = has_addresses && nic_choose_mac(vm->machine.cards[i].mac, why);
     bool is_done = has_addresses && vm_save(vm, partial, why);
     vm_unload(vm);
     return is_done;

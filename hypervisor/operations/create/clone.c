@@ -214,7 +214,7 @@ static bool fill(void *context, const char *partial, struct text *why)
                                               : take_in_disks(vm, &clone, why));
     for (unsigned i = 0; i < clone.machine.card_count && is_done; i++) {
         struct card_options *card = &clone.machine.cards[i];
-        is_done = nic_choose_mac(card->mac) && vm_access_check_bridge(vm, card, why) &&
+        is_done = nic_choose_mac(card->mac, why) && vm_access_check_bridge(vm, card, why) &&
                   vm_access_grant_bridge(&clone, card, why);
     }
     // A linked clone continues with the disks as they are.

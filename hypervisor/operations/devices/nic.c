@@ -6,7 +6,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/text.h"
-#include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/failure.h"
 #include "hypervisor/manage/cluster/auto_network.h"
 #include "hypervisor/manage/cluster/host_records.h"
 #include "hypervisor/operations/change.h"
@@ -15,11 +15,13 @@
 
 // --- a new NIC -----------------------------------------------------------------------------------
 
-bool nic_choose_mac(uint8_t mac[CARD_MAC_BYTES])
+bool nic_choose_mac(uint8_t mac[CARD_MAC_BYTES], struct text *why)
 {
-    bool is_chosen = getrandom(mac, CARD_MAC_BYTES, 0) == CARD_MAC_BYTES;
+    if (getrandom(mac, CARD_MAC_BYTES, 0) != CARD_MAC_BYTES)
+        return failure(why, CODE_HOST_RESOURCES,
+                       "cannot choose a MAC address: the host provides no random numbers");
     mac[0] = (uint8_t)((mac[0] & 0xfc) | 2);
-    return is_chosen;
+    return true;
 }
 
 static bool choose_network(struct card_options *card, const struct remarks *remarks,
@@ -39,13 +41,8 @@ static bool choose_network(struct card_options *card, const struct remarks *rema
 bool nic_parse_new(struct card_options *card, char *value, const struct remarks *remarks,
                    struct text *why)
 {
-    if (!vm_nic_parse(card, value, why) || !choose_network(card, remarks, why))
-        return false;
-    if (!memory_is_zero(card->mac, sizeof(card->mac)) || nic_choose_mac(card->mac))
-        return true;
-    text_fail(why, CODE_HOST_RESOURCES,
-              "cannot choose a MAC address: the host provides no random numbers");
-    return false;
+    return vm_nic_parse(card, value, why) && choose_network(card, remarks, why) &&
+           (!memory_is_zero(card->mac, sizeof(card->mac)) || nic_choose_mac(card->mac, why));
 }
 
 // Only virtio has several queues and tells its MTU.

@@ -6,8 +6,8 @@
 #include "hypervisor/errors/remarks.h"
 #include "hypervisor/vm/vm.h"
 
-// A locally administered one. False without a sentence: the host has no random numbers.
-bool nic_choose_mac(uint8_t mac[CARD_MAC_BYTES]);
+// A locally administered one.
+bool nic_choose_mac(uint8_t mac[CARD_MAC_BYTES], struct text *why);
 // vm_nic_parse, which also chooses the network for "auto", and a MAC address if none is given.
 bool nic_parse_new(struct card_options *card, char *value, const struct remarks *remarks,
                    struct text *why);

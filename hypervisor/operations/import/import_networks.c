@@ -161,11 +161,7 @@ static bool add_nic(struct import_plan *plan, const struct source_nic *nic, bool
         return true;
     source_omit(vm, "the MAC address of %s, which the source does not give: it gets a new one",
                 nic->label);
-    if (nic_choose_mac(planned->card.mac))
-        return true;
-    text_fail(why, CODE_HOST_RESOURCES,
-              "cannot choose a MAC address: the host provides no random numbers");
-    return false;
+    return nic_choose_mac(planned->card.mac, why);
 }
 
 // --- all NICs ------------------------------------------------------------------------------------

@@ -15,8 +15,8 @@
 #include "base/json.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/errors/remarks.h"
-#include "hypervisor/link/control_call.h"
 #include "hypervisor/manage/tolerance/standby.h"
+#include "hypervisor/operations/change.h"
 #include "hypervisor/storage/disk_switch.h"
 #include "hypervisor/storage/mirror.h"
 #include "hypervisor/vm/catalog/disk_owner.h"
@@ -111,11 +111,7 @@ static bool switch_over(struct moving *moving, unsigned index, const struct mirr
     json_add_text(arguments, "device", mirror->source);
     json_add_text(arguments, "target", mirror->target);
     json_add_flag(arguments, "needs_copy", !mirror->lacks_space);
-    int socket = vm_connect(vm, "control", mirror->why);
-    bool is_done =
-        socket >= 0 && control_call(socket, "block-switch", arguments, NULL, mirror->why);
-    json_object_put(arguments);
-    return is_done;
+    return change_ask(vm, "block-switch", arguments, NULL, mirror->why);
 }
 
 // False: it is served on another node.

@@ -93,7 +93,6 @@ static bool note_cloud_init(struct steps *steps, const struct vm *next, const st
     bool is_valid =
         declaration_add_cloud_init(from, next, &(struct cloud_init_wish){.changes = NULL}, why) &&
         declaration_add_cloud_init(to, wanted, &wish, why);
-    cloud_init_release(&wish);
     *differs = is_valid && steps_note_differences(steps, from, to);
     return is_valid;
 }

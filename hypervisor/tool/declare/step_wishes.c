@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "fs/protocol/command_event.h"
 #include "hypervisor/errors/failure.h"
+#include "hypervisor/operations/change.h"
 #include "hypervisor/operations/devices/attach.h"
 #include "hypervisor/operations/devices/nic.h"
 #include "hypervisor/operations/devices/resize.h"
@@ -46,7 +47,7 @@ static const struct remarks warnings = {.take = show_warning};
 static bool interpret(const struct step_order *order, struct tool_options *options)
 {
     return tool_interpret(&order->call, options, &warnings, order->why) ||
-           failure(order->why, CODE_USAGE, "%s", order->why->bytes);
+           change_refuse(order->why);
 }
 
 // --- the wishes ----------------------------------------------------------------------------------
@@ -96,7 +97,7 @@ static bool plug(struct vm *vm, const struct step_order *order)
     if (device->option->id == TOOL_OPTION_DISK)
         wish.disks[wish.disk_count++] = device->value;
     else if (!nic_parse_new(&wish.cards[wish.card_count++], device->value, &warnings, order->why))
-        return failure(order->why, CODE_USAGE, "%s", order->why->bytes);
+        return change_refuse(order->why);
     return (order->kind == STEP_DETACH ? detach_run : attach_run)(vm, &wish, &warnings, order->why);
 }
 

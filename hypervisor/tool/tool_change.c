@@ -7,8 +7,6 @@
 #include "hypervisor/operations/settings/settings.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_cloud_init.h"
-#include "hypervisor/tool/tool_firmware.h"
-#include "hypervisor/tool/tool_revision.h"
 
 static void add_withdrawn(struct settings_wish *wish, const char *list)
 {
@@ -49,6 +47,15 @@ static int run_set(const struct cli_call *call)
 
 // --- command line --------------------------------------------------------------------------------
 
+static const struct cli_option reset_options[] = {
+    {.name = "reset-uefi", .help = "Discard the UEFI variables, including the boot entries"},
+    {.name = "reset-tpm", .help = "Replace the TPM by a new one; what it has sealed is lost"},
+    {.name = "update-certificates",
+     .help = "Add Microsoft's 2023 certificates to the Secure Boot keys; BitLocker may then ask "
+             "for its recovery key"},
+    {0},
+};
+
 static const struct cli_option pending_options[] = {
     {.name = "allow-pending",
      .help =
@@ -72,8 +79,8 @@ const struct cli_command tool_set_command = {
     .examples = "lunvm set web --memory 4G --vcpus 4 --allow-pending\n"
                 "lunvm set web --cancel-pending vcpus\n"
                 "lunvm set web --cpu-limit 1.5 --nic-rate-limit 100Mbit\n",
-    .options = {tool_hardware_options, tool_setting_options, tool_firmware_reset_options,
-                tool_policy_options, tool_cloud_init_options, pending_options,
-                tool_revision_options, tool_outcome_options},
+    .options = {tool_hardware_options, tool_setting_options, reset_options, tool_policy_options,
+                tool_cloud_init_options, pending_options, tool_revision_options,
+                tool_outcome_options},
     .run = run_set,
 };

@@ -9,7 +9,6 @@
 #include "base/text.h"
 #include "hypervisor/operations/settings/define.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/tool/tool_revision.h"
 
 static int run_define(const struct cli_call *call)
 {

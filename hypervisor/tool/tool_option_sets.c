@@ -185,3 +185,13 @@ const struct cli_option tool_salvage_options[] = {
      .help = "Restore what is intact of a damaged backup, and list what is lost"},
     {0},
 };
+
+const struct cli_option tool_revision_options[] = {
+    {.name = "if-revision",
+     .value = "REVISION",
+     .help = "Change nothing unless this is still the revision that was read",
+     .details =
+         "'lunvm show --json' has those of the settings and the notes, 'lunvm ha status "
+         "--json' that of the HA settings, and 'lunvm backup-job list --json' that of a job."},
+    {0},
+};

@@ -65,6 +65,7 @@ extern const struct cli_option tool_migration_options[]; // the rest of a live m
 extern const struct cli_option tool_restore_options[];   // how saved memory is read
 extern const struct cli_option tool_event_options[];     // --json: progress events
 extern const struct cli_option tool_salvage_options[];
+extern const struct cli_option tool_revision_options[];
 extern const struct cli_option tool_chain_options[];   // --ignore-time
 extern const struct cli_option tool_outcome_options[]; // --json: see tool_outcome_keep()
 

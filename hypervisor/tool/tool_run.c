@@ -1,21 +1,54 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/text.h"
 #include "hypervisor/engine/engine.h"
 #include "hypervisor/link/terminal.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/tool/tool_create.h"
-#include "hypervisor/tool/tool_firmware.h"
 #include "hypervisor/vm/files/vm_generation.h"
 #include "hypervisor/vm/hardware/machine_clock.h"
 #include "hypervisor/vm/hardware/pci_places.h"
+#include "hypervisor/vm/nvram/nvram_file.h"
+#include "hypervisor/vm/nvram/uefi_files.h"
 #include "hypervisor/vm/vm_uuid.h"
+
+static bool load_default_variables(struct machine_options *machine, struct text *why)
+{
+    int shared = nvram_create();
+    struct nvram *variables = shared >= 0 ? nvram_map(shared) : NULL;
+    CLEANUP_CLOSE int file =
+        variables != NULL ? open(UEFI_HOST_VARIABLES, O_RDONLY | O_CLOEXEC) : -1;
+    int result = file >= 0 ? nvram_file_read(file, variables) : -errno;
+    if (result != 0)
+        text_fail(why, code_of_errno(result), UEFI_HOST_VARIABLES ": %s", strerror(-result));
+    bool is_loaded = result == 0 && uefi_check_variables(variables, UEFI_HOST_VARIABLES, why) &&
+                     uefi_apply_secure_boot(variables, machine->hardware.uefi, why);
+    machine->files[MACHINE_FILE_VARIABLES] = shared;
+    nvram_unmap(variables);
+    return is_loaded;
+}
+
+// The variables last until the command ends.
+static bool prepare_firmware(struct machine_options *machine, struct text *why)
+{
+    if (machine->hardware.has_tpm) {
+        text_fail(why, CODE_UNSUPPORTED,
+                  "--tpm needs a VM with a directory; use `lunvm create` and `lunvm start`");
+        return false;
+    }
+    if (machine->hardware.uefi == HARDWARE_UEFI_OFF)
+        return true;
+    machine->boot.uefi_code = uefi_choose_code(&machine->hardware, machine->boot.firmware, why);
+    return machine->boot.uefi_code != NULL && load_default_variables(machine, why);
+}
 
 static void on_end(int signal)
 {
@@ -54,7 +87,7 @@ static int run_run(const struct cli_call *call)
     TEXT(problem, VM_PATH_BYTES);
     if (!engine_can(engine_of(&options.machine), &options.machine, ENGINE_TEMPORARY_VMS,
                     &problem) ||
-        !tool_firmware_prepare_run(&options.machine, &problem))
+        !prepare_firmware(&options.machine, &problem))
         return tool_fail_why(CODE_START, &problem);
     if (options.machine.cdroms[0].file != NULL)
         return tool_refuse("a CD image is served from a VM's volume; use `lunvm create --cdrom`");

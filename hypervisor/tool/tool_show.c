@@ -17,7 +17,7 @@
 #include "hypervisor/tool/tool_cloud_init.h"
 #include "hypervisor/tool/tool_engine.h"
 #include "hypervisor/tool/tool_labels.h"
-#include "hypervisor/tool/tool_revision.h"
+#include "hypervisor/vm/files/revision.h"
 #include "hypervisor/vm/files/vm_notes.h"
 #include "hypervisor/vm/hardware/cpu_features.h"
 #include "hypervisor/vm/nvram/uefi_files.h"

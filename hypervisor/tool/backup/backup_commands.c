@@ -2,7 +2,6 @@
 #include "hypervisor/tool/backup/backup_commands.h"
 
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/tool/tool_revision.h"
 
 static int hand_over(const struct cli_call *call)
 {

@@ -15,9 +15,9 @@
 #include "hypervisor/tool/backup/backup_commands.h"
 #include "hypervisor/tool/backup/backup_work.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/tool/tool_revision.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
 #include "hypervisor/vm/catalog/vm_names.h"
+#include "hypervisor/vm/files/revision.h"
 #include "hypervisor/vm/vm_labels.h"
 
 enum {

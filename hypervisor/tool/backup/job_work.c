@@ -16,8 +16,8 @@
 #include "hypervisor/manage/recovery/manifest.h"
 #include "hypervisor/tool/backup/backup_work.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/tool/tool_revision.h"
 #include "hypervisor/vm/catalog/vm_names.h"
+#include "hypervisor/vm/files/revision.h"
 
 enum { JOBS_AT_ONCE = 2, AGAIN_S = 60 };
 

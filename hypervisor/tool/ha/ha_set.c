@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "hypervisor/operations/ha/ha_change.h"
 #include "hypervisor/tool/ha/ha_commands.h"
-#include "hypervisor/tool/tool_revision.h"
+#include "hypervisor/tool/tool_options.h"
 
 static void read_all(const struct cli_call *call, const char *option, struct paths *values)
 {

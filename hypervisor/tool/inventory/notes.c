@@ -11,7 +11,6 @@
 #include "hypervisor/operations/settings/labels.h"
 #include "hypervisor/storage/cloud_init/user_text.h"
 #include "hypervisor/tool/tool.h"
-#include "hypervisor/tool/tool_revision.h"
 #include "hypervisor/vm/files/vm_notes.h"
 
 enum { WHY_BYTES = 2 * PATH_MAX };

@@ -19,7 +19,6 @@
 #include "fs/protocol/annex/annex.h"
 #include "fs/protocol/copying/file_copy.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/manage/records/record_answer.h"
 #include "hypervisor/manage/tolerance/standby.h"
 #include "hypervisor/operations/hold.h"
 #include "hypervisor/operations/jobs.h"

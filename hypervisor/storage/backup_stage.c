@@ -13,7 +13,6 @@
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
-#include "base/memory.h"
 #include "base/text.h"
 #include "fs/protocol/copying/file_copy.h"
 #include "hypervisor/errors/codes.h"

@@ -2,7 +2,6 @@
 // lunvm set.
 #include <string.h>
 
-#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/operations/settings/settings.h"
 #include "hypervisor/tool/tool.h"

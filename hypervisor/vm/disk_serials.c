@@ -14,7 +14,6 @@
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/json.h"
-#include "base/memory.h"
 #include "base/space/full_volume.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"

@@ -6,11 +6,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
-#include <linux/fs.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -69,17 +67,6 @@ bool machine_directory_check_unreserved(const char *target, struct text *why)
               "give it up with `lunvm delete`",
               target);
     return false;
-}
-
-bool machine_file_remove(const char *path)
-{
-    int result = path_named_unlink(path);
-    if (result == -EPERM && strstr(path, "/" MACHINE_SNAPSHOTS "/") != NULL) {
-        CLEANUP_CLOSE int file = path_named_open(path, O_RDONLY | O_NOFOLLOW, 0);
-        if (file >= 0 && ioctl(file, FS_IOC_SETFLAGS, &(long){0}) == 0)
-            result = path_named_unlink(path);
-    }
-    return result == 0 || result == -ENOENT;
 }
 
 // A command that has opened the directory before it was hidden, as for a snapshot, may still add
@@ -386,12 +373,4 @@ bool machine_disk_make_apart(const char *directory, const char *wish, machine_na
         text_fail(why, code_of_errno(-result), "cannot create a disk of size %s in %s: %s", wish,
                   directory, path_beneath_error_text(result));
     return result == 0;
-}
-
-void machine_disk_unmake(const char *directory, const char *name)
-{
-    TEXT(path, 2 * PATH_MAX);
-    text_add(&path, "%s/%s", directory, name);
-    if (strchr(name, '/') == NULL)
-        path_named_unlink(path.bytes);
 }

@@ -34,8 +34,6 @@ void machine_directory_name_warm(const char *target, struct text *path);
 // False if such an import is going to create `target`.
 bool machine_directory_check_unreserved(const char *target, struct text *why);
 
-// It is not there any more, also if it was immutable as a part of a snapshot. False with errno.
-bool machine_file_remove(const char *path);
 // So that every node has it: a copy of `from`, in the place of what had that name.
 bool machine_file_take_in(const char *directory, const char *from, const char *name,
                           struct text *why);
@@ -58,4 +56,3 @@ bool machine_disk_make(const char *directory, const char *wish, char name[PATH_M
 typedef bool machine_name_test(const void *context, const char *name);
 bool machine_disk_make_apart(const char *directory, const char *wish, machine_name_test *is_taken,
                              const void *context, char name[PATH_MAX], struct text *why);
-void machine_disk_unmake(const char *directory, const char *name); // if it is new

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fnmatch.h>
-#include <string.h>
 
 #include "base/cleanup.h"
 #include "base/host/paths.h"

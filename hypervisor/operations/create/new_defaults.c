@@ -19,7 +19,6 @@
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/manage/host/default_engine.h"
 #include "hypervisor/operations/settings/alter.h"
-#include "hypervisor/vm/vm_check.h"
 
 enum { WHY_BYTES = PATH_MAX + 300 };
 

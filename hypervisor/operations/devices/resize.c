@@ -20,7 +20,6 @@
 #include "hypervisor/vm/program.h"
 #include "hypervisor/vm/vm.h"
 #include "hypervisor/vm/vm_access.h"
-#include "hypervisor/vm/vm_parts.h"
 
 static bool resize_running(const struct vm *vm, const char *file, uint64_t bytes, struct text *why)
 {

@@ -4,8 +4,8 @@
 #include <libgen.h>
 #include <string.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
-#include "base/cleanup.h"
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/text.h"

@@ -2,7 +2,6 @@
 #include "hypervisor/operations/moving/disk_move.h"
 
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -26,7 +25,6 @@
 #include "hypervisor/vm/disk_serials.h"
 #include "hypervisor/vm/foreign_disk.h"
 #include "hypervisor/vm/vm_access.h"
-#include "hypervisor/vm/vm_parts.h"
 
 enum { LITTLE_BYTES = 4 << 20, STILL_BEARABLE_BYTES = 256 << 20 };
 

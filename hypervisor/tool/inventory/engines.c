@@ -2,7 +2,6 @@
 // lunvm engines. Its table is made by asking the checks that refuse a command, and the one in
 // docs/reference/vm.md from its JSON.
 #include <stdio.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/cli/json.h"

@@ -16,7 +16,6 @@
 #include "hypervisor/operations/relocate.h"
 #include "hypervisor/operations/rename.h"
 #include "hypervisor/tool/tool_power.h"
-#include "hypervisor/vm/catalog/vm_disks.h"
 
 enum { WHY_BYTES = 3 * PATH_MAX };
 

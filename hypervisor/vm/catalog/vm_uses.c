@@ -172,7 +172,7 @@ static bool is_seen_apart(struct finding *finding, const char *path)
             ? NULL
             : vm_glance_find(vm, strcmp(name, VM_DESCRIPTION) == 0 ? PEEK_CONTENT : PEEK_STATUS,
                              name, "");
-    if (seen == NULL || seen->inode == finding->wanted.st_ino ||
+    if (seen == NULL || seen->error != 0 || seen->inode == finding->wanted.st_ino ||
         vm->inode == finding->wanted.st_ino)
         return false;
     const char *folder = finding->glance.real_folder;

@@ -173,6 +173,7 @@ static int handle_info(struct status_source *source, struct json_object *argumen
     (void)arguments, (void)why;
     mount_options_to_text(&source->options, &options);
     json_add_text(result, "version", LUNFS_VERSION);
+    json_add_text(result, "peer_version_min", LUNFS_PEER_VERSION_MIN);
     json_add_text(result, "device", source->device);
     json_add_text(result, "mount", source->directory);
     json_add_text(result, "options", options.bytes);

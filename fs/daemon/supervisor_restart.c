@@ -142,12 +142,22 @@ static bool is_running(const char *socket)
            json_flag(nodes, "running");
 }
 
-// Only a daemon of release 0.4.0 can have such hosts beside it. One that does not run cannot tell,
-// and is restarted only with --force.
+static bool refuses_old_hosts(const char *socket)
+{
+    CLEANUP_JSON struct json_object *info = NULL;
+    TEXT(no_answer, 1); // it is then asked for its hosts
+    return control_client_call(socket, "info", NULL, &info, &no_answer) == 0 &&
+           strverscmp(json_text(info, "peer_version_min"), LUNFS_PEER_VERSION_MIN) >= 0;
+}
+
+// Only a daemon of release 0.4.0 can have such hosts beside it, and the question waits for the LUN.
+// One that does not run cannot tell, and is restarted only with --force.
 static int check_hosts(const char *socket, struct text *why)
 {
     CLEANUP_JSON struct json_object *state = NULL;
     TEXT(problem, 160);
+    if (refuses_old_hosts(socket))
+        return 0;
     if (control_client_call(socket, "upgrade-state", NULL, &state, &problem) != 0) {
         if (!is_running(socket))
             return 0;

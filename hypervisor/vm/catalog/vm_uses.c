@@ -65,16 +65,23 @@ static bool is_image(const char *name)
     return format == VHD_FORMAT_VHD || format == VHD_FORMAT_VHDX;
 }
 
-static void find_parents(const char *disk, struct paths *parents)
+// 0, or the -errno of a read that has failed. An image that is missing, damaged or not the caller's
+// to read is no such failure: it would be one for ever.
+static int find_parents(const char *disk, struct paths *parents)
 {
     struct noting_opener opener = {.opener = {open_and_note}, .parents = parents};
     struct vhd_image *image;
     if (!is_image(disk))
-        return;
+        return 0;
     vhd_posix_opener_init(&opener.posix, VHD_POSIX_NO_LOCK);
-    if (vhd_chain_open(&opener.opener, disk, vhd_format_of_name(disk), VHD_CHAIN_SAME_UUID, &image,
-                       NULL) == 0)
+    int result = vhd_chain_open(&opener.opener, disk, vhd_format_of_name(disk), VHD_CHAIN_SAME_UUID,
+                                &image, NULL);
+    if (result == 0)
         vhd_image_close(image);
+    return result == -EIO || result == -ENOTCONN || result == -ENOMEM || result == -EMFILE ||
+                   result == -ENFILE
+               ? result
+               : 0;
 }
 
 struct listing {
@@ -100,8 +107,11 @@ static bool list_description(const struct listing *listing)
 static bool list_disk(const struct listing *listing, const char *disk)
 {
     CLEANUP_PATHS struct paths parents = {.count = 0};
-    bool continues = list_file(listing, disk, VM_USE_DISK);
-    find_parents(disk, &parents);
+    const struct vm_use use = {.vm = listing->vm,
+                               .file = disk,
+                               .kind = VM_USE_DISK,
+                               .parents_error = find_parents(disk, &parents)};
+    bool continues = listing->visit(listing->context, &use);
     for (size_t i = 0; i < parents.count && continues; i++)
         continues = list_file(listing, parents.each[i], VM_USE_PARENT);
     return continues;
@@ -136,6 +146,8 @@ bool vm_uses_list(const struct vm *vm, vm_use_visitor *visit, void *context)
 // --- all VMs -------------------------------------------------------------------------------------
 
 struct finding {
+    const char *path;
+    struct text *cause; // for which the search cannot tell
     struct stat wanted, except;
     vm_use_visitor *visit;
     void *context;
@@ -182,12 +194,32 @@ static bool is_seen_apart(struct finding *finding, const char *path)
     return true;
 }
 
+static int is_image_entry(const struct dirent *entry)
+{
+    return is_image(entry->d_name);
+}
+
+static bool is_or_has_image(const char *path)
+{
+    struct dirent **entries = NULL;
+    int count = scandir(path, &entries, is_image_entry, NULL);
+    for (int i = 0; i < count; i++)
+        free(entries[i]);
+    free((void *)entries);
+    return count > 0 || is_image(path);
+}
+
 // The path as the VM names it may lead through links, which it needs as much as the file. A VM on
 // a copy of the volume is refused the original's files, so it does not use them.
 static bool visit_if_reached(void *context, const struct vm_use *use)
 {
     struct finding *finding = context;
     struct vm_use found = *use;
+    if (use->parents_error != 0 && is_or_has_image(finding->path)) {
+        text_fail(finding->cause, code_of_errno(use->parents_error), "%s: %s", use->file,
+                  strerror(-use->parents_error));
+        return false;
+    }
     if (is_seen_apart(finding, use->file))
         return true;
     CLEANUP_FREE char *real = realpath(use->file, NULL);
@@ -207,21 +239,6 @@ static bool has_name(const char *text, const char *name)
             return true;
     }
     return false;
-}
-
-static int is_image_entry(const struct dirent *entry)
-{
-    return is_image(entry->d_name);
-}
-
-static bool is_or_has_image(const char *path)
-{
-    struct dirent **entries = NULL;
-    int count = scandir(path, &entries, is_image_entry, NULL);
-    for (int i = 0; i < count; i++)
-        free(entries[i]);
-    free((void *)entries);
-    return count > 0 || is_image(path);
 }
 
 // `unreadable` is the answer for a file that cannot be read.
@@ -299,10 +316,13 @@ bool vm_uses_find(const struct vm_uses_query *query, vm_use_visitor *visit, void
 {
     CLEANUP_PATHS struct paths mounted = {.count = 0};
     CLEANUP_PATHS struct paths vms = {.count = 0};
-    struct finding finding = {
-        .visit = visit, .context = context, .glance.reach = VM_GLANCE_DISKS_AND_BOOT_FILES};
-    const struct paths *volumes = query->volumes != NULL ? query->volumes : &mounted;
     TEXT(cause, PATH_MAX + 100);
+    struct finding finding = {.path = query->path,
+                              .cause = &cause,
+                              .visit = visit,
+                              .context = context,
+                              .glance.reach = VM_GLANCE_DISKS_AND_BOOT_FILES};
+    const struct paths *volumes = query->volumes != NULL ? query->volumes : &mounted;
     if (lstat(query->path, &finding.wanted) != 0) {
         if (errno == ENOENT)
             return true;

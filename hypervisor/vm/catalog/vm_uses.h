@@ -29,6 +29,8 @@ struct vm_use {
     const char *file;
     enum vm_use_kind kind;
     bool is_pending;   // from the next boot on
+    int parents_error; // -errno: this disk could not be read, and may have parents that are not
+                       // listed
     const char *below; // what follows the query's path in the file's; "": it is that file
 };
 

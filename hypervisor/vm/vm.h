@@ -132,8 +132,6 @@ void vm_adopt(struct vm *vm, struct vm *derived);
 void vm_pending_replace(struct vm *vm, struct json_object *pending);
 void vm_pending_set(struct vm *vm, const char *member, struct json_object *value);
 void vm_pending_drop(struct vm *vm, const char *member);
-// The version that vm.json gets.
-unsigned vm_version(const struct vm *vm);
 // What vm.json says; the caller's.
 struct json_object *vm_describe(const struct vm *vm);
 // Writes vm.json into `directory`, the machine's or one that will become it: after a crash the old

@@ -110,12 +110,6 @@ static unsigned version_of(const struct vm *vm)
                                                                                                 : 3;
 }
 
-unsigned vm_version(const struct vm *vm)
-{
-    CLEANUP_JSON struct json_object *json = vm_describe(vm);
-    return (unsigned)json_number(json, "version");
-}
-
 struct json_object *vm_describe(const struct vm *vm)
 {
     struct machine_options placed = vm->machine; // a new VM's devices have no slots yet

@@ -56,7 +56,7 @@ static int compare(const void *left, const void *right)
 static bool is_of_user(const char *directory)
 {
     static struct vm vm;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a VM that cannot be loaded counts as root's
     if (!vm_load(&vm, directory, &ignored))
         return false;
     bool is = vm.origin.is_user_writable;
@@ -182,7 +182,7 @@ static bool is_running(const char *directory)
 {
     static struct vm vm;
     struct vm_runner runner = {.is_running = false};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a VM that cannot be opened counts as not running
     if (vm_find(&vm, directory, &ignored))
         vm_find_runner(&vm, &runner);
     return runner.is_running;
@@ -248,9 +248,13 @@ static const char *find_excuse(const struct autostart_vm *entry, bool *restores)
     static struct vm vm;
     struct vm_labels labels;
     char host[HOST_NAME_MAX + 1];
-    TEXT(ignored, 1);
-    if (!vm_find(&vm, entry->directory, &ignored) || !vm_labels_read(&vm, &labels, &ignored) ||
-        !labels.autostart.is_on)
+    TEXT(problem, WHY_BYTES);
+    bool is_found = vm_find(&vm, entry->directory, &problem);
+    if (is_found && !vm_labels_read(&vm, &labels, &problem)) {
+        vm_log("%s", problem.bytes);
+        return "its labels cannot be read";
+    }
+    if (!is_found || !labels.autostart.is_on)
         return "it was moved or changed meanwhile";
     *restores = vm_is_saved(&vm);
     autostart_find_host(&vm, &labels.autostart, host);

@@ -122,7 +122,7 @@ bool hold_end(const struct hold *hold, const struct vm *vm, const char *volume, 
 static bool run_held(const struct vm *vm, const struct snapshot_order *order, struct text *why)
 {
     struct hold hold = {.is_of_disks = false};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // only the first failure is reported
     // A relocation that has the lock is about to ask for the hold.
     if (!snapshot_wait_for_lock(vm, why) || !hold_check_supervisor(vm, why) ||
         !hold_begin(&hold, vm, why))

@@ -28,7 +28,7 @@ static bool call(const char *path, const char *command, struct json_object *argu
                  struct json_object **result)
 {
     const struct timeval patience = {.tv_sec = LOOK_EVERY_S};
-    TEXT(ignored, 100);
+    TEXT(ignored, 100); // the caller is told of the failure
     int socket = local_socket_connect(path);
     if (socket < 0)
         return false;

@@ -41,7 +41,7 @@ static const char *default_name(const struct survey *survey)
 // NULL if the node is below x86-64-v2.
 static const char *highest_level(const struct cpu_features *features)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // it takes the missing features, which are not shown here
     for (unsigned level = HARDWARE_CPU_V4; level >= HARDWARE_CPU_V2; level--) {
         if (cpu_features_reach(features, level, &ignored))
             return cpu_baseline_names[level];
@@ -84,7 +84,7 @@ static void find_gaps(const struct survey *survey, const struct cpu_features *no
 // A level that a node lacks is named only if it has the one below.
 static bool is_worth_saying(const struct cpu_features *node, enum hardware_cpu baseline)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // it takes the missing features, which are not shown here
     return (baseline != HARDWARE_CPU_V3 && baseline != HARDWARE_CPU_V4) ||
            cpu_features_reach(node, baseline - 1, &ignored);
 }
@@ -195,7 +195,7 @@ static bool suits_all_nodes(const struct survey *survey, const struct cpu_featur
 // A host without KVM has no say, so any recorded node stands for it.
 static bool find_reference(const struct survey *survey, struct cpu_features *host, struct text *why)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a host need not have KVM
     if (engine_find_cpu(host, &ignored))
         return true;
     if (survey->nodes.count == 0) {

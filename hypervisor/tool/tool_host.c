@@ -40,7 +40,7 @@ static void warn_of_absent_hosts(void)
 {
     static struct nodes nodes;
     struct members members;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without corosync, there is no other host to warn of
     members_read(&members);
     nodes_read(&nodes, &ignored);
     for (unsigned i = 0; i < nodes.count; i++) {
@@ -80,7 +80,7 @@ static uint64_t shutdown_age_ms(void)
                                 "--property=ActiveState,ActiveExitTimestampMonotonic",
                                 "multi-user.target", NULL};
     CLEANUP_FREE char *said = NULL;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // if systemd does not answer, the shutdown counts as just begun
     if (access("/run/systemd/system", F_OK) != 0 || !command_run(show, NULL, &said, &ignored) ||
         strstr(said, "ActiveState=inactive") == NULL || strstr(said, left) == NULL)
         return 0;

@@ -168,7 +168,7 @@ static int show(struct vm *vm, const struct tool_options *options)
     static struct vm_status_source source;
     static struct vm_notes notes;
     TEXT(reason, 400);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // notes that cannot be read are shown as empty
     TEXT(why, PATH_MAX + 300);
     struct vm_labels labels;
     vm_notes_read(vm, &notes, &ignored);

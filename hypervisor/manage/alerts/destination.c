@@ -176,7 +176,7 @@ static bool take_server(struct destination *destination, const char *value, stru
     char copy[VALUE_BYTES];
     const char *server = copy_trimmed(value, copy);
     TEXT(url, VALUE_BYTES);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // it takes the origin, which is only parsed here
     text_add(&url, "smtp://%s", server);
     text_copy(destination->server, sizeof(destination->server), server);
     if (consists_of(server, ALPHANUMERIC "._-:[]") && strlen(server) <= ADDRESS_BYTES_MAX &&

@@ -63,7 +63,7 @@ static void report_overdue(const struct backup_job *job, bool is_running, uint64
     time_t due = (time_t)backup_job_due_time(job, now);
     struct stat status;
     TEXT(detail, EVENT_MESSAGE_BYTES);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without the lock, it is left to another host or a later round
     CLEANUP_CLOSE int late = json_folder_lock(
         &job->record.folder, record_file(&job->record, BACKUP_JOB_LATE).name, false, &ignored);
     if (late < 0 || fstat(late, &status) != 0 ||
@@ -85,7 +85,7 @@ bool backup_jobs_list_due(struct paths *names, struct text *why)
     for (size_t i = 0; i < all.count; i++) {
         BACKUP_JOB(job);
         uint64_t now = clock_now_s(CLOCK_REALTIME);
-        TEXT(ignored, 1);
+        TEXT(ignored, 1); // only the first failure is reported
         if (!backup_job_load(&job, all.each[i], is_whole ? why : &ignored)) {
             is_whole = false;
             continue;

@@ -29,7 +29,7 @@ void job_figures_measure(const struct vm_backup *backup, uint64_t duration_ms)
     CLEANUP_FREE struct vm *vm = memory_new(sizeof(*vm));
     CLEANUP_PATHS struct paths excluded = {.count = 0};
     TEXT(snapshot, JOB_SNAPSHOT_BYTES);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the figure stays unset, which must not fail a backup that was made
     CLEANUP_CONTENTS struct backup_contents contents = {
         .vm = vm, .snapshot = snapshot.bytes, .excluded = &excluded};
     figures->duration_ms = duration_ms;
@@ -52,7 +52,7 @@ void job_figures_count(const struct backup_job *job, struct repository *reposito
         uint64_t good = 0;
         SERIES(series);
         TEXT(name, NAME_MAX + 1);
-        TEXT(ignored, 1);
+        TEXT(ignored, 1); // the figures of such a series stay as they were
         if (own == NULL)
             continue;
         backup_job_name_series(job, vm->identity, own->number, &name);

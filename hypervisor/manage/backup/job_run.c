@@ -402,7 +402,7 @@ static bool run_locked(struct backup_job *job, int lock, const struct backup_run
 {
     REPOSITORY(repository);
     TEXT(failures, ERROR_BYTES);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // only the first failure is reported
     struct run run = {.job = job,
                       .options = options,
                       .repository = &repository,
@@ -495,7 +495,7 @@ bool backup_job_remove(const char *name, struct text *why)
 {
     BACKUP_JOB(job);
     const struct record *record = &job.record;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a damaged state must not prevent the removal
     if (!record_take(&job.record, &backup_job_records, name, false, why))
         return false;
     // A job that is damaged can be removed too.

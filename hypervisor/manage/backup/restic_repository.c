@@ -145,7 +145,7 @@ static void keep_times(const struct series *series, const struct bands *bands, c
 {
     CLEANUP_JSON struct json_object *times = bands_describe(bands, BANDS_TIMES);
     CLEANUP_PATHS struct paths older = {.count = 0};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // old times that stay only take space
     series_list_files(&series->folder, SERIES_TIMES, &older, &ignored);
     for (size_t i = 0; i < older.count; i++) {
         if (strcmp(older.each[i], base) != 0)

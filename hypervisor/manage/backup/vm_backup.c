@@ -337,7 +337,7 @@ static bool check_still_good(struct series *series, struct text *why)
 static void clean_up(const struct vm_backup *backup, struct series *series)
 {
     TEXT(kept, JOB_SNAPSHOT_BYTES);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a VM that is not found keeps its snapshots until a later run
     bool is_clean = series_clean(series, backup->leftover);
     if (!selection_locate(backup->vm, &ignored))
         return;

@@ -21,7 +21,7 @@ struct question {
 uint64_t host_records_nodes(struct nodes *nodes)
 {
     struct members members;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without corosync, this host counts as the only one
     if (nodes_read(nodes, &ignored)) {
         members_read(&members);
         return members.online | UINT64_C(1) << nodes->own;
@@ -103,7 +103,7 @@ void host_records_ask_each(const struct nodes *nodes, uint64_t which, struct jso
 {
     struct background jobs[NODES_MAX];
     uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + EACH_MS;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller sees NULL for a host that has failed
     for (unsigned i = 0; i < nodes->count; i++) {
         if ((which >> i & 1) != 0 && i != nodes->own)
             background_begin(&jobs[i], ask_listener,

@@ -53,7 +53,7 @@ static struct json_object *sample_vms(void)
     local_vms_list(&folders);
     for (size_t i = 0; i < folders.count; i++) {
         struct json_object *usage = NULL;
-        TEXT(ignored, 1);
+        TEXT(ignored, 1); // a VM that is ending or does not answer has no sample
         TEXT(path, PATH_MAX);
         if (!local_vm_load(folders.each[i], &vm, &ignored))
             continue;

@@ -111,7 +111,7 @@ struct json_object *host_request_report(const char *host, uint64_t measure_ms,
 struct json_object *host_request_survey(const char *host, const char *command)
 {
     struct json_object *request = json_object_new_object();
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller sees NULL for a host that has failed
     json_add_text(request, "what", "survey");
     json_add_text(request, "command", command);
     return ask(host, request, false, &ignored);
@@ -168,7 +168,7 @@ bool host_request_step(const char *host, const char *step, const char *argument,
 void host_request_release(const char *host, const char *directory)
 {
     struct json_object *request = json_object_new_object();
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a claim that stays is reported by whatever needs the disk
     json_add_text(request, "what", "release");
     json_add_text(request, "directory", directory);
     json_object_put(ask(host, request, true, &ignored));

@@ -76,7 +76,7 @@ static bool mount_volume(const char *volume, struct text *why)
                                  "--mountpoint", volume,    NULL};
     const char *const by_systemd[] = {"systemctl", "start", "--", volume, NULL};
     const char *const directly[] = {"mount", "--target", volume, NULL};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // findmnt fails if there is no entry, which is reported below
     if (state_of(volume) != MOUNT_ABSENT)
         return true;
     if (volume[0] != '/' || !command_run(known, NULL, NULL, &ignored)) {
@@ -120,7 +120,7 @@ static bool use_network(const char *argument, struct text *why)
     enum { LISTEN_MS = 10000 };
     static struct nodes nodes;
     char address[INET6_ADDRSTRLEN];
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // it only waits; the caller finds out the result
     (void)argument;
     if (!network_refresh(why) || !nodes_read(&nodes, why))
         return false;

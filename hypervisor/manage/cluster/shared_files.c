@@ -82,7 +82,7 @@ bool maintenance_admits(const struct vm *vm, struct text *why)
 {
     static struct nodes nodes;
     char volume[PATH_MAX];
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without corosync, this host counts as not in maintenance mode
     if (!cpu_volume_of(vm->directory, volume))
         return true;
     CLEANUP_CLOSE int folder = path_named_open_folder(volume, MAINTENANCE, false);

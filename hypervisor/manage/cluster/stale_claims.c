@@ -35,7 +35,7 @@ void stale_claims_ask_last_host(const struct vm *vm)
     static struct nodes nodes;
     struct run_record record;
     struct members members;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without corosync, there is no other host to ask
     run_record_read(vm, &record);
     if (record.end != RUN_OPEN || !nodes_read(&nodes, &ignored))
         return;

@@ -134,7 +134,7 @@ struct json_object *vm_survey_take(const char *command)
     struct members members;
     struct json_object *survey = json_object_new_object();
     unsigned count = 0;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without corosync the survey is empty: no host has answered
     if (!nodes_read(&nodes, &ignored))
         return survey;
     members_read(&members);

@@ -131,7 +131,7 @@ static bool may_stay(const struct agent *agent, const struct sighting *seen)
 {
     static struct nodes nodes;
     CLEANUP_CIB struct cib cib = {.root = NULL};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // if the nodes or the plan cannot be read, the VM may not stay
     unsigned node = nodes_read(&nodes, &ignored) ? nodes_find_host(&nodes, seen->node) : NODES_MAX;
     return node != NODES_MAX && !seen->is_here && cib_read(&cib, &ignored) &&
            ha_plan_may_stay(&cib, resources_find_vm(&cib, agent->key), nodes.each[node].name);
@@ -316,7 +316,7 @@ static bool is_counted_here(struct admission *admission)
 // second host has failed with it. If the plan cannot be made, a start is better than none.
 static bool is_admitted(struct admission *admission)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // if the update fails, the start is admitted unless `admit` refused
     admission->host = agent_parameter("CRM_meta_on_node");
     admission->is_admitted = true;
     if (*admission->host != '\0' && !is_counted_here(admission))
@@ -414,7 +414,7 @@ static int start(struct agent *agent)
 static bool is_on(const struct sighting *seen, const char *host)
 {
     static struct nodes nodes;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without the list of nodes, the VM counts as not on that host
     unsigned node = nodes_read(&nodes, &ignored) ? nodes_find_host(&nodes, seen->node) : NODES_MAX;
     return node != NODES_MAX && node == nodes_find_host(&nodes, host);
 }

@@ -155,7 +155,7 @@ bool agent_pass_policies(const struct agent *agent)
     struct json_object *actions = json_object_new_object();
     bool resets = agent->policies[POLICY_ON_WATCHDOG] == POLICY_GUEST_IN_PLACE;
     bool ignores = agent->policies[POLICY_ON_PANIC] == POLICY_GUEST_IN_PLACE;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the next monitor passes them again
     json_add_text(actions, "watchdog", resets ? "reset" : "poweroff");
     json_add_text(actions, "panic", ignores ? "none" : "shutdown");
     bool is_passed = local_vm_call(agent->folder, "set-action", actions,
@@ -169,7 +169,7 @@ bool agent_waits_for_space(const struct agent *agent)
     struct json_object *usage = NULL;
     bool waits = false;
     TEXT(control, PATH_MAX);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without an answer, no disk counts as waiting for space
     text_add(&control, "%s/control", agent->folder);
     int socket = local_socket_connect(control.bytes);
     if (socket < 0)
@@ -190,7 +190,7 @@ bool agent_waits_for_space(const struct agent *agent)
 static bool uses_volume(const struct agent *agent, const char *volume)
 {
     CLEANUP_CIB struct cib cib = {.root = NULL};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // after a failed read, this host is not fenced from that volume
     return cib_read(&cib, &ignored) &&
            resources_uses_volume(&cib, resources_find_vm(&cib, agent->key), volume);
 }
@@ -221,7 +221,7 @@ void agent_read_health(struct agent *agent, struct mount_health *health)
 void agent_leave_stalled_volumes(const struct agent *agent, const char *host)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // if the fencing fails, this host keeps what it holds on that volume
     mount_type_list_volumes(&volumes);
     for (size_t i = 0; i < volumes.count; i++) {
         struct mount_health health;
@@ -282,7 +282,7 @@ static struct json_object *reach_guest(const void *agent)
     static struct vm vm;
     struct vm_runner before, after;
     struct json_object *answer = NULL;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a guest that does not answer has not been reached
     if (!agent_find_vm(agent, &vm))
         return NULL;
     vm_find_runner(&vm, &before);
@@ -307,7 +307,7 @@ bool agent_reaches_guest(const struct agent *agent, const struct sighting *seen)
 bool agent_record_host(const struct agent *agent, const struct sighting *seen, bool revives)
 {
     static struct nodes nodes;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller is told of the failure
     if (!nodes_read(&nodes, &ignored))
         return false;
     unsigned node = seen->is_here ? nodes.own : nodes_find_host(&nodes, seen->node);
@@ -366,7 +366,7 @@ bool agent_eject_lost_cds(const struct agent *agent)
 void agent_release_disks(const struct agent *agent)
 {
     static struct vm found, vm;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a disk that is not released here keeps its export
     if (!agent_find_vm(agent, &found) || !vm_load(&vm, found.directory, &ignored) ||
         !vm_take(&vm, &ignored))
         return;

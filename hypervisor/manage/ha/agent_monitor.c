@@ -19,7 +19,7 @@ enum { FOLLOW_MS = 25000, TAKE_OVER_SPARE_MS = 60000, MS_PER_S = 1000 };
 static bool set_mark(const struct agent *agent, const char *host, const char *score)
 {
     TEXT(name, NAME_MAX);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller is told of the failure
     text_add(&name, RESOURCE_AT "%s", agent->id);
     return cib_set_transient(host, name.bytes, score, &ignored);
 }
@@ -36,7 +36,7 @@ static int follow(const struct agent *agent, const struct sighting *seen)
 {
     const char *node = seen->node;
     static struct nodes nodes;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without the list of nodes, that host counts as no node
     unsigned index = nodes_read(&nodes, &ignored) ? nodes_find_host(&nodes, node) : NODES_MAX;
     if (index == NODES_MAX)
         return agent_fail(OCF_NOT_RUNNING, "the VM runs on %s, which is no node", node);
@@ -132,7 +132,7 @@ static int monitor_isolated(struct agent *agent, const struct mount_health *heal
 {
     enum { GUEST_AGENT_MS = 1000 }; // the next monitor asks again
     uint64_t policy = agent->policies[POLICY_ON_ISOLATION];
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the next monitor presses the button again
     if (health->is_replaced)
         return end_instance(agent, OCF_NOT_RUNNING, "the host is isolated and has been fenced");
     // A guest that shuts down would take its standby with it.
@@ -156,7 +156,7 @@ static bool another_host_has_lun(const struct agent *agent, const struct nodes *
     char attribute[RESOURCE_ID_BYTES];
     struct cib cib;
     bool has_lun = false;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a failed read counts as no such host, so this one is not fenced
     if (!cib_read(&cib, &ignored))
         return false;
     resources_volume_id(agent->volume, attribute);
@@ -172,7 +172,7 @@ static bool another_host_has_lun(const struct agent *agent, const struct nodes *
 static int monitor_without_disks(struct agent *agent)
 {
     static struct nodes nodes;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without the list of nodes, the VM stays and its wait begins anew
     if (agent->volume[0] == '\0' || !nodes_read(&nodes, &ignored) ||
         !another_host_has_lun(agent, &nodes)) {
         agent_drop_note(agent, NOTE_TROUBLE);

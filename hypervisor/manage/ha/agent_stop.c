@@ -43,7 +43,7 @@ static bool has_just_moved(const struct xml *resource)
 static enum intent find_intent(const struct agent *agent)
 {
     CLEANUP_CIB struct cib cib = {.root = NULL};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // after a failed read, the VM is let go and not shut down
     if (*agent_parameter("CRM_meta_on_node") == '\0')
         return ASKED;
     if (!cib_read_excerpt(&cib, agent->id, NULL, &ignored))
@@ -59,7 +59,7 @@ static enum intent find_intent(const struct agent *agent)
 bool agent_leave_off(const struct agent *agent, const char *cause)
 {
     struct sighting seen;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller is told of the failure
     if (!ha_update_off(agent->key, cause, &ignored))
         return false;
     agent_look(agent, AGENT_ANSWER_MS, &seen);
@@ -90,7 +90,7 @@ static bool press_button(struct agent *agent, enum intent intent)
 {
     struct mount_health health;
     uint64_t deadline_ms = clock_now_ms(CLOCK_MONOTONIC) + AGENT_ANSWER_MS;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller presses again, and powers off at its deadline
     agent_read_health(agent, &health);
     if (health.state != MOUNT_RUNNING && health.state != MOUNT_WAITING)
         return false;
@@ -108,7 +108,7 @@ static void shut_down(struct agent *agent, enum intent intent)
 {
     uint64_t deadline_ms = shutdown_deadline_ms(agent);
     bool can_shut_down = true;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // if the power-off fails, the instance is killed
     vm_event(agent->directory, agent->vm_id, EVENT_INFO, "ha.stop",
              "is being stopped on this host by HA%s",
              intent == ASKED ? ", as Pacemaker was told to" : "");
@@ -158,7 +158,7 @@ int agent_stop(struct agent *agent)
     struct sighting seen = {.is_running = false};
     enum intent intent = find_intent(agent);
     bool is_here = agent_find_instance(agent);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // if the update fails, the VM is not marked as off
     if (is_here && (intent == LET_GO || intent == MOVED || intent == OBSOLETE)) {
         let_go(agent, intent);
         return OCF_SUCCESS;

@@ -142,7 +142,7 @@ static void record_own_vms(struct cib *cib, const struct facts *facts)
     uint64_t others = record_standbys(cib, facts);
     local_vms_list(&folders);
     for (size_t i = 0; i < folders.count; i++) {
-        TEXT(ignored, 1);
+        TEXT(ignored, 1); // the memory of a VM that cannot be loaded is not counted
         if (is_unchanged(cib, facts, folders.each[i]) ||
             !local_vm_load(folders.each[i], &vm, &ignored))
             continue;
@@ -200,7 +200,7 @@ static void record_closure(const struct cib *cib, const char *host)
     const char *closed = host_shutdown_has_begun()  ? "is shutting down"
                          : maintenance_is_set(host) ? "is in maintenance mode"
                                                     : "";
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the next round finds the old value and tries again
     if (strcmp(old != NULL ? old : "", closed) != 0)
         cib_set_transient(NULL, RESOURCE_CLOSED, *closed != '\0' ? closed : NULL, &ignored);
 }
@@ -240,7 +240,7 @@ struct json_object *host_facts_record(struct cib *copy, struct json_object *chec
 {
     static struct nodes nodes;
     struct facts facts = {.before = checked};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller is told that nothing was recorded
     if (!nodes_read(&nodes, &ignored))
         return NULL;
     facts.host = nodes.each[nodes.own].name;

@@ -76,7 +76,7 @@ static void read_vm(struct inventory *inventory, size_t index, bool is_eager,
     struct run_record record;
     const char *directory = inventory->directories.each[index];
     struct model_vm *entry = &inventory->model.vms[index];
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the memory of a VM that cannot be loaded is not counted
     *entry = (struct model_vm){.name = basename(directory), .host = MODEL_NOWHERE};
     if (!vm_glance_load(glance, &vm, directory, &ignored))
         return;

@@ -210,7 +210,7 @@ bool protection_add(struct protection *protection, const struct vm *vm, struct t
     static struct nodes nodes;
     struct vm_runner runner;
     TEXT(uuid, NAME_BYTES);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without the list of nodes, the VM's host is not recorded here
     if (!xml_can_hold(vm->directory)) {
         text_fail(why, CODE_SETTING,
                   "its path has control characters or is not UTF-8; rename the VM");
@@ -241,7 +241,7 @@ bool protection_add(struct protection *protection, const struct vm *vm, struct t
 
 void protection_forget(const char *id)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // if this fails, Pacemaker keeps the history of the resource
     command_run((const char *[]){"crm_resource", "--refresh", "--force", "--resource", id, NULL},
                 NULL, NULL, &ignored);
 }
@@ -276,7 +276,7 @@ bool protection_clear_failures(const struct cib *cib, const struct xml *resource
     const char *id = xml_get(resource, "id");
     bool has_failed = false;
     TEXT(prefix, NAME_BYTES);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a cleanup that fails counts as done, and the failures stay
     text_add(&prefix, "fail-count-%s#", id);
     for (const struct xml *element = cib->status; element != NULL && !has_failed;
          element = xml_walk(cib->status, element))
@@ -535,7 +535,7 @@ bool protection_await(const struct xml *resource, const char *host, struct text 
 bool protection_may_migrate(const struct vm *vm, const char *node)
 {
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // if Pacemaker cannot be asked, the VM is not migrated
     if (!protection_open(&protection, vm, &ignored))
         return false;
     if (protection.resource == NULL || !resources_are_planned(&protection.cib) ||

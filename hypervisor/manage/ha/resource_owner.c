@@ -19,7 +19,7 @@ static const char *id_of(const struct xml *resource)
 // Empty if it cannot be read.
 static void read_id(const struct vm *vm, struct persistent_id *id)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller gets an empty ID
     text_copy(id->text, sizeof(id->text), vm->id);
     if (id->text[0] == '\0')
         vm_id_read(vm, id, &ignored);

@@ -55,7 +55,7 @@ struct json_object *troubled_list_try(struct json_object *(*list)(const void *fo
 static struct json_object *list_names(const void *folder)
 {
     CLEANUP_PATHS struct paths directories = {.count = 0};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller is told that the list is unknown
     if (!vm_names_list(folder, &directories, &ignored))
         return NULL;
     struct json_object *names = json_object_new_array();

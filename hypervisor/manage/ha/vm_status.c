@@ -20,7 +20,7 @@ static const struct {
 
 static bool will_restart(struct vm_status_source *source, const struct vm *vm)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // if Pacemaker does not answer, no restart is promised
     if (!run_record_is_protected(vm))
         return false;
     if (!source->was_asked)
@@ -33,7 +33,7 @@ static bool will_restart(struct vm_status_source *source, const struct vm *vm)
 // A VM that has shut itself down still counts as active until its next monitor.
 static bool awaits_host(struct vm_status_source *source, const struct vm *vm)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // if Pacemaker does not answer, the VM is not shown as waiting
     if (!will_restart(source, vm))
         return false;
     if (source->monitor == NULL)

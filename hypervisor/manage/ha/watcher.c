@@ -101,7 +101,7 @@ static void refresh(struct watcher *watcher, bool is_current)
 static const char *find_coordinator(const struct cib *cib, bool *is_own)
 {
     static struct nodes nodes;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without the list of nodes, this host counts as not joined
     const struct xml *node = xml_find(cib->nodes, "node", "id", xml_get(cib->root, "dc-uuid"));
     const char *own = nodes_read(&nodes, &ignored) ? nodes.each[nodes.own].name : NULL;
     *is_own = own != NULL && xml_has(node, "uname", own);

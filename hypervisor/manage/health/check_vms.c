@@ -165,7 +165,7 @@ void check_ha(struct json_object *report, const char *host)
 {
     CLEANUP_CIB struct cib cib = {.root = NULL};
     CLEANUP_PATHS struct paths sentences = {.count = 0};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a host need not have Pacemaker
     (void)host;
     if (cib_read(&cib, &ignored) && resources_are_enabled(&cib))
         ha_warnings_of_options(&cib, &sentences);

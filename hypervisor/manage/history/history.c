@@ -123,7 +123,7 @@ static bool vm_exists(char *directory, const char *key)
 // Both hosts of a live migration may be here at once; the second tries again with its next sample.
 static bool add_due(int stored, const char *key)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller is told that the samples were not stored
     if (fcntl(stored, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}) != 0)
         return false;
     CLEANUP_FREE char *lines = spool_read(key, true);

@@ -114,7 +114,7 @@ void cpu_volumes_record(void)
 {
     CLEANUP_PATHS struct paths volumes = {.count = 0};
     struct cpu_features host;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a host need not have KVM, and a VM's start tries to record again
     if (engine_find_cpu(&host, &ignored))
         mount_type_list_volumes(&volumes);
     for (size_t i = 0; i < volumes.count; i++)
@@ -240,7 +240,7 @@ static bool are_equal(const struct cpu_features *a, const struct cpu_features *b
 static void try_to_record(const char *volume)
 {
     struct cpu_features host;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a host need not have KVM, and a later start tries again
     if (engine_find_cpu(&host, &ignored))
         cpu_volume_record(volume, &host, &ignored);
 }
@@ -248,7 +248,7 @@ static void try_to_record(const char *volume)
 bool cpu_baseline_applies(const struct machine_options *machine)
 {
     struct cpu_features host;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the failure is the answer: this host has no usable KVM
     return !engine_of(machine)->emulates || engine_find_cpu(&host, &ignored);
 }
 

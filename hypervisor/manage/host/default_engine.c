@@ -63,7 +63,7 @@ bool default_engine_write(const char *volume, enum hardware_engine engine, struc
 bool default_engine_host_has_kvm(void)
 {
     struct cpu_features features;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the failure is the answer: this host has no usable KVM
     return (access("/dev/kvm", R_OK | W_OK) != 0 && errno == EACCES) ||
            engine_find_cpu(&features, &ignored);
 }

@@ -93,7 +93,7 @@ static void settle(const struct leaver *leaver)
 {
     uint64_t deadline_ms = deadline_of(leaver, ALL_PERCENT);
     do {
-        TEXT(ignored, 1);
+        TEXT(ignored, 1); // the refusal is the sign that nothing is in progress
         TEXT(status, NAME_MAX);
         local_vm_find_status(leaver->folder, deadline_ms, &status);
         if (status.length > 0 && strcmp(status.bytes, "prelaunch") != 0 &&
@@ -256,7 +256,7 @@ static bool save(struct leaver *leaver)
 // A paused guest has to run to shut down. False if it is paused because it has lost a disk.
 static bool press_button(const struct leaver *leaver, uint64_t deadline_ms)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a guest that misses the button runs into the caller's deadline
     TEXT(status, NAME_MAX);
     local_vm_find_status(leaver->folder, deadline_ms, &status);
     if (strcmp(status.bytes, "paused") == 0)
@@ -304,7 +304,7 @@ static bool runs_elsewhere(const struct vm *vm)
 {
     static struct nodes nodes;
     struct vm_runner runner;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a host need not have corosync; the VM then counts as its own
     vm_find_runner(vm, &runner);
     if (!runner.is_running || node_name_is_own(runner.node) || !nodes_read(&nodes, &ignored))
         return false;

@@ -123,7 +123,7 @@ static bool belongs_to(const char *folder, const char *directory)
 {
     static struct vm vm;
     char path[VM_RUN_PATH_BYTES];
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a directory that cannot be opened counts as another VM's
     if (!vm_find(&vm, directory, &ignored))
         return false;
     vm_run_path(&vm, "", path);
@@ -215,7 +215,7 @@ struct json_object *local_vm_ask(const char *folder, const char *command, uint64
 {
     struct call call = {.deadline_ms = deadline_ms};
     struct json_object *answer = NULL;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller is told that there is no answer
     bool has_answered = begin_call(&call, folder, &ignored) &&
                         control_call(call.socket, command, NULL, &answer, &ignored);
     return has_answered ? answer : NULL;
@@ -243,7 +243,7 @@ void local_vm_find_status(const char *folder, uint64_t deadline_ms, struct text 
 void local_vm_announce_stop(const char *folder, enum run_actor by, const char *reason)
 {
     struct json_object *arguments = json_object_new_object();
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // only the recorded cause of the stop depends on it
     json_add_text(arguments, "by", run_actor_names[by]);
     json_add_text(arguments, "reason", reason);
     local_vm_call(folder, "set-stop-cause", arguments, clock_now_ms(CLOCK_MONOTONIC) + ANNOUNCE_MS,

@@ -59,7 +59,7 @@ enum resume_state resume_list_examine(const char *entry, char directory[PATH_MAX
 {
     static struct vm vm;
     char recorded[PATH_MAX] = "";
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a VM that cannot be opened counts as deleted, and is not resumed
     TEXT(present, VM_PATH_BYTES);
     const char *space =
         readlink(entry, recorded, sizeof(recorded) - 1) > 0 ? strchr(recorded, ' ') : NULL;

@@ -266,7 +266,7 @@ bool xml_can_hold(const char *value)
 {
     CLEANUP_FREE char *document = NULL;
     size_t length = 0;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a parse error is the answer
     struct xml *element = xml_add(NULL, "a", XML_ATTRIBUTES("b", value));
     FILE *out = open_memstream(&document, &length);
     CHECK(out != NULL);

@@ -39,7 +39,7 @@ static bool place(struct model *model, size_t vm, int tolerance, struct text *wh
     struct layout layout;
     uint64_t tried = 0;
     bool is_placed = false;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the reason for the first host is the one that is reported
     layout_init(&layout, model);
     while (!is_placed) {
         int host = layout_choose_host(&layout, vm, tried, tried == 0 ? why : &ignored);
@@ -81,7 +81,7 @@ bool capacity_check(const struct site *site, struct json_object *report, struct 
 {
     const struct plan *plan = site->plan;
     CLEANUP_CIB struct cib cib = {.root = NULL};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a failed read counts as no Pacemaker, so no HA rule applies
     cib_read(&cib, &ignored);
     CLEANUP_INVENTORY struct inventory *inventory =
         inventory_read(&cib, &(struct inventory_wish){.directory = NULL}, why);

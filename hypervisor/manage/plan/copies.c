@@ -32,7 +32,7 @@ static void add_node(struct json_object *copy, const char *directory)
 {
     struct vm vm;
     struct vm_runner runner = {.is_running = false};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a VM that cannot be loaded counts as not running
     if (vm_load(&vm, directory, &ignored)) {
         vm_find_runner(&vm, &runner);
         vm_unload(&vm);

@@ -60,7 +60,7 @@ static uint64_t changed_bytes(struct tally *tally, const char *before, const cha
 {
     struct changes changes;
     uint64_t bytes = 0;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the tally is marked as failed
     bool is_known = changes_init(&changes, before, after, &ignored);
     for (uint64_t offset = 0, length; is_known && offset < size; offset += length) {
         length = size - offset;

@@ -116,7 +116,7 @@ bool networks_are_at(const struct vm *vm, enum plan_side side, bool *are_at, str
 static bool connect_nic(const struct vm *vm, struct card_options *card,
                         char network[PLAN_NETWORK_BYTES], struct text *why)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a bridge that fails the check is not granted
     bool is_allowed = vm_access_check_bridge(vm, card, &ignored);
     return plan_connect_nic(card, network, why) &&
            (!is_allowed || vm_access_grant_bridge(vm, card, why));

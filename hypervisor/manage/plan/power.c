@@ -111,7 +111,7 @@ static bool needs_stop(const char *directory)
 {
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     struct vm vm;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a VM that cannot be loaded counts as stopped
     if (!vm_load(&vm, directory, &ignored))
         return false;
     bool is_needed = is_running(&vm) || !protection_open(&protection, &vm, &ignored) ||

@@ -27,7 +27,7 @@ static bool is_registered(const struct paths *names, const struct plan_address *
 {
     for (size_t i = 0; i < names->count; i++) {
         PLACE(place);
-        TEXT(ignored, 1);
+        TEXT(ignored, 1); // a place that cannot be read admits no site
         if (place_read(&place, names->each[i], &ignored) && is_site(&place, site))
             return true;
     }

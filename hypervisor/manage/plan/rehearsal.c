@@ -56,7 +56,7 @@ static bool remove_vm(const char *path, bool keeps_files, struct text *why)
         return true;
     bool is_off = false;
     for (int i = 0; i < STOP_TRIES && !is_off; i++) {
-        TEXT(ignored, 1);
+        TEXT(ignored, 1); // the lock decides whether it is off, and gives the reason
         text_init(&problem, problem.bytes, problem.capacity);
         is_off = vm_lock(&vm, &problem);
         if (!is_off &&
@@ -283,7 +283,7 @@ static void say_nothing(const char *sentence)
 _Noreturn static void guard(struct site site, int socket)
 {
     char dismissal;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // it has nowhere to report; what it cannot remove stays
     int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
     setsid();
     for (int file = STDIN_FILENO; file <= STDERR_FILENO; file++)

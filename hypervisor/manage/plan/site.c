@@ -231,7 +231,7 @@ bool site_check_volume(const struct plan *plan, enum plan_side side, struct text
 static bool open_on_volume(struct site *site, struct record *record, struct text *why)
 {
     STORE(store);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1);     // store_need_volume refuses a volume that was not found
     store_tend(&ignored); // by its sign, a later copy of the volume is known
     store_open(&store, &ignored);
     const struct store_volume *volume =

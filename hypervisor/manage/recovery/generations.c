@@ -195,7 +195,7 @@ static bool add_file(const struct repository *repository, struct json_object *ab
 static bool is_damaged(const struct repository *repository, const char *id)
 {
     CLEANUP_READER struct restic_reader reader = {.restic = &repository->restic};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the reader tells damage from other failures
     CLEANUP_JSON struct json_object *manifest = load_snapshot(&reader, id, &ignored);
     return manifest == NULL && restic_reader_has_found_damage(&reader);
 }

@@ -124,7 +124,7 @@ bool standby_fail_over(const struct vm *vm, struct text *why)
 
 bool standby_check_none(const struct vm *vm, const char *action, struct text *why)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a VM that is off or does not answer counts as having no standby
     CLEANUP_JSON struct json_object *answer =
         vm_tolerance_may_be_enabled(vm) ? standby_query(vm, &ignored) : NULL;
     if (answer == NULL || standby_is_in_state(answer, "off"))
@@ -141,7 +141,7 @@ bool standby_check_none(const struct vm *vm, const char *action, struct text *wh
 static struct json_object *ask_primary(const void *folder)
 {
     static struct vm vm;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // if this fails, the primary sees the standby's end as a loss
     if (local_vm_load(folder, &vm, &ignored))
         standby_stop(&vm, &ignored);
     return NULL;

@@ -24,7 +24,7 @@ static int choose_in(struct model *model, size_t vm, uint64_t excluded, int pref
 {
     struct layout layout;
     int host = MODEL_NOWHERE;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the choice among all hosts gives the reason
     layout_init(&layout, model);
     if (preferred != MODEL_NOWHERE)
         host = layout_choose_standby(&layout, vm, excluded | ~model_host_bit(preferred), &ignored);
@@ -46,7 +46,7 @@ static bool is_admitted(struct model *model, size_t vm, int host, int tolerance,
 static int choose_admitted(const struct standby_search *search, struct model *model, size_t vm,
                            uint64_t excluded, int tolerance)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller reports why the best host was not admitted
     for (int host; (host = choose_in(model, vm, excluded | search->excluded, MODEL_NOWHERE,
                                      &ignored)) != MODEL_NOWHERE;
          excluded |= model_host_bit(host)) {
@@ -72,7 +72,7 @@ static int choose_from(struct inventory *inventory, const struct standby_search 
     struct model *model = &inventory->model;
     size_t vm = prepare_model(inventory, search->vm);
     TEXT(problem, WHY_BYTES);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // an unknown host is not preferred; `problem` has the refusal
     int preferred = *search->preferred != '\0'
                         ? inventory_find_host(inventory, search->preferred, &ignored)
                         : MODEL_NOWHERE;
@@ -106,7 +106,7 @@ static struct json_object *choose_informed(const void *context)
     CLEANUP_CIB struct cib cib = {.root = NULL};
     struct json_object *result = json_object_new_object();
     TEXT(why, WHY_BYTES);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a failed read counts as no Pacemaker, so no HA rule applies
     cib_read(&cib, &ignored);
     CLEANUP_INVENTORY struct inventory *inventory = inventory_read(&cib, &wish, &why);
     int host = inventory != NULL
@@ -125,7 +125,7 @@ static uint64_t find_forbidden(const struct nodes *nodes, const struct vm *vm)
     CLEANUP_CIB struct cib cib = {.root = NULL};
     struct layout layout;
     uint64_t forbidden = 0;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a failed read counts as no Pacemaker, so no host is forbidden
     if (!cib_read(&cib, &ignored) || resources_find_vm(&cib, vm->directory) == NULL)
         return 0;
     CLEANUP_HA_PLAN struct ha_plan plan;
@@ -145,7 +145,7 @@ static uint64_t find_forbidden(const struct nodes *nodes, const struct vm *vm)
 static bool has_admission_control(void)
 {
     CLEANUP_CIB struct cib cib = {.root = NULL};
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a failed read counts as no Pacemaker, so as no admission control
     return cib_read(&cib, &ignored) && resources_get_tolerance(&cib) > 0;
 }
 

@@ -295,7 +295,7 @@ static bool has_volume(const char *folder)
 // Checkpoints need no volume, so the primary would count on a standby that cannot take over.
 _Noreturn static void attend_standby(const char *folder)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the next round tries again
     for (uint64_t seen_ms = clock_now_ms(CLOCK_MONOTONIC);
          local_vm_is_standby(folder) && !local_vm_wait_gone(folder, 0); usleep(LOOK_EVERY_US)) {
         if (has_volume(folder))

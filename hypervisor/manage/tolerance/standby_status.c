@@ -90,7 +90,7 @@ struct json_object *standby_status_describe(const struct vm *vm)
 
 void standby_status_summarize(const struct vm *vm, struct json_object *object)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a VM that is off or does not answer is shown without a standby
     if (!vm_tolerance_may_be_enabled(vm))
         return;
     CLEANUP_JSON struct json_object *answer = standby_query(vm, &ignored);

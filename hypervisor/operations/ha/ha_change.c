@@ -317,7 +317,7 @@ static bool change_locked(const struct vm *vm, const struct ha_wish *wish,
 {
     struct change change = {vm, wish, .remarks = remarks};
     struct cib *cib = &change.protection.cib;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without the lock, simultaneous commands may miss each other's VMs
     STORE_LOCK(lock);
     store_lock_take(&lock, STORE_LOCK_PLACEMENT, &ignored); // not on a full or absent volume
     bool is_done = (wish->is_never || vm_check_no_template(vm, why)) &&

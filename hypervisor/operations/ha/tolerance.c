@@ -53,7 +53,7 @@ static bool tell_host(const struct vm *vm, bool is_enabled, struct text *why)
 static bool switch_off(const struct vm *vm, struct text *why)
 {
     TEXT(problem, WHY_BYTES);
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the host reads the setting again before it makes a standby
     bool is_alone = standby_stop(vm, &problem) || problem.code == CODE_VM_OFF;
     if (!vm_tolerance_write(vm, &(struct vm_tolerance){.timeout_ms = TOLERANCE_TIMEOUT_MS}, why))
         return false;

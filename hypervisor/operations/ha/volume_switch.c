@@ -54,7 +54,7 @@ static bool check_vm(const struct volume_work *work, const char *directory,
     CLEANUP_FREE struct vm *vm = memory_new(sizeof(*vm));
     const struct xml *resource = resources_find_vm(&work->cib, directory);
     struct vm_runner runner;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a VM that cannot be loaded counts as not using the volume
     if (!vm_load(vm, directory, &ignored))
         return true;
     vm_find_runner(vm, &runner);

@@ -173,7 +173,7 @@ static bool choose_target(const struct moving *moving, const char *source, struc
 // The disk keeps its ID. The move works on a full volume too.
 static void record(const char *directory, const struct vm_disks_change *change)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // after a failure, the record of the disks stays as it was
     vm_disks_record(directory, change, &ignored);
 }
 
@@ -209,7 +209,7 @@ static void explain_leaving(const struct vm *vm, const struct mirror *mirror, st
 static bool has_lost_disk(const struct vm *vm, const char *file)
 {
     struct vm now;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // the caller reports the failure of the move itself
     if (!vm_load(&now, vm->directory, &ignored))
         return false;
     bool has_lost = true;

@@ -243,7 +243,7 @@ static bool start_placed(struct start *start, struct text *why)
     struct protection *protection = &start->protection;
     bool has_pacemaker = protection->cib.root != NULL;
     int host = MODEL_NOWHERE;
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without the lock, simultaneous starts may miss each other's VMs
     store_lock_take(&start->lock, STORE_LOCK_PLACEMENT, &ignored); // not on a full or absent volume
     if (has_pacemaker && (!protection_reopen(protection, start->vm, why) ||
                           !protection_claim(protection, start->vm, why)))
@@ -265,7 +265,7 @@ static bool start_placed(struct start *start, struct text *why)
 static bool is_in_cluster(void)
 {
     CLEANUP_FREE struct nodes *nodes = memory_new(sizeof(*nodes));
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // a corosync that does not answer counts as none
     return nodes_read(nodes, &ignored);
 }
 

@@ -9,7 +9,7 @@
 
 static void say_result(const struct vm *vm)
 {
-    TEXT(ignored, 1);
+    TEXT(ignored, 1); // without an answer, the standby's host is not named
     CLEANUP_JSON struct json_object *answer = standby_query(vm, &ignored);
     const char *host = json_text_or(answer, "standby", NULL);
     tool_outcome_add("standby", host != NULL ? json_object_new_string(host) : NULL);

@@ -87,7 +87,7 @@ static struct json_object *describe_part(const void *context, size_t first, size
     struct json_object *rows = json_object_new_array();
     struct vm_glance glance = {.folder = ""};
     for (size_t i = first; i < end; i++) {
-        TEXT(ignored, 1);
+        TEXT(ignored, 1); // a VM that cannot be loaded counts as not fault tolerant
         bool is_loaded = vm_glance_load(&glance, &vm, directories->each[i], &ignored);
         json_object_array_add(rows, is_loaded && vm_tolerance_may_be_enabled(&vm)
                                         ? standby_status_describe(&vm)

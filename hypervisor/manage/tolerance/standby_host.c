@@ -46,7 +46,7 @@ static bool is_admitted(struct model *model, size_t vm, int host, int tolerance,
 static int choose_admitted(const struct standby_search *search, struct model *model, size_t vm,
                            uint64_t excluded, int tolerance)
 {
-    TEXT(ignored, 1); // the caller reports why the best host was not admitted
+    TEXT(ignored, 1); // the caller takes the best host then, or says why it cannot
     for (int host; (host = choose_in(model, vm, excluded | search->excluded, MODEL_NOWHERE,
                                      &ignored)) != MODEL_NOWHERE;
          excluded |= model_host_bit(host)) {

@@ -32,11 +32,9 @@ static void add_node(struct json_object *copy, const char *directory)
 {
     struct vm vm;
     struct vm_runner runner = {.is_running = false};
-    TEXT(ignored, 1); // a VM that cannot be loaded counts as not running
-    if (vm_load(&vm, directory, &ignored)) {
+    TEXT(ignored, 1); // this site has no copy
+    if (vm_find(&vm, directory, &ignored))
         vm_find_runner(&vm, &runner);
-        vm_unload(&vm);
-    }
     json_add_text(copy, "node", runner.is_running ? runner.node : NULL);
 }
 

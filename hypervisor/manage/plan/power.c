@@ -111,9 +111,9 @@ static bool needs_stop(const char *directory)
 {
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     struct vm vm;
-    TEXT(ignored, 1); // a VM that cannot be loaded counts as stopped
+    TEXT(ignored, 1); // if the VM runs, its stop reports the cause
     if (!vm_load(&vm, directory, &ignored))
-        return false;
+        return vm_find(&vm, directory, &ignored) && is_running(&vm);
     bool is_needed = is_running(&vm) || !protection_open(&protection, &vm, &ignored) ||
                      (protection.resource != NULL &&
                       resources_wants_running(&protection.cib, protection.resource));

@@ -47,6 +47,21 @@ static bool needs_volume(struct vm *vm, const char *mount)
     return has_file_on(vm, mount) || empty_has_annex_on(vm, mount);
 }
 
+// The files of a VM that cannot be loaded are unknown.
+static bool check_not_running(const struct volume_work *work, const char *directory,
+                              const struct text *problem, struct text *why)
+{
+    CLEANUP_FREE struct vm *vm = memory_new(sizeof(*vm));
+    struct vm_runner runner = {.is_running = false};
+    TEXT(ignored, 1); // it has just been deleted
+    if (vm_find(vm, directory, &ignored))
+        vm_find_runner(vm, &runner);
+    if (runner.is_running)
+        text_fail(why, CODE_HOST_NOT_EMPTY, "%s is running, and may use %s: %s", vm->name,
+                  work->mount, problem->bytes);
+    return !runner.is_running;
+}
+
 // `left` is NULL, or from jobs_list_left.
 static bool check_vm(const struct volume_work *work, const char *directory,
                      struct json_object *left, struct text *why)
@@ -54,9 +69,9 @@ static bool check_vm(const struct volume_work *work, const char *directory,
     CLEANUP_FREE struct vm *vm = memory_new(sizeof(*vm));
     const struct xml *resource = resources_find_vm(&work->cib, directory);
     struct vm_runner runner;
-    TEXT(ignored, 1); // a VM that cannot be loaded counts as not using the volume
-    if (!vm_load(vm, directory, &ignored))
-        return true;
+    TEXT(problem, 2 * PATH_MAX);
+    if (!vm_load(vm, directory, &problem))
+        return check_not_running(work, directory, &problem, why);
     vm_find_runner(vm, &runner);
     bool is_wanted = resource != NULL && resources_wants_running(&work->cib, resource);
     if (has_file_on(vm, work->mount) && (runner.is_running || is_wanted))

@@ -10,7 +10,7 @@
 #   web_stop NODE [SIGNAL]       stops its main process and waits for the end
 #   web_restart NODE [OPTION...]
 #   web_url NODE                 https://127.0.0.1:PORT, relayed to 127.0.0.1:7443 of the node
-#   web_password USER            for viewer, operator, admin, and guest, which has no role
+#   web_password USER            for viewer, $WEB_OPERATOR, admin, and guest, which has no role
 #   web_vm_create NODE NAME [OPTION...]   a VM in $VMS with a screen, which runs tests/ha/guest/idle_rom.c
 #   web_vm_start NODE NAME
 #   web_lun_stall NODE           the node's requests to the LUN hang, until web_lun_resume NODE
@@ -26,6 +26,7 @@
 #   WEB_MOCK_KVM=1    lunvm is the one with the mock of KVM (mock_kvm/guest.h), and VMs run on the compact engine;
 #                     this ends if $BUILD/lunvm is built again meanwhile
 #   WEB_STALLABLE     the nodes that web_lun_stall works on (default: n3); their I/O is slower
+#   WEB_OPERATOR      the account with the role operator (default: jörg müller)
 #   WEB_PORT          n1's port, followed by those of n2 and n3 (default: free ports)
 #   LUN_MIB           the size of the volume (default: 1024)
 #
@@ -43,6 +44,7 @@ fi
 HOSTS=(n1 n2 n3)
 VMS=$MOUNT/vms
 WEB_STALLABLE=${WEB_STALLABLE-n3}
+export WEB_OPERATOR=${WEB_OPERATOR:-jörg müller}
 WEB_ROM=$TESTS/idle.rom
 [ -z "${WEB_MOCK_KVM:-}" ] || WEB_ROM=$TESTS/ledger.rom # any file will do
 
@@ -77,16 +79,17 @@ _web_private_files() {
 _web_account() {
     # Without userdel, which would also remove the mail and cron files of a real user of this name.
     sed -i "/^$1:/d" /etc/passwd /etc/shadow
-    useradd --system --no-log-init --no-create-home --home-dir /nonexistent --shell /usr/sbin/nologin "${@:2}" "$1"
+    useradd --badname --system --no-log-init --no-create-home --home-dir /nonexistent --shell /usr/sbin/nologin "${@:2}" "$1"
 }
 
 _web_accounts() {
     local user
     for user in web viewer operator admin; do groupadd --force --system "lunvm-$user"; done
     _web_account lunvm-web --gid lunvm-web
-    for user in viewer operator admin; do _web_account "$user" --gid nogroup --groups "lunvm-$user"; done
+    for user in viewer admin; do _web_account "$user" --gid nogroup --groups "lunvm-$user"; done
+    _web_account "$WEB_OPERATOR" --gid nogroup --groups lunvm-operator
     _web_account guest --gid nogroup
-    for user in viewer operator admin guest; do
+    for user in viewer "$WEB_OPERATOR" admin guest; do
         echo "$user:süß $(head -c 12 /dev/urandom | base64 | tr '+/' 'xy')"
     done | install -m 600 /dev/stdin "$RUN_DIR/passwords"
     chpasswd --crypt-method SHA512 < "$RUN_DIR/passwords"

@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { testCase } from "../lib/tap.ts";
 import { Client, password } from "./lib/client.ts";
-import { on, runDir, shell } from "./lib/cluster.ts";
+import { on, OPERATOR, runDir, shell } from "./lib/cluster.ts";
 import { listed } from "./lib/coverage.ts";
 import { type Json, type Operation, bodySchema, checkNamed, document, operations } from "./lib/document.ts";
 
 const ROLES = ["viewer", "operator", "administrator"];
-const ACCOUNTS: Record<string, string> = { viewer: "viewer", operator: "operator", administrator: "admin" };
+const ACCOUNTS: Record<string, string> = { viewer: "viewer", operator: OPERATOR, administrator: "admin" };
 
 // Stated a second time, here and in routes/, so that a slip in a route's table fails.
 function intendedRole({ id, method, path }: Operation): string {

@@ -7,7 +7,7 @@ import { get } from "node:http";
 import { connect } from "node:tls";
 import { testCase, waitFor } from "../lib/tap.ts";
 import { Client, password } from "./lib/client.ts";
-import { fileOn, mount, on, rootOf, runDir } from "./lib/cluster.ts";
+import { fileOn, mount, on, OPERATOR, rootOf, runDir } from "./lib/cluster.ts";
 import type { Json } from "./lib/document.ts";
 import { EventStream, handshake } from "./lib/streams.ts";
 
@@ -39,10 +39,10 @@ async function testSessions(): Promise<void> {
     });
 
     await testCase("a session ends with its time, and with its account", async () => {
-        const operator = await Client.login("n1", "operator");
+        const operator = await Client.login("n1", OPERATOR);
         for (const day of ["0", "1"]) {
-            await on("n1", "chage", "--expiredate", day, "operator");
-            await operator.expect(401, "GET", "/session").finally(() => on("n1", "usermod", "--expiredate", "", "operator"));
+            await on("n1", "chage", "--expiredate", day, OPERATOR);
+            await operator.expect(401, "GET", "/session").finally(() => on("n1", "usermod", "--expiredate", "", OPERATOR));
         }
         await operator.get("/session");
         const file = await on("n1", "grep", "-rl", operator.headers["X-CSRF-Token"], "/run/lunvm-web/sessions");
@@ -51,7 +51,7 @@ async function testSessions(): Promise<void> {
     });
 
     await testCase("a change needs the session's CSRF token, and no request may come from another site", async () => {
-        const [operator, other] = [await Client.login("n1", "operator"), await Client.login("n1", "operator")];
+        const [operator, other] = [await Client.login("n1", OPERATOR), await Client.login("n1", OPERATOR)];
         const body = { path: `${mount}/csrf` };
         const cookieOnly = new Client("n1", { Cookie: operator.headers.Cookie });
         for (const headers of [{}, { "X-CSRF-Token": "" }, { "X-CSRF-Token": other.headers["X-CSRF-Token"] }])
@@ -70,17 +70,17 @@ async function testSessions(): Promise<void> {
 }
 
 async function testTokens(): Promise<void> {
-    const [viewer, operator, admin] = await Promise.all(["viewer", "operator", "admin"].map((user) => Client.login("n1", user)));
+    const [viewer, operator, admin] = await Promise.all(["viewer", OPERATOR, "admin"].map((user) => Client.login("n1", user)));
 
     await testCase("a token works on another node until it is revoked, which also ends its stream", async () => {
-        const token = await newToken(operator, { name: "deploy", role: "operator" });
+        const token = await newToken(operator, { name: "büro 2", role: "operator" });
         const elsewhere = Client.withToken("n2", token.secret);
-        assert.deepEqual(await elsewhere.get("/session"), { user: "operator", role: "operator", node: "n2", csrf_token: null });
+        assert.deepEqual(await elsewhere.get("/session"), { user: OPERATOR, role: "operator", node: "n2", csrf_token: null });
         await Client.withToken("n2", `${token.secret}0`).expect(401, "GET", "/session");
         await elsewhere.refuses(403, /cannot create tokens/, "POST", "/tokens", { name: "heir" });
         await elsewhere.expect(201, "POST", "/files/directories", { path: `${mount}/by-token` });
         const [event] = await elsewhere.get("/events?kind=file.create&last=1");
-        assert.deepEqual([event.user, event.origin], ["operator", `web 127.0.0.1 token ${token.id}`]);
+        assert.deepEqual([event.user, event.origin], [OPERATOR, `web 127.0.0.1 token ${token.id}`]);
         const stored = await on("n1", "cat", `${mount}/.lunvm/tokens/${token.id}`);
         assert.ok(!stored.includes(token.secret.slice(-64)), "the secret is stored");
 
@@ -91,23 +91,6 @@ async function testTokens(): Promise<void> {
         await admin.expect(204, "DELETE", `/tokens/${token.id}`);
         await elsewhere.refuses(401, /revoked/, "GET", "/session");
         await waitFor("the end of the stream", () => stream.hasEnded, 15);
-    });
-
-    await testCase("an account whose name has a space and an umlaut logs in, and its token and its events bear that name", async () => {
-        const user = "jörg müller";
-        await on("n1", "useradd", "--badname", "--system", "--no-log-init", "--gid", "nogroup", "--groups", "lunvm-operator", user);
-        try {
-            await on("n1", "sh", "-c", 'echo "$0:süß 1" | chpasswd --crypt-method SHA512', user);
-            const reply = await new Client("n1").expect(200, "POST", "/session", { user, password: "süß 1" });
-            assert.equal(reply.json.user, user);
-            const token = JSON.parse(await on("n1", "lunvm-web", "token", "create", "büro 2", "--user", user, "--role", "operator", "--json"));
-            const elsewhere = Client.withToken("n2", token.secret);
-            await elsewhere.expect(201, "POST", "/files/directories", { path: `${mount}/by ${user}` });
-            assert.equal((await elsewhere.get("/events?kind=file.create&last=1"))[0].user, user);
-            await admin.expect(204, "DELETE", `/tokens/${token.id}`);
-        } finally {
-            await on("n1", "sed", "-i", `/^${user}:/d; s/,${user}//`, "/etc/passwd", "/etc/shadow", "/etc/group");
-        }
     });
 
     await testCase("a token revokes no token above its own role, and a viewer's only itself", async () => {
@@ -136,8 +119,8 @@ async function testTokens(): Promise<void> {
         await operator.refuses(403, /higher role/, "POST", "/tokens", { name: "up", role: "administrator" });
         await assert.rejects(on("n1", "lunvm-web", "token", "create", "up", "--user", "viewer", "--role", "operator"), /no account/);
         const client = Client.withToken("n2", (await newToken(operator, { name: "down", role: "operator" })).secret);
-        await on("n1", "usermod", "--groups", "lunvm-viewer", "operator");
-        const session = await client.get("/session").finally(() => on("n1", "usermod", "--groups", "lunvm-operator", "operator"));
+        await on("n1", "usermod", "--groups", "lunvm-viewer", OPERATOR);
+        const session = await client.get("/session").finally(() => on("n1", "usermod", "--groups", "lunvm-operator", OPERATOR));
         assert.equal(session.role, "viewer");
     });
 }

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { testCase, waitFor } from "../lib/tap.ts";
 import { Client, pool, withPath } from "./lib/client.ts";
-import { mount, on, runDir } from "./lib/cluster.ts";
+import { mount, on, OPERATOR, runDir } from "./lib/cluster.ts";
 import { testCoverage } from "./lib/coverage.ts";
 import type { Json } from "./lib/document.ts";
 import { makeUser } from "./lib/people.ts";
@@ -45,7 +45,7 @@ await testCase("an open backup is listed and downloaded, and the events name the
 
 await testCase("only a user who may restore the backup reads its files", async () => {
     await on("n2", "lunvm", "label", "db", "--tag", "gold");
-    for (const user of [await Client.login("n1", "operator"), await makeUser(admin, "dba", { role: "administrator", tag: "gold" })]) {
+    for (const user of [await Client.login("n1", OPERATOR), await makeUser(admin, "dba", { role: "administrator", tag: "gold" })]) {
         for (const verb of ["restore", "open", "close"]) await user.expect(403, "POST", `${route}/${verb}`);
         for (const path of [`${route}/files`, content("/sda/etc/numbers")]) await user.expect(403, "GET", path);
     }

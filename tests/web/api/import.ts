@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { testCase, waitFor } from "../lib/tap.ts";
 import { Client, pool, vmPath, withPath } from "./lib/client.ts";
-import { mount, on, runDir, shell } from "./lib/cluster.ts";
+import { mount, on, OPERATOR, runDir, shell } from "./lib/cluster.ts";
 import { testCoverage } from "./lib/coverage.ts";
 import type { Json } from "./lib/document.ts";
 
-const operator = await Client.login("n1", "operator");
+const operator = await Client.login("n1", OPERATOR);
 const sources = `${runDir}/sources`;
 const [MAIL, SHOP, WEB] = ["mail/mail.vmx", "shop floor/shop.vmx", "web/web.vmx"];
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { testCase, waitFor } from "../lib/tap.ts";
 import { Client } from "./lib/client.ts";
-import { mount, on } from "./lib/cluster.ts";
+import { mount, on, OPERATOR } from "./lib/cluster.ts";
 import type { Json } from "./lib/document.ts";
 import { EventStream } from "./lib/streams.ts";
 
@@ -73,7 +73,7 @@ export async function testInventory(): Promise<void> {
     });
 
     await testCase("a new VM gets the defaults that were announced", async () => {
-        const operator = await Client.login("n1", "operator");
+        const operator = await Client.login("n1", OPERATOR);
         const { settings } = await operator.get("/vm-defaults?name=inv-win&os=windows&disk=1M&net=user");
         await operator.run("POST", "/vms", { name: "inv-win", os: "windows", disk: ["1M"], net: ["user"] });
         const { engine, vcpus, memory_bytes, uefi, display, disk_bus, cards } = await operator.get("/vms/inv-win");

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { type TLSSocket, connect } from "node:tls";
 import { testCase, waitFor } from "../lib/tap.ts";
 import { Client, password, withPath } from "./lib/client.ts";
-import { mount, on } from "./lib/cluster.ts";
+import { mount, on, OPERATOR } from "./lib/cluster.ts";
 
 const KIB = 1024;
 const QUICK_MS = 5000; // a quarter of the idle limit, so that a timeout does not pass for a refusal
@@ -113,13 +113,13 @@ async function testQuickLimits(): Promise<void> {
         const login = (address: number, user: string, secret = "wrong") => from(address).send("POST", "/session", { user, password: secret });
         const statuses = async (address: number, users: string[]) =>
             (await Promise.all(users.map((user) => login(address, user)))).map((reply) => reply.status).sort();
-        const [viewer, operator] = [await password("viewer"), await password("operator")];
+        const [viewer, operator] = [await password("viewer"), await password(OPERATOR)];
         assert.deepEqual(await statuses(20, Array(8).fill("viewer")), [...Array(5).fill(401), 429, 429, 429]);
         const locked = await quickly(login(20, "viewer", viewer));
         assert.ok(locked.status === 429 && Number(locked.headers["retry-after"]) > 200, `${locked.bytes}`);
-        assert.deepEqual([(await login(20, "operator", operator)).status, (await login(21, "viewer", viewer)).status], [200, 200]);
+        assert.deepEqual([(await login(20, OPERATOR, operator)).status, (await login(21, "viewer", viewer)).status], [200, 200]);
         assert.deepEqual(await statuses(22, Array.from({ length: 21 }, (_, i) => `user${i}`)), [...Array(20).fill(401), 429]);
-        assert.equal((await quickly(login(22, "operator", operator))).status, 429);
+        assert.equal((await quickly(login(22, OPERATOR, operator))).status, 429);
     });
 }
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { testCase, waitFor } from "../lib/tap.ts";
 import { codeOf, presentStep } from "../lib/totp.ts";
 import { Client, password } from "./lib/client.ts";
-import { mount, on, runDir, shell } from "./lib/cluster.ts";
+import { mount, on, OPERATOR, runDir, shell } from "./lib/cluster.ts";
 import { PASSWORD, logIn, makeUser } from "./lib/people.ts";
 
 const admin = await Client.login("n1", "admin");
@@ -49,7 +49,7 @@ await testCase("while its LUN hangs, a node asks for codes and takes every permi
 
 await testCase("while its LUN hangs, a node learns who has been disabled, and lets a group only view, fence and thaw", async () => {
     const local = await Client.login("n3", "admin");
-    await Client.login("n3", "operator");
+    await Client.login("n3", OPERATOR);
     const volume = `/volumes/${encodeURIComponent(mount)}`;
     await shell("web_lun_stall n3");
     try {
@@ -59,8 +59,8 @@ await testCase("while its LUN hangs, a node learns who has been disabled, and le
         await local.expect(202, "POST", `${volume}/thaw`);
         await local.expect(202, "POST", `${volume}/nodes/absent/fence`);
         const disable = (name: string) => on("n1", "timeout", "100", "lunvm-web", "user", "disable", name);
-        await disable("operator");
-        await new Client("n3").refuses(403, /is disabled/, "POST", "/session", { user: "operator", password: await password("operator") });
+        await disable(OPERATOR);
+        await new Client("n3").refuses(403, /is disabled/, "POST", "/session", { user: OPERATOR, password: await password(OPERATOR) });
         await disable("admin");
         await local.refuses(401, /session has ended/, "POST", `${volume}/nodes/absent/fence`);
     } finally {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { testCase, waitFor } from "../lib/tap.ts";
 import { Client, withPath } from "./lib/client.ts";
-import { mount, on, shell, volume } from "./lib/cluster.ts";
+import { mount, on, OPERATOR, shell, volume } from "./lib/cluster.ts";
 import type { Json } from "./lib/document.ts";
 
 const MIB = 1 << 20;
@@ -67,7 +67,7 @@ async function testVolumes(admin: Client): Promise<void> {
 }
 
 async function testFiles(admin: Client): Promise<void> {
-    const operator = await Client.login("n1", "operator");
+    const operator = await Client.login("n1", OPERATOR);
     const folder = `${mount}/iso`;
 
     await testCase("a file is uploaded, cloned, defragmented, downloaded and deleted, each as an event", async () => {
@@ -84,7 +84,7 @@ async function testFiles(admin: Client): Promise<void> {
         for (const name of ["a.iso", "b.iso"]) await admin.expect(204, "DELETE", withPath("/files", `${folder}/${name}`));
         assert.deepEqual(await operator.names(folder), []);
         const seen = (await admin.get("/events?kind=file.")).filter((e: Json) => e.message.includes(folder)).map((e: Json) => `${e.kind} ${e.user}`);
-        for (const event of ["file.create operator", "file.upload operator", "file.download admin", "file.delete admin"])
+        for (const event of [`file.create ${OPERATOR}`, `file.upload ${OPERATOR}`, "file.download admin", "file.delete admin"])
             assert.ok(seen.includes(event), `${event} is not in ${seen}`);
     });
 
@@ -103,7 +103,7 @@ async function testFiles(admin: Client): Promise<void> {
     });
 
     await testCase("of two clones with one name, through two nodes, one is made", async () => {
-        const clients = [operator, await Client.login("n2", "operator")];
+        const clients = [operator, await Client.login("n2", OPERATOR)];
         const replies = await Promise.all(clients.map((client) => client.send("POST", "/vms/final/clone?wait=60", { name: "rival" })));
         assert.deepEqual(replies.map((reply) => reply.status).sort(), [200, 409]);
         await admin.run("DELETE", "/vms/rival");

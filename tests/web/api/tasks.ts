@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { testCase, waitFor } from "../lib/tap.ts";
 import { Client, pool } from "./lib/client.ts";
-import { shell, volume } from "./lib/cluster.ts";
+import { OPERATOR, shell, volume } from "./lib/cluster.ts";
 import { type Json, operations } from "./lib/document.ts";
 import { EventStream } from "./lib/streams.ts";
 
@@ -16,7 +16,7 @@ async function startSlowMigration(client: Client, bandwidth: string): Promise<st
 }
 
 export async function testTasks(): Promise<void> {
-    const [operator, admin] = [await Client.login("n1", "operator"), await Client.login("n1", "admin")];
+    const [operator, admin] = [await Client.login("n1", OPERATOR), await Client.login("n1", "admin")];
     const where = () => operator.get("/vms/mover").then((vm) => `${vm.status} ${vm.node}`);
 
     await testCase("a slow migration shows progress in the stream, and is cancelled", async () => {
@@ -29,7 +29,7 @@ export async function testTasks(): Promise<void> {
         await here.next("task", (task) => task.id === id && task.progress?.done > progress.done);
         await admin.expect(202, "POST", `${path}/cancel`);
         const task = await operator.get(`${path}?wait=30`);
-        assert.deepEqual([task.state, task.cancellable, task.vm, task.user], ["cancelled", false, "mover", "operator"]);
+        assert.deepEqual([task.state, task.cancellable, task.vm, task.user], ["cancelled", false, "mover", OPERATOR]);
         assert.equal(task.code, 2014);
         assert.equal(await where(), "running n1");
         assert.equal((await operator.expect(409, "POST", `${path}/cancel`)).json.code, 2504);
@@ -43,7 +43,7 @@ export async function testTasks(): Promise<void> {
 
     await testCase("a migration is cancelled through another node", async () => {
         const path = await startSlowMigration(operator, "1M");
-        await (await Client.login("n2", "operator")).run("POST", "/vms/mover/cancel");
+        await (await Client.login("n2", OPERATOR)).run("POST", "/vms/mover/cancel");
         assert.match((await operator.get(`${path}?wait=30`)).error, /cancel/);
         assert.equal(await where(), "running n1");
     });

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { testCase, waitFor } from "../lib/tap.ts";
 import { codeOf, presentStep } from "../lib/totp.ts";
 import { Client, password, withPath } from "./lib/client.ts";
-import { mount, on, runDir, shell } from "./lib/cluster.ts";
+import { mount, on, OPERATOR, runDir, shell } from "./lib/cluster.ts";
 import type { Json } from "./lib/document.ts";
 import { PASSWORD, grant, logIn, makeToken, makeUser } from "./lib/people.ts";
 
@@ -27,7 +27,7 @@ async function testStoredUsers(admin: Client): Promise<void> {
         assert.match(JSON.parse(await on("n1", "cat", STORE)).users.alice.password, /^\$y\$/);
         await admin.expect(403, "GET", withPath("/files/content", STORE));
         const users = await admin.get("/users");
-        assert.deepEqual(users.map((user: Json) => `${user.name} ${user.group_role}`), ["admin administrator", "alice null", "operator operator", "root administrator", "viewer viewer"]);
+        assert.deepEqual(users.map((user: Json) => `${user.name} ${user.group_role}`), ["admin administrator", "alice null", `${OPERATOR} operator`, "root administrator", "viewer viewer"]);
     });
 
     await testCase("invalid names, passwords and permissions are refused, and change nothing", async () => {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { testCase, waitFor } from "../lib/tap.ts";
 import { Client, withPath } from "./lib/client.ts";
-import { fileOn, mount, on, rom, shell } from "./lib/cluster.ts";
+import { fileOn, mount, on, OPERATOR, rom, shell } from "./lib/cluster.ts";
 import type { Json } from "./lib/document.ts";
 import { PING, PONG, WebSocketClient, handshake } from "./lib/streams.ts";
 
@@ -115,7 +115,7 @@ async function testRunning(operator: Client, admin: Client): Promise<void> {
     });
 
     // From n2, while the VM runs on n1.
-    const remote = await Client.login("n2", "operator");
+    const remote = await Client.login("n2", OPERATOR);
 
     await testCase("Linux boots, and its guest agent reports addresses, freezes and thaws", async () => {
         await shell("linux_create n1 web --disk 16M --display vga");
@@ -190,7 +190,7 @@ async function testRunning(operator: Client, admin: Client): Promise<void> {
 }
 
 export async function testVms(): Promise<void> {
-    const [operator, admin] = [await Client.login("n1", "operator"), await Client.login("n1", "admin")];
+    const [operator, admin] = [await Client.login("n1", OPERATOR), await Client.login("n1", "admin")];
     await testStopped(operator, admin);
     await testRunning(operator, admin);
 }

@@ -7,6 +7,7 @@ import { waitFor } from "../lib/tap";
 
 export const RUN_DIR = process.env.RUN_DIR ?? "";
 export const MOUNT = process.env.MOUNT ?? "";
+export const OPERATOR = process.env.WEB_OPERATOR ?? "";
 
 /** Runs a command or a function of cluster.sh, and returns its output. Throws if it fails. */
 export async function shell(...command: string[]): Promise<string> {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 
 import { browserCase, closeBrowser, PICTURES, type User } from "./browser";
-import { lunvm, MOUNT, RUN_DIR, script, shell, vmNames } from "./cluster";
+import { lunvm, MOUNT, OPERATOR, RUN_DIR, script, shell, vmNames } from "./cluster";
 
 const SOURCES = `${RUN_DIR}/sources`;
 const expectDisk = (vm: string, file: string) => script('cd "$0/vms/$1"; cmp "$(jq -r ".disks[0]" vm.json)" "$2"', vm, `${SOURCES}/${file}`);
@@ -47,7 +47,7 @@ await browserCase("an OVA is uploaded, its plan is shown, and it is imported and
     await user.see("packed.ova", user.main);
     assert.match(await script('tar -tf "$0/packed.ova"'), /^packed\.ovf/);
     await lunvm("delete", "packed");
-}, { user: "operator" });
+}, { user: OPERATOR });
 
 await browserCase("the advice names the wizard's fields, and another boot disk is chosen", async (user) => {
     const ova = `${MOUNT}/second.ova`;

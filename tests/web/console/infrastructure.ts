@@ -6,7 +6,7 @@ import { basename } from "node:path";
 
 import { waitFor } from "../lib/tap";
 import { browserCase, closeBrowser, PICTURES } from "./browser";
-import { expectVm, lunvm, makeVm, MOUNT, RUN_DIR, script, shell } from "./cluster";
+import { expectVm, lunvm, makeVm, MOUNT, OPERATOR, RUN_DIR, script, shell } from "./cluster";
 
 await makeVm("tenant", "n2");
 
@@ -145,7 +145,7 @@ await browserCase("a token is created, copied, used and revoked", async (user) =
     await user.click("Revoke", user.row("scraper"));
     await user.submit("Revoke");
     assert.equal(await status(), 401);
-}, { user: "operator", permissions: ["clipboard-read", "clipboard-write"] });
+}, { user: OPERATOR, permissions: ["clipboard-read", "clipboard-write"] });
 
 // Headless Chromium shows all its tabs, so the test says which are hidden.
 await browserCase("hidden tabs give up their connections, and catch up later", async (user) => {

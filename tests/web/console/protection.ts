@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 
 import { waitFor } from "../lib/tap";
 import { browserCase, closeBrowser, type User } from "./browser";
-import { lunvm, makeVm, MOUNT, script, shell } from "./cluster";
+import { lunvm, makeVm, MOUNT, OPERATOR, script, shell } from "./cluster";
 
 const lunfs = async (...words: string[]) => JSON.parse(await shell("on", "n2", "lunfs", ...words, "--json"));
 const backups = (vm: string) => lunvm("catalog", "show", "vault", vm);
@@ -99,7 +99,7 @@ await browserCase("snapshots are scheduled on a VM's page, and the schedule is r
     assert.deepEqual((await lunfs("schedule", "list")).map((row) => row.directory), [`${MOUNT}/vms/db`], "the namesake's");
     await lunvm("delete", "db", "--yes");
     await lunvm("rename", "former", "db");
-}, { user: "operator" });
+}, { user: OPERATOR });
 
 await browserCase("the volume is scrubbed, trimmed and grown", async (user) => {
     const before = (await lunfs("info", MOUNT)).size_bytes;

@@ -6,7 +6,7 @@ import { Client } from "../api/lib/client";
 import { testCoverage } from "../api/lib/coverage";
 import { testCase, waitFor } from "../lib/tap";
 import { browserCase, closeBrowser, PICTURES, type User } from "./browser";
-import { lunvm, makeVm, script } from "./cluster";
+import { lunvm, makeVm, OPERATOR, script } from "./cluster";
 
 await makeVm("db", "n1");
 await makeVm("other", undefined, "--engine", "qemu");
@@ -14,7 +14,7 @@ await makeVm("other", undefined, "--engine", "qemu");
 const status = () => lunvm("ft", "status", "db");
 
 await testCase("the routes enable, test and disable fault tolerance, as the document says", async () => {
-    const [operator, viewer] = [await Client.login("n3", "operator"), await Client.login("n1", "viewer")];
+    const [operator, viewer] = [await Client.login("n3", OPERATOR), await Client.login("n1", "viewer")];
     const route = "/vms/db/fault-tolerance";
     await viewer.expect(403, "PUT", route, {});
     assert.match((await viewer.get("/vms/other/fault-tolerance")).unsupported, /standby/);

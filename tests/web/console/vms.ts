@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 
 import { waitFor } from "../lib/tap";
 import { browserCase, closeBrowser } from "./browser";
-import { expectSerial, expectVm, lunvm, makeLinuxVm, makeVm, MOUNT, script, shell, vmNames } from "./cluster";
+import { expectSerial, expectVm, lunvm, makeLinuxVm, makeVm, MOUNT, OPERATOR, script, shell, vmNames } from "./cluster";
 
 const GIB = 2 ** 30;
 await script(`mkdir "$0/media" "$0/moved"; cd "$0/media"; truncate -s 1M setup.iso; truncate -s 8M data.raw
@@ -53,7 +53,7 @@ await browserCase("a failed start shows the command's message until it is dismis
     await user.page.locator(".notice").waitFor({ state: "detached" });
     await user.follow("Tasks");
     await user.see("disk0.raw", user.row("Failed"));
-}, { user: "operator" });
+}, { user: OPERATOR });
 
 await browserCase("create with an ISO, and from a cloud image; import", async (user) => {
     await user.open("vms");
@@ -80,7 +80,7 @@ await browserCase("create with an ISO, and from a cloud image; import", async (u
     await user.submit("Import", { Name: "old", Network: "", "Disk 1": `${MOUNT}/media/old.vmdk`, "Disk 2": `${MOUNT}/media/data.raw` });
     await expectVm("old", { disk_capacity_bytes: [16 << 20, 8 << 20] });
     await user.see("24 MiB on 2 disks");
-}, { user: "operator" });
+}, { user: OPERATOR });
 
 await browserCase("the engine: what QEMU adds is offered, and what it lacks is not", async (user) => {
     await user.open("vms");
@@ -103,7 +103,7 @@ await browserCase("the engine: what QEMU adds is offered, and what it lacks is n
     await user.see("The guest loses the disk", user.dialog);
     assert.equal(await user.dialog.getByRole("checkbox").count(), 0);
     await shell("on", "n1", "lunvm", "stop", "fixed", "--force");
-}, { user: "operator" });
+}, { user: OPERATOR });
 
 await browserCase("settings, disks, NICs and the CD-ROM drive", async (user) => {
     await shell("linux_create", "n1", "parts", "--disk", "4G", "--display", "vga");
@@ -187,7 +187,7 @@ await browserCase("settings, disks, NICs and the CD-ROM drive", async (user) => 
     await lunvm("stop", "parts", "--force");
     await user.click("Remove drive");
     await expectVm("parts", { cdrom: undefined });
-}, { user: "operator" });
+}, { user: OPERATOR });
 
 await browserCase("snapshots, backups, clone, rename and moving disks", async (user) => {
     const write = (text: string) => script('printf "$1" | dd of="$0/vms/files/disk0.raw" conv=notrunc,fsync status=none', text);

@@ -4,6 +4,7 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 
 export const runDir = process.env.RUN_DIR!;
+export const OPERATOR = process.env.WEB_OPERATOR!;
 
 /** Runs bash with those functions, and returns its output. The arguments are $1, $2 and so on. */
 export async function shell(script: string, ...values: string[]): Promise<string> {

@@ -17,7 +17,7 @@ if has_guest; then
 else
     . "$REPOSITORY/tests/moving/moving.sh"
     mount --bind "$TESTS/mock-kvm/lunvm" "$(command -v lunvm)"
-    vm=$MOUNT/vms/guest
+    vm="$MOUNT/vms/guest-büro 1"
     changes_start() {
         local node
         LUN_MIB=512 lunfs_start_all n1 n2

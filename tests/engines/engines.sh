@@ -20,7 +20,7 @@
 
 ENGINE=${ENGINE:-qemu}
 GUEST=$BUILD/engines-guest
-vm=$MOUNT/vms/guest
+vm="$MOUNT/vms/guest-büro 1"
 "$REPOSITORY/tests/engines/build-guest" "$GUEST"
 
 NEWER_ROOT=${LIBVIRT_ROOTS:-$BUILD/libvirt}/trixie

@@ -4,7 +4,7 @@
 # source this file after tests/cluster/prologue.sh. $vm is the machine's directory.
 
 PAYLOAD=$BUILD/tests/payload.rom
-vm=$MOUNT/vm
+vm="$MOUNT/vm-büro 1"
 
 has_kvm() { [ -c /dev/kvm ] && { : <> /dev/kvm; } 2> /dev/null; }
 

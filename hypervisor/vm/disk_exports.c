@@ -361,12 +361,13 @@ bool disk_exports_begin(struct disk_exports *exports, const struct vm *vm, struc
 struct disk_export_claim disk_exports_read_claim(const char *file)
 {
     const char *const arguments[] = {"lunfs", "stat", file, "--json", "--no-extents", NULL};
-    struct json_object *answer = has_daemon(file) ? program_ask(arguments) : NULL;
-    const struct disk_export_claim claim = {json_signed(answer, "disk_of_node"),
-                                            json_number(answer, "disk_generation"),
-                                            json_flag(answer, "disk_is_offered")};
-    json_object_put(answer);
-    return claim;
+    bool may_ask = access(file, F_OK) == 0 && !mount_type_is_foreign(file) &&
+                   (geteuid() == 0 || has_daemon(file));
+    CLEANUP_JSON struct json_object *answer = may_ask ? program_ask(arguments) : NULL;
+    return (struct disk_export_claim){.node_id = json_signed(answer, "disk_of_node"),
+                                      .generation = json_number(answer, "disk_generation"),
+                                      .is_offered = json_flag(answer, "disk_is_offered"),
+                                      .is_unknown = may_ask && answer == NULL};
 }
 
 // The ID of the node that owns the disk, or 0.
@@ -378,6 +379,8 @@ static int64_t find_owner(const char *file)
 uint64_t disk_exports_find_claim(const char *file)
 {
     const struct disk_export_claim claim = disk_exports_read_claim(file);
+    if (claim.is_unknown)
+        return UINT64_MAX;
     return claim.node_id == 0 ? 0 : claim.generation != 0 ? claim.generation : UINT64_MAX;
 }
 

@@ -47,13 +47,16 @@ void disk_exports_serial(const struct disk_exports *exports, unsigned index,
 bool disk_exports_can_serve(const char *path, struct text *why);
 
 struct disk_export_claim {
-    int64_t node_id; // 0: there is no claim
+    int64_t node_id; // 0: there is no claim, or it is unknown
     uint64_t generation;
     bool is_offered;
+    bool is_unknown; // lunfsd has not answered
 };
+// A file that cannot be looked up has none, so that it can be replaced. Only root and the members
+// of the group lunfs can see a claim.
 struct disk_export_claim disk_exports_read_claim(const char *file);
 // The generation under which a file is served or offered; 0: it is not. UINT64_MAX: the stored
-// claim has none.
+// claim has none, or could not be read.
 uint64_t disk_exports_find_claim(const char *file);
 // Of a machine that has been taken, before its disks are replaced or removed. Its lock alone does
 // not say that no guest has them: that goes with a daemon that dies. The same as a start does; a

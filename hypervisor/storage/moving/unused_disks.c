@@ -24,13 +24,20 @@ static bool check_not_needed(const struct vm *vm, const char *file,
     return false;
 }
 
+static bool check_known(const char *file, const struct disk_export_claim *claim, struct text *why)
+{
+    if (claim->is_unknown)
+        text_fail(why, CODE_DAEMON_SLOW, "%s: cannot tell whether a host owns it; try again", file);
+    return !claim->is_unknown;
+}
+
 // The claim was read first. A VM that gets the disk after the search for its users raises the
 // generation, so its offer is not the one that ends.
 static bool end_claim(const struct vm *vm, const char *file, const struct disk_export_claim *claim,
                       struct text *why)
 {
     if (claim->node_id == 0)
-        return true;
+        return check_known(file, claim, why);
     if (!check_not_needed(vm, file, claim, why))
         return false;
     TEXT(offer, DISK_EXPORT_OPTION_BYTES);
@@ -39,7 +46,8 @@ static bool end_claim(const struct vm *vm, const char *file, const struct disk_e
     const char *const arguments[] = {
         "lunfs", "export", "release", file, claim->is_offered ? offer.bytes : NULL, NULL};
     bool has_asked = program_run_quietly(arguments, &problem);
-    int64_t owner = disk_exports_read_claim(file).node_id;
+    const struct disk_export_claim left = disk_exports_read_claim(file);
+    int64_t owner = left.node_id;
     if (owner != 0 && !has_asked)
         text_fail(why, CODE_FILE_IN_USE, "%s: node %lld owns it: %s", file, (long long)owner,
                   problem.bytes);
@@ -49,7 +57,7 @@ static bool end_claim(const struct vm *vm, const char *file, const struct disk_e
                   "If lunfsd has died there and no VM needs the disk, run `lunfs export create "
                   "--force FILE` here, then `lunfs export delete FILE`",
                   file, (long long)owner);
-    return owner == 0;
+    return owner == 0 && check_known(file, &left, why);
 }
 
 bool unused_disk_free(const struct vm *vm, const char *file, struct text *why)
@@ -69,6 +77,6 @@ void unused_disk_free_unless_offered(const struct vm *vm, const char *file)
 bool unused_disk_free_unless_saved(const struct vm *vm, const char *file, struct text *why)
 {
     const struct disk_export_claim claim = disk_exports_read_claim(file);
-    return claim.node_id == 0 || saved_state_needs(vm, file, claim.generation) ||
+    return (claim.node_id != 0 && saved_state_needs(vm, file, claim.generation)) ||
            end_claim(vm, file, &claim, why);
 }

@@ -55,20 +55,29 @@ void resume_list_read(struct paths *entries)
     globfree(&found);
 }
 
+static enum resume_state judge_failure(int error)
+{
+    return error == ENOENT || error == ENOTDIR ? RESUME_OBSOLETE : RESUME_UNREADABLE;
+}
+
 enum resume_state resume_list_examine(const char *entry, char directory[PATH_MAX])
 {
     static struct vm vm;
     char recorded[PATH_MAX] = "";
-    TEXT(ignored, 1); // a VM that cannot be opened counts as deleted, and is not resumed
+    TEXT(ignored, 1); // the result says that it cannot be read
     TEXT(present, VM_PATH_BYTES);
     const char *space =
         readlink(entry, recorded, sizeof(recorded) - 1) > 0 ? strchr(recorded, ' ') : NULL;
     if (space == NULL)
         return RESUME_OBSOLETE;
     text_copy(directory, PATH_MAX, space + 1);
-    if (!mount_type_is_below_volume(directory) && access(directory, F_OK) != 0)
-        return RESUME_WAITING;
-    bool is_due = vm_find(&vm, directory, &ignored) && vm_is_saved(&vm) &&
-                  describe(&vm, &present) && strcmp(present.bytes, recorded) == 0;
-    return is_due ? RESUME_DUE : RESUME_OBSOLETE;
+    if (access(directory, F_OK) != 0) {
+        int error = errno;
+        return mount_type_is_below_volume(directory) ? judge_failure(error) : RESUME_WAITING;
+    }
+    if (!vm_find(&vm, directory, &ignored))
+        return RESUME_UNREADABLE;
+    if (!describe(&vm, &present))
+        return judge_failure(errno);
+    return vm_is_saved(&vm) && strcmp(present.bytes, recorded) == 0 ? RESUME_DUE : RESUME_OBSOLETE;
 }

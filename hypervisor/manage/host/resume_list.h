@@ -15,9 +15,10 @@ struct text;
 struct vm;
 
 enum resume_state {
-    RESUME_DUE,      // the VM still has that state
-    RESUME_WAITING,  // its volume is not mounted
-    RESUME_OBSOLETE, // it has been changed since, or was never saved
+    RESUME_DUE,        // the VM still has that state
+    RESUME_WAITING,    // its volume is not mounted
+    RESUME_UNREADABLE, // its directory or its file `running` gives an error
+    RESUME_OBSOLETE,   // it has been changed since, or was never saved
 };
 
 // Durably, and before the save: the volume may be unmounted as soon as the VM has stopped.

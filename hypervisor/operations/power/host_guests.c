@@ -88,15 +88,17 @@ static unsigned restore_due(const struct start_wish *wish, bool is_last, struct 
     for (size_t i = 0; i < entries.count && !host_shutdown_has_begun(); i++) {
         char directory[PATH_MAX];
         enum resume_state state = resume_list_examine(entries.each[i], directory);
-        const char *obstacle =
-            state == RESUME_DUE ? "Pacemaker is not running" : "its volume is not mounted";
+        const char *obstacle = state == RESUME_DUE       ? "Pacemaker is not running"
+                               : state == RESUME_WAITING ? "its volume is not mounted"
+                                                         : "its files cannot be read";
         if (state == RESUME_DUE)
             state = ask_ha(directory);
-        if (state == RESUME_WAITING && is_last)
+        bool waits = state == RESUME_WAITING || state == RESUME_UNREADABLE;
+        if (waits && is_last)
             vm_log("%s: not restored: %s", directory, obstacle);
         if (state == RESUME_DUE && !restore(directory, wish, remarks))
             paths_add(failed, directory);
-        if (state == RESUME_WAITING)
+        if (waits)
             waiting++;
         else
             unlink(entries.each[i]);

@@ -162,5 +162,13 @@ gate_open() {
     flock --unlock "$GATE"
 }
 
+# lock_holder NODE PATH: the process that has locked the file. /proc/locks, and so lslocks, skips lines while other locks change.
+lock_holder() {
+    on "$1" test -e "$2" && on "$1" /usr/bin/python3 -c 'import fcntl, struct, sys
+flock = struct.Struct("hhqqi4x")
+kind, *_, holder = flock.unpack(fcntl.fcntl(open(sys.argv[1]), fcntl.F_GETLK, flock.pack(fcntl.F_WRLCK, 0, 0, 0, 0)))
+sys.exit(1) if kind == fcntl.F_UNLCK else print(holder)' "$2"
+}
+
 # has_worker NODE [NAME]: an action of the agent for that VM, by default web, is at work.
-has_worker() { on "$1" lslocks --noheadings --output PATH | matches -F "vm-${2:-web}.worker"; }
+has_worker() { lock_holder "$1" "/run/lunvm/.notes/vm-${2:-web}.worker" > /dev/null; }

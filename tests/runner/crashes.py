@@ -38,6 +38,12 @@ SANDBOX = re.compile(r"the sandbox blocked a system call of (the \w+: .*)")
 EXPECTED = re.compile(r"^(?:# )*expected crash: (.+)$", re.M)
 
 
+def _kernel_text(log: bytes) -> str:
+    """/dev/kmsg has \\xNN for each byte outside ASCII, where a console has the byte. A console's lines end in CR LF."""
+    log = b"\n".join(log.splitlines())
+    return re.sub(rb"\\x([0-9a-f]{2})", lambda escape: bytes([int(escape[1], 16)]), log).decode(errors="replace")
+
+
 def _is_ours(name: str, build: pathlib.Path) -> bool:
     programs = (path for folder in ("", "tests", "tests/unit") for path in (build / folder).glob("*") if path.is_file())
     return (any(fnmatch.fnmatchcase(name, pattern) for pattern in OUR_NAMES)
@@ -64,7 +70,7 @@ class Watch:
 
     def findings(self, output: str) -> tuple[list[str], list[str]]:
         """The crashes that fail the part, and those of other programs. Call it when the part has ended."""
-        logs = [path.read_text(errors="replace") for path in sorted(self._kernel_logs.glob("*"))]
+        logs = [_kernel_text(path.read_bytes()) for path in sorted(self._kernel_logs.glob("*"))]
         killed = list(accounting.killed_processes(self._records.read()))
         killed += [(name, int(number)) for log in logs for number, name in FATAL_SIGNAL.findall(log)]
         ours, others = [], []
@@ -108,8 +114,7 @@ class HostKernel:
     def _new_lines(self) -> Iterable[str]:
         with contextlib.suppress(OSError):
             while records := os.read(self._descriptor, 8192):
-                # /dev/kmsg has \xNN for each byte outside ASCII, where a console has the byte.
-                yield from records.decode("unicode_escape").encode("latin-1").decode(errors="replace").splitlines()
+                yield from _kernel_text(records).splitlines()
 
     def new_complaints(self) -> Iterator[tuple[str, set[int]]]:
         """Each with the task that has caused it and its ancestors, as far as they are known."""

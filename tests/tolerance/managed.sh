@@ -31,7 +31,7 @@ events_of() { on "$ASKED" lunfs events --json --kind "$2" --last 1000 | jq --arg
 _has_events() { [ "$(events_of "$1" "$2")" -ge "$3" ]; }
 await_events() { wait_until "$PATIENCE" "$3 events $2 of $1" _has_events "$@"; }
 
-has_instance() { on "$1" sh -c '! flock --nonblock --shared /run/lunvm/"$0"-*/ true' "$2"; }
+has_instance() { on "$1" sh -c 'test -d /run/lunvm/"$0"-*/ && ! flock --nonblock --shared /run/lunvm/"$0"-*/ true' "$2"; }
 await_no_instance() { wait_until "$PATIENCE" "$2 to leave $1" not has_instance "$@"; }
 # Only the mock's own boot prints this line, and a VM that continues on another host has a new console there.
 has_booted_here() { on "$ASKED" sh -c 'timeout 2 lunvm console "$0" < /dev/null || true' "$1" | matches 'guest ready'; }

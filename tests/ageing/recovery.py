@@ -18,7 +18,7 @@ def exhaust_group(volume: Volume) -> None:
     try:
         ageing.scatter_discards(volume)
     except OSError as error:
-        if error.errno != errno.EAGAIN:
+        if error.errno not in (errno.EAGAIN, errno.ENOSPC):  # the release gives either, depending on the seed
             raise
         print(error)
     else:

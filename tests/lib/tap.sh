@@ -12,6 +12,18 @@ as_comments() {
     sed -e 's/^/# /' -e '$a\'
 }
 
+# _note_failure STATUS PID FILE: `set -e` ends a case without a word. This writes the command and its callers to FILE, if it
+# ends the process PID.
+_note_failure() {
+    local command=$BASH_COMMAND depth
+    [[ $BASHPID == "$2" && $- == *e* && $1 != 77 ]] || return 0
+    echo "failed with status $1: $command"
+    for ((depth = 1; depth < ${#FUNCNAME[@]}; depth++)); do
+        [ "${FUNCNAME[depth]}" != test_case ] || break
+        echo "  in ${FUNCNAME[depth]}, ${BASH_SOURCE[depth]##*/}:${BASH_LINENO[depth - 1]}"
+    done
+} >> "$3"
+
 # test_case NAME FUNCTION...: runs it in a subshell with `set -e`; prints its result line. Always
 # returns 0; TEST_STATUS says how it went, for tests that cannot go on after a failure.
 # A function that returns 77 skips: the last line it printed is the reason.
@@ -23,12 +35,15 @@ test_case() {
     # The subshell must not stand in a condition, or bash ignores its set -e.
     set +e
     (
-        set -e
+        set -eE
+        # shellcheck disable=SC2064 # a case may have its own `log`, and its subshells their own IDs
+        trap "_note_failure \$? $BASHPID ${log@Q}.where" ERR
         "$@"
     ) > "$log" 2>&1
     status=$?
     set -e
     as_comments < "$log"
+    [[ $status == 0 || ! -s $log.where ]] || as_comments < "$log.where"
     # shellcheck disable=SC2034 # for the caller
     TEST_STATUS=$status
     case $status in
@@ -37,7 +52,7 @@ test_case() {
     *) echo "not ok $name" ;;
     esac
     echo "# $name: $(($(clock_ms) - begin)) ms, status $status"
-    rm -f "$log"
+    rm -f "$log" "$log.where"
 }
 
 # cmocka_cases LABEL COMMAND...: the tests of a cmocka program as result lines that begin with LABEL. A program that

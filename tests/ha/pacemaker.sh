@@ -88,6 +88,17 @@ host_return() {
     pacemaker_await "$1"
 }
 
+_has_volumes() {
+    on "$1" cibadmin --query --xpath "//node_state[@uname='$1']//nvpair[starts-with(@name, 'lunfs-volume-') and @value='1']" &> /dev/null
+}
+
+# lun_return NODE: after lun_path_set. Pacemaker learns of it only at the volume's next monitor, and starts no VM there before.
+lun_return() {
+    lun_path_set "$1" pass
+    wait_until 60 "$1 to rejoin" on "$1" lunfs health "$MOUNT" > /dev/null
+    wait_until 60 "Pacemaker to see the volume on $1" _has_volumes "$1"
+}
+
 # vm_field ASKED NAME MEMBER: from `lunvm list`.
 vm_field() { node_exec "$1" lunvm list --no-rates --json | jq -r --arg name "$2" ".[] | select(.name == \$name) | .$3"; }
 vm_has() { [ "$(vm_field "$1" "$2" "$3")" = "$4" ]; }

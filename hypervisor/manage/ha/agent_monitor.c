@@ -71,14 +71,18 @@ static int handle_crash(const struct agent *agent, const struct run_record *reco
         counted != NULL ? json_object_get_uint64(json_object_array_get_idx(counted, 0)) : 0;
     json_object_put(counted);
     agent_note_age_ms(agent, NOTE_ENDED);
-    if ((!stops && crashes <= agent->policies[POLICY_MAX_RESTARTS]) ||
-        !agent_leave_off(agent, "crash"))
+    if (!stops && crashes <= agent->policies[POLICY_MAX_RESTARTS])
         return agent_fail(OCF_NOT_RUNNING, "%s", reason);
     const char *verdict =
         stops ? "by its policy it stays off" : "it has used up its restarts and stays off";
+    // First, because Pacemaker kills this monitor as soon as it learns that the VM is to stay off.
     vm_event(agent->directory, agent->vm_id, EVENT_ERROR, "ha.failed", "is not restarted: %s; %s",
              reason, verdict);
-    return agent_fail(OCF_NOT_RUNNING, "%s; %s", reason, verdict);
+    if (agent_leave_off(agent, "crash"))
+        return agent_fail(OCF_NOT_RUNNING, "%s; %s", reason, verdict);
+    vm_event(agent->directory, agent->vm_id, EVENT_WARNING, "ha.warning",
+             "may be restarted after all: Pacemaker could not be told to leave it off");
+    return agent_fail(OCF_NOT_RUNNING, "%s", reason);
 }
 
 static int monitor_absent(const struct agent *agent)

@@ -66,7 +66,8 @@ void agent_release_followers(const struct agent *agent, int status);
 
 // agent_stop.c
 int agent_stop(struct agent *agent);
-// Records that the VM has ended and is to stay off, unless it has been started meanwhile.
+// Records that the VM has ended and is to stay off, unless it has been started meanwhile. In a
+// monitor this may not return: Pacemaker cancels the monitor by killing it.
 bool agent_leave_off(const struct agent *agent, const char *cause);
 
 // agent_monitor.c

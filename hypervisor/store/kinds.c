@@ -107,6 +107,18 @@ const struct record_kind network_records = {
     .host_copy = "/var/lib/lunvm/migration-network.json",
 };
 
+// Only while high availability is off.
+const struct record_kind ha_records = {
+    .folder = "ha",
+    .noun = "list of HA rules",
+    .list = "lunvm ha status",
+    .missing_code = CODE_NO_FILE,
+    .ending = ".json",
+    .only_name = "rules",
+    .lock = "lock",
+    .is_setting = true,
+};
+
 const struct record_kind setup_records = {
     .folder = "setup",
     .noun = "record of the cluster's set-up",
@@ -117,9 +129,17 @@ const struct record_kind setup_records = {
     .lock = "lock",
 };
 
-const struct record_kind *const record_kinds[] = {
-    &place_records, &backup_job_records, &alert_records,   &people_records, &token_records,
-    &plan_records,  &task_records,       &network_records, &setup_records,  NULL};
+const struct record_kind *const record_kinds[] = {&place_records,
+                                                  &backup_job_records,
+                                                  &alert_records,
+                                                  &people_records,
+                                                  &token_records,
+                                                  &plan_records,
+                                                  &task_records,
+                                                  &network_records,
+                                                  &setup_records,
+                                                  &ha_records,
+                                                  NULL};
 
 const struct record_kind *record_kind_of_folder(const char *folder)
 {

@@ -6,8 +6,10 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "base/plural.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/remarks.h"
 #include "hypervisor/manage/plan/child.h"
 #include "hypervisor/store/store.h"
 #include "hypervisor/vm/catalog/vm_id.h"
@@ -143,7 +145,8 @@ void restoring_say(const struct restoring *restoring, const char *format, ...)
     va_start(arguments, format);
     text_add_arguments(&sentence, format, arguments);
     va_end(arguments);
-    restoring->say(sentence.bytes);
+    if (restoring->remarks != NULL)
+        remark_note(restoring->remarks, "%s", sentence.bytes);
 }
 
 void restoring_warn(struct restoring *restoring, const char *warning)
@@ -151,13 +154,24 @@ void restoring_warn(struct restoring *restoring, const char *warning)
     if (paths_have(&restoring->warnings, warning))
         return;
     paths_add(&restoring->warnings, warning);
-    restoring->say(warning);
+    restoring_say(restoring, "%s", warning);
 }
 
 void restoring_fail(struct restoring *restoring, const char *subject, const struct text *why)
 {
-    restoring->failed_count++;
+    if (restoring->failed_count++ == 0)
+        text_copy(restoring->first_failure, sizeof(restoring->first_failure), why->bytes);
     restoring_say(restoring, "cannot restore %s: %s", subject, why->bytes);
+}
+
+bool restoring_end(struct restoring *restoring, struct text *why)
+{
+    paths_deinit(&restoring->warnings);
+    if (restoring->failed_count > 0)
+        text_fail(why, CODE_SETTINGS, "%u setting%s could not be restored (%s)",
+                  restoring->failed_count, plural_s(restoring->failed_count),
+                  restoring->first_failure);
+    return restoring->failed_count == 0;
 }
 
 bool saved_directory_is_vm(const char *directory)

@@ -9,6 +9,7 @@
 #include "base/host/paths.h"
 #include "base/json.h"
 
+struct remarks;
 struct text;
 
 struct saved_member {
@@ -32,11 +33,15 @@ void saved_entry_add_options(struct json_object *entry, const struct saved_membe
 
 // One setting that fails does not stop the others.
 struct restoring {
-    void (*say)(const char *sentence);
-    bool keeps_jobs; // as in struct archive_restoring
+    const struct remarks *remarks; // gets notes; may be NULL
+    bool keeps_jobs;               // as in struct archive_restoring
     unsigned failed_count;
+    char first_failure[PATH_MAX];
     struct paths warnings; // of the commands, each once
 };
+
+// Frees it. False with a phrase in `why` if a setting has failed.
+bool restoring_end(struct restoring *restoring, struct text *why);
 
 void restoring_say(const struct restoring *restoring, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

@@ -221,3 +221,15 @@ void saved_jobs_restore(struct json_object *saved, struct restoring *restoring)
             kind->restore(json_element(saved, kind->member, i), rows, restoring);
     }
 }
+
+void saved_jobs_select(struct json_object *saved, const char *id)
+{
+    for (const struct job_kind *kind = kinds; kind < kinds + sizeof(kinds) / sizeof(kinds[0]);
+         kind++) {
+        struct json_object *entries = json_object_object_get(saved, kind->member);
+        for (size_t i = json_length(entries); i-- > 0;) {
+            if (*id == '\0' || !has_text(json_at(entries, i), "id", id))
+                json_object_array_del_idx(entries, i, 1);
+        }
+    }
+}

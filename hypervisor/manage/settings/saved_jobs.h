@@ -6,6 +6,8 @@
 
 // False with a sentence in `why`.
 bool saved_jobs_collect(struct json_object *saved, struct text *why);
+// Leaves only those of the VM with this ID.
+void saved_jobs_select(struct json_object *saved, const char *id);
 // False with a phrase in `problem`.
 bool saved_jobs_check(struct json_object *saved, struct text *problem);
 // A directory that has a role in replication keeps it and its target. A job that is added is a new

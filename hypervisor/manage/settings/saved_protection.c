@@ -314,12 +314,23 @@ static bool enable(struct json_object *now, struct restoring *restoring, struct 
     return saved_protection_collect(now, why);
 }
 
+static void set_tolerance(struct json_object *all, struct restoring *restoring)
+{
+    TEXT(tolerance, NUMBER_BYTES);
+    TEXT(why, STORE_WHY_BYTES);
+    text_add(&tolerance, "%s", json_text(all, "tolerate"));
+    if (run(restoring,
+            (struct subcommand){"ha enable", .work = switch_on, .context = tolerance.bytes}, &why))
+        restoring_say(restoring, "restored admission control (--tolerate=%s)", tolerance.bytes);
+    else
+        restoring_fail(restoring, "admission control", &why);
+}
+
 // Admission control comes last, because it counts the VMs that are to be excluded.
 void saved_protection_restore(struct json_object *saved, struct restoring *restoring)
 {
     struct json_object *all = json_object_object_get(saved, "ha");
     CLEANUP_JSON struct json_object *now = json_object_new_object();
-    TEXT(tolerance, NUMBER_BYTES);
     TEXT(why, STORE_WHY_BYTES);
     if (all == NULL)
         return;
@@ -330,12 +341,121 @@ void saved_protection_restore(struct json_object *saved, struct restoring *resto
     struct json_object *present = json_object_object_get(now, "ha");
     CLEANUP_JSON struct json_object *changes = list_changes(all, present, restoring);
     set_all(changes, restoring);
-    if (json_signed(all, "tolerate") == json_signed(present, "tolerate"))
+    if (json_signed(all, "tolerate") != json_signed(present, "tolerate"))
+        set_tolerance(all, restoring);
+}
+
+// --- only what was set ---------------------------------------------------------------------------
+
+// Returns whether a setting is left. A priority that is only a number is an administrator's.
+static bool drop_defaults(struct json_object *entry)
+{
+    const struct members members = list_members();
+    int priority = policy_find_word(json_text(entry, "priority"), ha_priority_names);
+    bool has_setting = false;
+    drop_equal_policies(entry, NULL);
+    if (priority < 0 || ha_priority_values[priority] == 0)
+        json_object_object_del(entry, "priority");
+    if (!json_flag(entry, "never"))
+        json_object_object_del(entry, "never");
+    if (json_flag(entry, "at_boot"))
+        json_object_object_del(entry, "at_boot");
+    for (const struct saved_member *member = members.each; member->name != NULL; member++) {
+        if (member->type == json_type_array && json_count(entry, member->name) == 0)
+            json_object_object_del(entry, member->name);
+        has_setting |= json_object_object_get(entry, member->name) != NULL;
+    }
+    return has_setting;
+}
+
+static bool lists(struct json_object *ids, const char *id)
+{
+    for (size_t i = 0; i < json_length(ids); i++) {
+        if (strcmp(json_object_get_string(json_at(ids, i)), id) == 0)
+            return true;
+    }
+    return false;
+}
+
+// The two other kinds of rule are in both VMs' entries.
+static void keep_rule_with(struct json_object *entry, const char *id)
+{
+    const struct members members = list_members();
+    const char *after = ha_rule_names[MODEL_AFTER];
+    bool is_follower = lists(json_object_object_get(entry, after), id);
+    for (const struct saved_member *member = members.each; member->name != NULL; member++)
+        json_object_object_del(entry, member->name);
+    if (is_follower)
+        json_append_text(json_add_array(entry, after), id);
+}
+
+void saved_protection_select(struct json_object *saved, const char *id)
+{
+    struct json_object *entries =
+        json_object_object_get(json_object_object_get(saved, "ha"), "vms");
+    for (size_t i = json_length(entries); i-- > 0;) {
+        struct json_object *entry = json_at(entries, i);
+        if (id != NULL && strcmp(json_text(entry, "id"), id) != 0)
+            keep_rule_with(entry, id);
+        if (!drop_defaults(entry))
+            json_object_array_del_idx(entries, i, 1);
+    }
+}
+
+// `present` has been selected too. Its rules are added, because `ha set` replaces all of a kind.
+static void yield_to(struct json_object *entry, struct json_object *present)
+{
+    const struct members members = list_members();
+    bool yields_all = json_flag(entry, "never") || json_flag(present, "never");
+    for (const struct saved_member *member = members.each; member->name != NULL; member++) {
+        struct json_object *ids = json_object_object_get(entry, member->name);
+        struct json_object *others = json_object_object_get(present, member->name);
+        bool is_rule = member->type == json_type_array && strcmp(member->name, "hosts") != 0;
+        if (yields_all || (others != NULL && !is_rule))
+            json_object_object_del(entry, member->name);
+        for (size_t i = 0; is_rule && !yields_all && ids != NULL && i < json_length(others); i++) {
+            if (!lists(ids, json_object_get_string(json_at(others, i))))
+                json_object_array_add(ids, json_object_get(json_at(others, i)));
+        }
+    }
+}
+
+void saved_protection_merge(struct json_object *saved, struct restoring *restoring)
+{
+    struct json_object *all = json_object_object_get(saved, "ha");
+    CLEANUP_JSON struct json_object *now = json_object_new_object();
+    TEXT(why, STORE_WHY_BYTES);
+    if (json_count(all, "vms") == 0)
         return;
-    text_add(&tolerance, "%s", json_text(all, "tolerate"));
-    if (run(restoring,
-            (struct subcommand){"ha enable", .work = switch_on, .context = tolerance.bytes}, &why))
-        restoring_say(restoring, "restored admission control (--tolerate=%s)", tolerance.bytes);
-    else
+    if (!saved_protection_collect(now, &why)) {
+        restoring_fail(restoring, SUBJECT, &why);
+        return;
+    }
+    struct json_object *present = json_object_object_get(now, "ha");
+    if (present == NULL) {
+        restoring_say(restoring, "left out the HA settings: " SUBJECT " is not enabled");
+        return;
+    }
+    saved_protection_select(now, NULL);
+    for (unsigned i = 0; i < json_count(all, "vms"); i++) {
+        struct json_object *entry = json_element(all, "vms", i);
+        struct json_object *found = find_row(present, "id", json_text(entry, "id"));
+        if (found != NULL)
+            yield_to(entry, found);
+    }
+    CLEANUP_JSON struct json_object *changes = list_changes(all, present, restoring);
+    set_all(changes, restoring);
+}
+
+void saved_protection_merge_tolerance(struct json_object *saved, struct restoring *restoring)
+{
+    struct json_object *all = json_object_object_get(saved, "ha");
+    CLEANUP_CIB struct cib cib = {.root = NULL};
+    TEXT(why, STORE_WHY_BYTES);
+    if (json_number(all, "tolerate") == 0)
+        return;
+    if (!cib_read(&cib, &why))
         restoring_fail(restoring, "admission control", &why);
+    else if (resources_get_tolerance(&cib) == 0)
+        set_tolerance(all, restoring);
 }

@@ -11,3 +11,11 @@ bool saved_protection_collect(struct json_object *saved, struct text *why);
 bool saved_protection_check(struct json_object *saved, struct text *problem);
 // Enables HA if it is off. A rule that does not hold causes live migrations.
 void saved_protection_restore(struct json_object *saved, struct restoring *restoring);
+
+// Leaves only the settings that differ from the defaults. With an `id`, only those of that VM, and
+// the rules that name it.
+void saved_protection_select(struct json_object *saved, const char *id);
+// Restores such a selection, but replaces no setting that a VM has now, and leaves HA off if it is.
+void saved_protection_merge(struct json_object *saved, struct restoring *restoring);
+// The same for admission control.
+void saved_protection_merge_tolerance(struct json_object *saved, struct restoring *restoring);

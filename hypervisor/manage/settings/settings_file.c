@@ -5,9 +5,9 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "base/plural.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
+#include "hypervisor/errors/remarks.h"
 #include "hypervisor/link/network.h"
 #include "hypervisor/manage/alerts/destination.h"
 #include "hypervisor/manage/backup/job.h"
@@ -133,11 +133,18 @@ bool settings_file_restore(const char *path, const struct archive_restoring *how
     return read_file(path, &file, why) && settings_restore(path, file, how, skips_ha, why);
 }
 
+static void pass_on(void *how, enum remark_kind kind, int code, const char *sentence)
+{
+    (void)kind, (void)code;
+    ((const struct archive_restoring *)how)->say(sentence);
+}
+
 bool settings_restore(const char *path, struct json_object *file,
                       const struct archive_restoring *how, bool skips_ha, struct text *why)
 {
     CLEANUP_JSON struct json_object *present = json_object_new_object();
-    struct restoring restoring = {.say = how->say, .keeps_jobs = how->keeps_jobs};
+    const struct remarks remarks = {pass_on, (void *)how};
+    struct restoring restoring = {.remarks = &remarks, .keeps_jobs = how->keeps_jobs};
     TEXT(ignored, 1); // what cannot be read is not changed, and is reported then
     if (!check_reachable(why))
         return false;
@@ -150,10 +157,8 @@ bool settings_restore(const char *path, struct json_object *file,
     saved_jobs_restore(others, &restoring);
     if (!skips_ha)
         saved_protection_restore(others, &restoring);
-    paths_deinit(&restoring.warnings);
-    if (restoring.failed_count > 0)
-        text_fail(why, CODE_SETTINGS,
-                  "%u setting%s could not be restored; remove the cause, and repeat this command",
-                  restoring.failed_count, plural_s(restoring.failed_count));
-    return restoring.failed_count == 0;
+    if (restoring_end(&restoring, why))
+        return true;
+    text_add(why, "; remove the cause, and repeat this command");
+    return false;
 }

@@ -2,7 +2,7 @@
 // lunvm ha, with enable and disable.
 #include "base/text.h"
 #include "hypervisor/manage/ha/agent.h"
-#include "hypervisor/operations/ha/ha_switch.h"
+#include "hypervisor/manage/settings/ha_pause.h"
 #include "hypervisor/tool/ha/ha_commands.h"
 
 static int run_enable(const struct cli_call *call)
@@ -12,7 +12,7 @@ static int run_enable(const struct cli_call *call)
     int status = tool_parse(call, &options);
     if (status != CLI_CONTINUE)
         return status;
-    return tool_conclude(ha_enable(cli_value(call, "tolerate"), &tool_remarks, &why), CODE_HA,
+    return tool_conclude(ha_resume(cli_value(call, "tolerate"), &tool_remarks, &why), CODE_HA,
                          &why);
 }
 
@@ -23,7 +23,7 @@ static int run_disable(const struct cli_call *call)
     int status = tool_parse(call, &options);
     if (status != CLI_CONTINUE)
         return status;
-    return tool_conclude(ha_disable(&tool_remarks, &why), CODE_HA, &why);
+    return tool_conclude(ha_pause(cli_has(call, "forget"), &tool_remarks, &why), CODE_HA, &why);
 }
 
 static int run_agent(const struct cli_call *call)
@@ -52,9 +52,10 @@ static const struct cli_command enable_command = {
 static const struct cli_command disable_command = {
     .name = "disable",
     .summary = "Take all VMs and volumes out of Pacemaker",
-    .notes = "No VM is stopped. Their rules and policies are deleted.",
+    .notes = "No VM is stopped. Their rules and policies return with 'lunvm ha enable'.",
     .examples = "lunvm ha disable\n",
-    .options = {tool_outcome_options},
+    .options = {CLI_OPTIONS({.name = "forget", .help = "Delete the rules and policies"}),
+                tool_outcome_options},
     .run = run_disable,
 };
 

@@ -46,7 +46,8 @@ const struct route routes_cluster[] = {
      .fields = {ROUTE_FIELDS({FIELD("tolerate", NUMBER, "Host failures to reserve memory for")})}},
     {ROUTE("POST", "/ha/disable", "disableHa", ADMINISTRATOR, TASK),
      .summary = "Take all VMs and volumes out of Pacemaker", .command = "lunvm ha disable --json",
-     .title = "Disable high availability"},
+     .title = "Disable high availability",
+     .fields = {ROUTE_FIELDS({FIELD("forget", FLAG, "Delete the VMs' rules and policies")})}},
 
     {ROUTE("POST", "/rebalance/proposal", "proposeBalance", OPERATOR, TASK),
      .summary = "Measure the load; the task's result proposes live migrations",

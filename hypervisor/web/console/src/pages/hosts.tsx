@@ -218,7 +218,10 @@ function HighAvailability() {
             isDangerous
             submit={({ task }) => task("POST", "/ha/disable")}
         >
-            <p>The VMs keep running, but are no longer restarted after a failure. Their HA settings are deleted.</p>
+            <p>
+                The VMs keep running, but are no longer restarted after a failure. Their HA settings return when it is
+                enabled again.
+            </p>
         </FormDialog>
     );
     const actions = (

@@ -247,6 +247,12 @@ void command_event_begin(const struct command_event_row *table, const struct cli
         setenv(COMMAND_EVENT_NESTED_VARIABLE, command->is_due ? RECORDED : "1", 1);
 }
 
+bool command_event_is_change(void)
+{
+    const struct command *command = this_command();
+    return command->call != NULL && command_event_is_due(command->row, command->call);
+}
+
 // NULL if the command is not about one. The result points into `directory`.
 static const char *name_vm(const struct command *command, char directory[PATH_MAX])
 {

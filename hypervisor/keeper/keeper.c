@@ -29,6 +29,7 @@
 #include "hypervisor/vm/files/vm_tolerance.h"
 #include "hypervisor/vm/log/vm_log.h"
 #include "hypervisor/vm/status/run_folder.h"
+#include "hypervisor/vm/trash/trash.h"
 
 static struct event *watch(struct keeper *keeper, int file, event_callback_fn call)
 {
@@ -209,6 +210,8 @@ static void on_disk_gone(struct keeper *keeper)
         keeper->is_held = keeper_order(keeper, ORDER_PAUSE, 0);
     if (policy == VM_LOSS_STOP)
         keeper_outcome_crash(keeper, RUN_CRASHED, "it lost a disk");
+    // Its volume may be full. A guest can be faster than the service, and a host may have none.
+    trash_tend_detached();
 }
 
 static void on_disks_back(struct keeper *keeper)

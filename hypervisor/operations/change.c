@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/operations/change.h"
 
+#include <errno.h>
 #include <poll.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/host/clock.h"
+#include "base/host/path_beneath.h"
 #include "base/json.h"
+#include "base/memory.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
@@ -17,6 +20,9 @@
 #include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/manage/placement/admission.h"
 #include "hypervisor/store/locks.h"
+#include "hypervisor/vm/catalog/disk_owner.h"
+#include "hypervisor/vm/catalog/vm_id.h"
+#include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/files/vm_changes.h"
 
 enum { PENDING_BYTES_MAX = QMP_REQUEST_BYTES_MAX - 1024 };
@@ -49,6 +55,66 @@ bool change_is_uncommitted(const struct vm *vm, struct json_object *before)
     CLEANUP_JSON struct json_object *now = vm_describe(&stored);
     vm_unload(&stored);
     return json_object_equal(before, now) != 0;
+}
+
+void change_name_path(const char *directory, const char *name, struct text *path)
+{
+    text_add(path, "%s%s%s", *name == '/' ? "" : directory, *name == '/' ? "" : "/", name);
+}
+
+static bool is_other_file(void *path, const struct vm_use *use)
+{
+    return strcmp(use->file, path) != 0;
+}
+
+// The VM is asked by itself, because no search finds one in a hidden directory.
+static bool check_unused(const struct vm *vm, const char *path, struct text *why)
+{
+    struct disk_owner owner;
+    if (vm_uses_list(vm, is_other_file, (void *)path) && !disk_owner_read(path, &owner))
+        return vm_uses_check_none(&(struct vm_uses_query){.path = path}, why);
+    text_fail(why, CODE_FILE_IN_USE, "%s is in use", path);
+    return false;
+}
+
+// The VM is locked only if there is something to remove: that voids its entry in a resume list.
+static bool discard_from(const struct vm_job *job, struct vm *vm, const char *path,
+                         int (*is_untouched)(const struct vm_job *job, const char *path),
+                         struct text *why)
+{
+    bool is_locked = job->vm != NULL && job->vm->lock >= 0;
+    int result = is_untouched(job, path);
+    if (result > 0 && !is_locked) {
+        if (!check_unused(vm, path, why) || !vm_take_even_template(vm, why))
+            return false;
+        result = is_untouched(job, path);
+    }
+    if (result >= 0 || result == -ENOENT)
+        return result <= 0 ||
+               (check_unused(vm, path, why) && vm_id_unlink(vm, vm->directory, path, why));
+    text_fail(why, code_of_errno(result), "%s: %s", path, path_beneath_error_text(result));
+    return false;
+}
+
+bool change_discard_file(const struct vm_job *job, const char *name,
+                         int (*is_untouched)(const struct vm_job *job, const char *path),
+                         struct text *why)
+{
+    CLEANUP_FREE struct vm *vm = memory_new(sizeof(*vm));
+    char directory[PATH_MAX];
+    TEXT(path, 2 * PATH_MAX);
+    TEXT(problem, WHY_BYTES);
+    if (vm_job_find_vm(job, directory, &problem) && vm_load(vm, directory, &problem)) {
+        text_copy(vm->id, sizeof(vm->id), job->record.vm_id);
+        change_name_path(directory, name, &path);
+        discard_from(job, vm, path.bytes, is_untouched, &problem);
+        vm_unload(vm);
+    }
+    if (problem.length == 0 || problem.code == CODE_NO_VM || problem.code == CODE_FILE_IN_USE ||
+        problem.code == CODE_VM_RUNNING)
+        return true;
+    text_fail(why, problem.code, "%s", problem.bytes);
+    return false;
 }
 
 bool change_refuse(struct text *why)

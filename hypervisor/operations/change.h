@@ -5,7 +5,7 @@
 #pragma once
 
 #include "hypervisor/errors/remarks.h"
-#include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/job/vm_job.h"
 
 // Locks and reloads the VM, unless it runs.
 bool change_begin(struct vm *vm, struct text *why);
@@ -27,6 +27,13 @@ bool change_is_running(const struct vm *vm);
 // A write of vm.json can fail and yet take effect. So what was prepared for it may be undone only
 // if this finds the description `before` (vm_describe) still stored.
 bool change_is_uncommitted(const struct vm *vm, struct json_object *before);
+// Undoes a job's new file: removes it, unless any VM has come to use or to own it, or the job's VM
+// runs. `is_untouched` is asked under the VM's lock, and gives 1, 0 or -errno.
+bool change_discard_file(const struct vm_job *job, const char *name,
+                         int (*is_untouched)(const struct vm_job *job, const char *path),
+                         struct text *why);
+// The path of a file that vm.json would call `name` in that directory.
+void change_name_path(const char *directory, const char *name, struct text *path);
 // Makes the failure in `why` one of usage, whatever its code was. Returns false.
 bool change_refuse(struct text *why);
 // After a change of the description: warns if the saved state no longer fits.

@@ -19,6 +19,7 @@
 #include "hypervisor/manage/plan/child.h"
 #include "hypervisor/operations/jobs.h"
 #include "hypervisor/operations/relocate.h"
+#include "hypervisor/operations/rename.h"
 #include "hypervisor/store/home.h"
 #include "hypervisor/store/record_volume.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
@@ -106,12 +107,28 @@ static bool check_gathered(const char *directory, const char *mount, struct text
     return is_done;
 }
 
+// After a success, `why` may have a warning.
+static bool relocate(const struct emptying *emptying, struct vm *vm, const char *target,
+                     struct relocate_result *result, struct text *why)
+{
+    const struct relocate_wish wish = {target, emptying->is_forced, emptying->stop};
+    VM_JOB(job);
+    TEXT(left, WHY_BYTES);
+    if (!rename_begin(&job, VM_JOB_RELOCATE, vm, target, emptying->skips_ha, why))
+        return false;
+    bool is_done = job.record.is_committed = relocate_run(vm, &wish, result, why);
+    if (is_done)
+        vm_unload(vm); // Pacemaker may start it now
+    if (!vm_job_end(&job, rename_settle, &left) && is_done)
+        text_fail(why, left.code, "%s%s", why->length > 0 ? "; " : "", left.bytes);
+    return is_done;
+}
+
 // A VM that lives elsewhere moves to its own place, which brings its disks into its directory.
 static bool move(const struct emptying *emptying, struct vm *vm, bool *has_moved, struct text *why)
 {
     char from[PATH_MAX], target[PATH_MAX];
     struct relocate_result result = {.has_stage = false};
-    const struct relocate_wish wish = {target, emptying->is_forced, emptying->stop};
     VM_DISKS(disks);
     text_copy(from, sizeof(from), vm->directory);
     text_copy(target, sizeof(target), vm->directory);
@@ -125,11 +142,8 @@ static bool move(const struct emptying *emptying, struct vm *vm, bool *has_moved
         !empty_has_annex_on(vm, emptying->mount))
         return vm_uses_list(vm, check_elsewhere, &(struct searching){emptying->mount, why});
     if ((!emptying->skips_ha && !jobs_check_protection(vm, target, why)) ||
-        (!emptying->is_dry_run && !relocate_run(vm, &wish, &result, why)))
+        (!emptying->is_dry_run && !relocate(emptying, vm, target, &result, why)))
         return false;
-    vm_unload(vm); // Pacemaker may start it now
-    if (!emptying->is_dry_run)
-        jobs_follow(from, target, emptying->skips_ha, why);
     if (emptying->is_dry_run || lives_there || result.has_stage || why->length > 0)
         emptying->report(from, target, why->bytes);
     text_init(why, why->bytes, why->capacity);

@@ -8,6 +8,7 @@
 #include "base/host/mount_type.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "hypervisor/errors/codes.h"
 #include "hypervisor/manage/ha/protection.h"
 #include "hypervisor/operations/change.h"
 #include "hypervisor/operations/hold.h"
@@ -15,6 +16,7 @@
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/storage/moving/relocation.h"
 #include "hypervisor/vm/catalog/vm_disks.h"
+#include "hypervisor/vm/catalog/vm_transfer.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/disk_exports.h"
 #include "hypervisor/vm/machine_files.h"
@@ -113,7 +115,8 @@ static bool note_rename(const struct vm *vm, struct text *why)
     return vm_labels_write(vm, &labels, is_filed ? why : &ignored) || !is_filed;
 }
 
-static bool rename_directory(struct vm *vm, const char *target, struct text *why)
+static bool rename_directory(struct vm *vm, const char *target, struct vm_job *job, bool skips_ha,
+                             struct text *why)
 {
     struct name_lock lock;
     struct vm_runner runner;
@@ -128,8 +131,9 @@ static bool rename_directory(struct vm *vm, const char *target, struct text *why
         !jobs_prepare(vm, why) || !vm_disks_return_all(vm, why) ||
         !name_lock_acquire(&lock, target, why))
         return false;
-    bool is_done = note_rename(vm, why) && (is_running ? rename_running(vm, target, why)
-                                                       : relocation_rename(vm, target, why));
+    bool is_done =
+        note_rename(vm, why) && rename_begin(job, VM_JOB_RENAME, vm, target, skips_ha, why) &&
+        (is_running ? rename_running(vm, target, why) : relocation_rename(vm, target, why));
     name_lock_release(&lock);
     return is_done;
 }
@@ -147,13 +151,49 @@ void rename_warn_if_hidden(const struct vm *vm, const struct remarks *remarks)
                        vm->directory);
 }
 
-void rename_follow(const char *from, const char *to, bool skips_ha, const struct remarks *remarks)
+bool rename_begin(struct vm_job *job, enum vm_job_kind kind, const struct vm *vm,
+                  const char *target, bool skips_ha, struct text *why)
+{
+    job->record.skips_ha = skips_ha;
+    text_copy(job->record.destination, sizeof(job->record.destination), target);
+    return vm_job_begin(job, kind, vm, why);
+}
+
+// Between the two renames of a move, the VM is in no place (vm_transfer.h).
+static void complete_transfer(const struct vm_job *job)
+{
+    CLEANUP_PATHS struct paths volumes = {.count = 0};
+    mount_type_list_volumes(&volumes);
+    const char *volume = paths_find_holder(&volumes, job->record.destination);
+    if (job->kind == VM_JOB_RELOCATE && job->vm == NULL && volume != NULL)
+        vm_transfers_recover(volume);
+}
+
+// A move to the VM's own place can change which volumes it needs.
+bool rename_settle(struct vm_job *job, struct text *why)
+{
+    char directory[PATH_MAX];
+    complete_transfer(job);
+    if (!vm_job_find_vm(job, directory, why))
+        return why->code == CODE_NO_VM;
+    bool is_in_place = strcmp(job->directory, job->record.destination) == 0 &&
+                       (job->vm == NULL || job->record.is_committed);
+    return (strcmp(directory, job->directory) == 0 && !is_in_place) ||
+           jobs_follow(job->directory, directory, job->record.skips_ha, why);
+}
+
+void rename_end(struct vm_job *job, bool is_done, const struct remarks *remarks)
 {
     struct vm renamed;
+    char target[PATH_MAX];
     TEXT(why, 3 * PATH_MAX);
-    if (!jobs_follow(from, to, skips_ha, &why))
+    if (job->vm == NULL) // it has not begun
+        return;
+    text_copy(target, sizeof(target), job->record.destination);
+    job->record.is_committed = is_done;
+    if (!vm_job_end(job, rename_settle, &why) && is_done)
         remark_warning(remarks, "these have not followed the VM yet: %s", why.bytes);
-    if (vm_find(&renamed, to, &why))
+    if (is_done && vm_find(&renamed, target, &why))
         rename_warn_if_hidden(&renamed, remarks);
 }
 
@@ -163,10 +203,9 @@ bool rename_run(struct vm *vm, const char *target, bool skips_ha, const struct r
 {
     CHANGE_SCOPE(vm);
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
-    char from[PATH_MAX];
-    text_copy(from, sizeof(from), vm->directory);
-    if (!(skips_ha || protection_open(&protection, vm, why)) || !rename_directory(vm, target, why))
-        return false;
-    rename_follow(from, target, skips_ha, remarks);
-    return true;
+    VM_JOB(job);
+    bool is_done = (skips_ha || protection_open(&protection, vm, why)) &&
+                   rename_directory(vm, target, &job, skips_ha, why);
+    rename_end(&job, is_done, remarks);
+    return is_done;
 }

@@ -4,18 +4,18 @@
 // has put one sentence into `why`.
 #pragma once
 
-#include <stdbool.h>
-
-struct remarks;
-struct text;
-struct vm;
+#include "hypervisor/vm/job/vm_job.h"
 
 // `target` is absolute. The VM may be running.
 bool rename_run(struct vm *vm, const char *target, bool skips_ha, const struct remarks *remarks,
                 struct text *why);
 
-// After a move too: the VM's jobs follow it (jobs.h), or there is a warning.
-void rename_follow(const char *from, const char *to, bool skips_ha, const struct remarks *remarks);
+// For a move too: the job by which all that is kept for the VM elsewhere follows it (jobs.h).
+bool rename_begin(struct vm_job *job, enum vm_job_kind kind, const struct vm *vm,
+                  const char *target, bool skips_ha, struct text *why);
+bool rename_settle(struct vm_job *job, struct text *why);
+// Ends that job. What has not followed is a warning.
+void rename_end(struct vm_job *job, bool is_done, const struct remarks *remarks);
 // For a new VM too: no search for VMs enters a hidden directory.
 void rename_warn_if_hidden(const struct vm *vm, const struct remarks *remarks);
 // For a move too: `target` can be a VM's directory.

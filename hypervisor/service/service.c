@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -15,17 +16,21 @@
 #include "base/host/clock.h"
 #include "base/host/mount_type.h"
 #include "base/host/paths.h"
+#include "base/json.h"
 #include "base/text.h"
+#include "fs/protocol/mount_health.h"
 #include "fs/protocol/promises/abilities.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/link/link.h"
 #include "hypervisor/link/moving/departure.h"
 #include "hypervisor/link/network.h"
 #include "hypervisor/link/nodes.h"
+#include "hypervisor/manage/cluster/background.h"
 #include "hypervisor/manage/ha/watcher.h"
 #include "hypervisor/manage/host/cpu_baseline.h"
 #include "hypervisor/manage/records/record_folder.h"
 #include "hypervisor/manage/tolerance/standby_service.h"
+#include "hypervisor/operations/recovery/recover.h"
 #include "hypervisor/service/incoming.h"
 #include "hypervisor/service/job_starter.h"
 #include "hypervisor/store/home.h"
@@ -42,6 +47,8 @@ enum {
     ACCEPT_AGAIN_MS = 100,
     MONITOR_AGAIN_S = 30,
     TEND_S = 30,
+    RECOVER_S = 10,
+    RECOVER_LIMIT_MS = 300000,
     SETTLED_S = 600, // a worker that ends after so long has a new failure
     WHY_BYTES = 600
 };
@@ -55,7 +62,7 @@ struct worker {
     struct vm_log_once failure;
 };
 
-enum { WATCHER, STANDBYS, MONITOR, JOBS, SETTINGS, WORKERS };
+enum { WATCHER, STANDBYS, MONITOR, JOBS, SETTINGS, RECOVERY, WORKERS };
 
 struct service {
     const struct service_config *config;
@@ -123,6 +130,40 @@ static void run_settings(const struct service_config *config)
             failure = (struct vm_log_once){0};
         else
             vm_log_once(&failure, "cannot put the cluster's settings in order: %s", why.bytes);
+    }
+}
+
+static struct json_object *recover_one(const void *volume)
+{
+    TEXT(why, STORE_WHY_BYTES);
+    recover_volume(volume, &why);
+    return json_object_new_string(why.bytes);
+}
+
+// Each volume has a child, so that one which begins to hang holds up the others only once.
+static void run_recovery(const struct service_config *config)
+{
+    (void)config;
+    for (struct vm_log_once failure = {0};; sleep(RECOVER_S)) {
+        CLEANUP_PATHS struct paths volumes = {.count = 0};
+        TEXT(why, STORE_WHY_BYTES);
+        while (waitpid(-1, NULL, WNOHANG) > 0)
+            continue;
+        mount_type_list_volumes(&volumes);
+        for (size_t i = 0; i < volumes.count; i++) {
+            struct mount_health health;
+            mount_health_read(volumes.each[i], &health);
+            CLEANUP_JSON struct json_object *problem =
+                health.state == MOUNT_RUNNING
+                    ? background_run(recover_one, volumes.each[i], RECOVER_LIMIT_MS)
+                    : NULL;
+            if (problem != NULL && why.length == 0)
+                text_add(&why, "%s", json_object_get_string(problem));
+        }
+        if (why.length > 0)
+            vm_log_once(&failure, "%s", why.bytes);
+        else
+            failure = (struct vm_log_once){0};
     }
 }
 
@@ -349,7 +390,9 @@ void service_run(const struct service_config *config, struct text *why)
                                  .again_s = MONITOR_AGAIN_S},
                     [JOBS] = {"the starter of jobs", run_jobs, .first_s = 0, .again_s = 1},
                     [SETTINGS] = {"the care of the settings", run_settings, .first_s = TEND_S,
-                                  .again_s = TEND_S}},
+                                  .again_s = TEND_S},
+                    [RECOVERY] = {"the recovery of jobs", run_recovery, .first_s = RECOVER_S,
+                                  .again_s = RECOVER_S}},
         .worker_count = config->is_listener_only ? JOBS : WORKERS,
         .listens = -1};
     if (config->is_listener_only ? !open_listener(&service, why) : !lock_service(why))

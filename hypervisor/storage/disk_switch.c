@@ -51,7 +51,8 @@ bool disk_switch(struct vm *vm, struct disk_exports *exports, const struct disk_
                             .target = target,
                             .progress = wish->progress,
                             .why = why,
-                            .needs_copy = wish->needs_copy};
+                            .needs_copy = wish->needs_copy,
+                            .job = wish->job};
     struct foreign_disk foreign;
     if (vm_access_check(vm, mirror.source, why) == VM_ACCESS_DENIED ||
         !disk_serials_inherit(vm, mirror.source, target, why) || !vm_access_grant(vm, target, why))

@@ -16,6 +16,7 @@ struct disk_switch_wish {
     const char *target;
     struct vhd_progress *progress; // may be NULL
     bool needs_copy;               // as in struct mirror
+    const char *job;               // the same
 };
 bool disk_switch(struct vm *vm, struct disk_exports *exports, const struct disk_switch_wish *wish,
                  struct text *why);

@@ -19,6 +19,7 @@
 #include "base/memory.h"
 #include "fs/protocol/detailed_status.h"
 #include "fs/protocol/file_identity.h"
+#include "fs/protocol/persistent_id.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/storage/image_changes.h"
 #include "hypervisor/vm/program.h"
@@ -28,6 +29,7 @@
 
 #define MARK   "user.lunvm.mirror"
 #define TARGET "user.lunvm.mirror-target" // of a clone
+#define JOB    "user.lunvm.job"           // of a target that no description names yet
 
 enum { MARK_EVERY_BYTES = 64 << 20, PATH_BYTES = PATH_MAX + 16 };
 enum { REST_US = 50000, ABANDON_RESTS = 200 };
@@ -346,13 +348,21 @@ static bool copy_resting(struct round *r)
     return finish_round(r);
 }
 
+// Without the mark, a kill only leaves an unused disk. That of an earlier job must go.
+static bool mark_with_job(const struct round *r)
+{
+    const char *job = r->mirror->job;
+    return (job != NULL && fsetxattr(r->file, JOB, job, strlen(job), 0) == 0) ||
+           fremovexattr(r->file, JOB) == 0 || errno == ENODATA;
+}
+
 // No description names the target yet, and one that stayed would be in the way of a repeat.
 static bool publish(const struct round *r)
 {
     char name[NAME_MAX + 1];
     CLEANUP_CLOSE int folder = path_named_parent(r->mirror->target, name);
     bool is_there =
-        folder >= 0 && fremovexattr(r->file, MARK) == 0 &&
+        folder >= 0 && fremovexattr(r->file, MARK) == 0 && mark_with_job(r) &&
         renameat2(folder, strrchr(r->partial, '/') + 1, folder, name, RENAME_NOREPLACE) == 0 &&
         fsync(r->file) == 0;
     int result = is_there ? 0 : -errno;
@@ -511,4 +521,19 @@ bool mirror_abandon(const struct mirror *mirror)
               "%s: another command is copying a disk to this file; stop it, or wait for it",
               mirror->target);
     return false;
+}
+
+int mirror_is_result_of(const char *target, const char *job)
+{
+    char found[PERSISTENT_ID_BYTES] = "";
+    if (lgetxattr(target, JOB, found, sizeof(found) - 1) >= 0)
+        return strcmp(found, job) == 0;
+    return errno == ENODATA || errno == ERANGE ? 0 : -errno;
+}
+
+void mirror_unmark(const char *target)
+{
+    CLEANUP_CLOSE int file = path_named_open(target, O_RDONLY | O_NOFOLLOW, 0);
+    if (file >= 0)
+        (void)fremovexattr(file, JOB);
 }

@@ -33,6 +33,7 @@ struct mirror {
     bool is_foreign;       // the source
     bool needs_copy;       // a guest waits: fail if the copy of the earlier rounds was removed
     const char *changes;   // its change map; NULL: nobody serves it
+    const char *job;       // its ID, which the target gets as a mark; may be NULL
 };
 
 // The partial file has what the source had at some moment during this call. If the target exists,
@@ -49,3 +50,6 @@ void mirror_discard(const char *source, const char *kept);
 void mirror_clear(const struct mirror *mirror);
 // The same, but waits some seconds for such a round to end. If it does not, nothing is removed.
 bool mirror_abandon(const struct mirror *mirror);
+// Whether the target has that job's mark: 1, 0 or -errno. And removing any such mark.
+int mirror_is_result_of(const char *target, const char *job);
+void mirror_unmark(const char *target);

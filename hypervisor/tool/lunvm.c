@@ -15,7 +15,7 @@ extern const struct cli_command tool_alert_command, tool_history_command, tool_l
     tool_monitor_command, tool_status_command, tool_tasks_command;
 extern const struct cli_command tool_backup_job_command, tool_catalog_command, tool_place_command,
     tool_replicate_command;
-extern const struct cli_command tool_declare_command;
+extern const struct cli_command tool_declare_command, tool_trash_command;
 
 static const struct cli_command host_command = {
     .name = "host",
@@ -57,6 +57,7 @@ static const struct cli_command *const subcommands[] = {
     &tool_declare_command,
     &tool_rename_command,
     &tool_protect_command,
+    &tool_trash_command,
 
     CLI_HEADING("Run VMs"),
     &tool_reboot_command,

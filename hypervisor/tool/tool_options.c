@@ -6,8 +6,10 @@
 
 #include "base/cli/value.h"
 #include "base/text.h"
+#include "fs/protocol/command_event.h"
 #include "hypervisor/link/moving/departure.h"
 #include "hypervisor/operations/devices/nic.h"
+#include "hypervisor/operations/recovery/recover.h"
 #include "hypervisor/operations/settings/alter.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/vm.h"
@@ -279,5 +281,9 @@ int tool_parse(const struct cli_call *call, struct tool_options *options)
     if (!tool_interpret(call, options, &tool_remarks, &why))
         return tool_refuse("%s", why.bytes);
     int status = tool_take_arguments(call, options);
-    return status != 0 ? status : CLI_CONTINUE;
+    if (status != 0)
+        return status;
+    if (options->target == options->directories[0] && command_event_is_change())
+        options->has_completed_deletion = recover_before_change(options->target, &tool_remarks);
+    return CLI_CONTINUE;
 }

@@ -82,6 +82,7 @@ struct tool_options {
     const char *if_busy, *since, *format, *image;
     const char *from, *allowed; // of imported images: their format; where they may name files
     bool is_forced, json;
+    bool has_completed_deletion;         // of the target, which an earlier command had begun
     const char *target, *second, *third; // the arguments that are no options; NULL: there is none
     char directories[2][PATH_MAX];       // of machines that these name
 };

@@ -71,7 +71,7 @@ bool machine_directory_check_unreserved(const char *target, struct text *why)
 
 // A command that has opened the directory before it was hidden, as for a snapshot, may still add
 // files to it.
-static bool throw_away(const char *directory, struct text *why)
+bool machine_directory_discard(const char *directory, struct text *why)
 {
     enum { TRIES = 100, REST_US = 50000 };
     char name[NAME_MAX + 1];
@@ -113,7 +113,7 @@ static void abandon(void *context)
 {
     const struct unfinished *unfinished = context;
     TEXT(ignored, 1); // the next command for this name removes what stays
-    throw_away(unfinished->partial, &ignored);
+    machine_directory_discard(unfinished->partial, &ignored);
     name_lock_release(unfinished->lock);
 }
 
@@ -134,11 +134,12 @@ bool machine_directory_make(const char *target,
         return false;
     struct unfinished unfinished = {partial.bytes, &lock};
     signal_cleanup_begin(abandon, &unfinished);
-    bool is_made = throw_away(partial.bytes, why) && fill(context, partial.bytes, why);
+    bool is_made =
+        machine_directory_discard(partial.bytes, why) && fill(context, partial.bytes, why);
     if (is_made && !rename_beside(partial.bytes, target, RENAME_NOREPLACE))
         is_made = fail(why, target);
     if (!is_made)
-        throw_away(partial.bytes, &ignored);
+        machine_directory_discard(partial.bytes, &ignored);
     signal_cleanup_end();
     name_lock_release(&lock);
     return is_made;
@@ -159,50 +160,83 @@ static bool check_still_unlocked(const char *directory, const char *partial, str
     return false;
 }
 
-enum removal { REMOVE_VM, REMOVE_UNLOCKED_VM, REMOVE_PARTIAL };
-
-static bool remove_locked(const char *directory, enum removal removal,
-                          const struct machine_removal *wish, struct text *why)
+// A full volume has no room for the lock file, and deleting a VM must work there. Then the lock's
+// file is negative.
+static bool lock_to_remove(struct name_lock *lock, const char *directory, struct text *why)
 {
-    bool is_partial_only = removal == REMOVE_PARTIAL;
-    TEXT(partial, PATH_MAX + 16);
-    TEXT(warm, PATH_MAX + 16);
-    struct name_lock lock;
-    machine_directory_name_partial(directory, &partial);
-    machine_directory_name_warm(directory, &warm);
-    // A full volume has no room for the lock file, and deleting a VM must work there.
-    bool is_locked = name_lock_acquire(&lock, directory, why);
-    if (!is_locked && !full_volume_is_cause(lock.file))
-        return false;
-    text_init(why, why->bytes, why->capacity);
-    bool is_removed =
-        throw_away(partial.bytes, why) && (!is_partial_only || throw_away(warm.bytes, why));
-    if (is_removed && !is_partial_only) {
-        is_removed = (rename_beside(directory, partial.bytes, 0) || fail(why, directory)) &&
-                     (removal == REMOVE_VM || check_still_unlocked(directory, partial.bytes, why));
-        if (is_removed && wish != NULL)
-            wish->after_commit(wish->context);
-        is_removed = is_removed && throw_away(partial.bytes, why);
-    }
-    if (is_locked)
-        name_lock_release(&lock);
-    return is_removed;
+    if (name_lock_acquire(lock, directory, why))
+        return true;
+    if (full_volume_is_cause(lock->file))
+        text_init(why, why->bytes, why->capacity);
+    return full_volume_is_cause(lock->file);
+}
+
+static void unlock(struct name_lock *lock)
+{
+    if (lock->file >= 0)
+        name_lock_release(lock);
+}
+#define NAME_LOCK(name) __attribute__((cleanup(unlock))) struct name_lock name = {.file = -1}
+
+static bool hide(const char *directory, const char *partial, struct text *why)
+{
+    return machine_directory_discard(partial, why) &&
+           (rename_beside(directory, partial, 0) || fail(why, directory));
 }
 
 bool machine_directory_remove(const char *directory, struct text *why)
 {
-    return remove_locked(directory, REMOVE_VM, NULL, why);
+    NAME_LOCK(lock);
+    TEXT(partial, PATH_MAX + 16);
+    machine_directory_name_partial(directory, &partial);
+    return lock_to_remove(&lock, directory, why) && hide(directory, partial.bytes, why) &&
+           machine_directory_discard(partial.bytes, why);
 }
 
-bool machine_directory_remove_vm(const char *directory, const struct machine_removal *wish,
-                                 struct text *why)
+bool machine_directory_hide(const char *directory, bool is_locked, struct text *why)
 {
-    return remove_locked(directory, wish->is_locked ? REMOVE_VM : REMOVE_UNLOCKED_VM, wish, why);
+    NAME_LOCK(lock);
+    TEXT(partial, PATH_MAX + 16);
+    machine_directory_name_partial(directory, &partial);
+    return lock_to_remove(&lock, directory, why) && hide(directory, partial.bytes, why) &&
+           (is_locked || check_still_unlocked(directory, partial.bytes, why));
+}
+
+// 1, 0, or -1 with a sentence in `why`.
+static int has_id(const char *path, const char *id, struct text *why)
+{
+    struct persistent_id found;
+    errno = -persistent_id_read_path(path, &found);
+    if (errno == 0 || errno == ENOENT || errno == ESTALE)
+        return errno == 0 && strcmp(found.text, id) == 0;
+    fail(why, path);
+    return -1;
+}
+
+// A command that creates a VM of that name has removed it, and holds the lock for long.
+bool machine_directory_remove_hidden(const char *directory, const char *id, struct text *why)
+{
+    NAME_LOCK(lock);
+    TEXT(partial, PATH_MAX + 16);
+    TEXT(refusal, 2 * PATH_MAX);
+    machine_directory_name_partial(directory, &partial);
+    bool is_locked = lock_to_remove(&lock, directory, &refusal);
+    int is_there = has_id(partial.bytes, id, why);
+    if (is_there > 0 && !is_locked)
+        text_fail(why, refusal.code, "%s", refusal.bytes);
+    return is_there == 0 ||
+           (is_there > 0 && is_locked && machine_directory_discard(partial.bytes, why));
 }
 
 bool machine_directory_remove_partial(const char *directory, struct text *why)
 {
-    return remove_locked(directory, REMOVE_PARTIAL, NULL, why);
+    NAME_LOCK(lock);
+    TEXT(partial, PATH_MAX + 16);
+    TEXT(warm, PATH_MAX + 16);
+    machine_directory_name_partial(directory, &partial);
+    machine_directory_name_warm(directory, &warm);
+    return lock_to_remove(&lock, directory, why) && machine_directory_discard(partial.bytes, why) &&
+           machine_directory_discard(warm.bytes, why);
 }
 
 // --- files ---------------------------------------------------------------------------------------
@@ -273,6 +307,11 @@ bool machine_file_take_in(const char *directory, const char *from, const char *n
 
 enum { DISK_BYTES_MIN = 1 << 20 };
 
+void machine_disk_name(unsigned number, char name[PATH_MAX])
+{
+    snprintf(name, PATH_MAX, "disk%u.raw", number);
+}
+
 // The file has its size before it has a name, so a killed command leaves no empty disk. 0 or
 // -errno.
 static int create_numbered(const char *directory, uint64_t bytes, machine_name_test *is_taken,
@@ -286,7 +325,7 @@ static int create_numbered(const char *directory, uint64_t bytes, machine_name_t
     CLEANUP_CLOSE int file = draft_open(&draft);
     int result = file < 0 ? file : ftruncate(file, (off_t)bytes) == 0 ? -EEXIST : -errno;
     for (unsigned i = 0; result == -EEXIST; i++) {
-        snprintf(name, PATH_MAX, "disk%u.raw", i);
+        machine_disk_name(i, name);
         if (is_taken == NULL || !is_taken(context, name))
             result = draft_publish(&draft, file, name, false);
     }

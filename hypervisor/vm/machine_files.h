@@ -17,14 +17,13 @@ bool machine_directory_make(const char *target,
                             bool (*fill)(void *context, const char *partial, struct text *why),
                             void *context, struct text *why);
 bool machine_directory_remove(const char *directory, struct text *why);
-struct machine_removal {
-    bool is_locked; // else the VM has no lock file, and stays if another command has created one
-    // The VM has lost its name for good. Its directory, and so its ID, is still in `partial`.
-    void (*after_commit)(void *context);
-    void *context;
-};
-bool machine_directory_remove_vm(const char *directory, const struct machine_removal *wish,
-                                 struct text *why);
+// The same in two steps. After the first the VM has lost its name for good, and is in `partial`.
+// Unless it `is_locked`, it has no lock file, and stays if another command has created one.
+bool machine_directory_hide(const char *directory, bool is_locked, struct text *why);
+// Does nothing unless `partial` has that ID.
+bool machine_directory_remove_hidden(const char *directory, const char *id, struct text *why);
+// Removes a directory that is no VM any more, with its snapshots. It need not exist.
+bool machine_directory_discard(const char *directory, struct text *why);
 void machine_directory_name_partial(const char *target, struct text *partial);
 // Removes only what one of these has left beside `directory` when it was killed, and the
 // folder of a warm import.
@@ -48,6 +47,8 @@ bool machine_disk_check_type(const char *path, struct text *why);
 // to `bytes` and leaves `name` empty. False if it is neither.
 bool machine_disk_interpret(const char *directory, const char *wish, uint64_t *bytes,
                             char name[PATH_MAX], struct text *why);
+// A new disk has the first of these names that is free, from 0 on.
+void machine_disk_name(unsigned number, char name[PATH_MAX]);
 // `wish` is a size, for a new thin disk there, or a file that is there. `name` is what vm.json says
 // of it; a new one's has no slash.
 bool machine_disk_make(const char *directory, const char *wish, char name[PATH_MAX],

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/vm/vm_parts.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/cli/value.h"
 #include "base/text.h"
@@ -89,6 +91,20 @@ static bool is_name_of_disk(const void *vm, const char *name)
 static bool make_disk(const struct vm *vm, const char *wish, char name[PATH_MAX], struct text *why)
 {
     return machine_disk_make_apart(vm->directory, wish, is_name_of_disk, vm, name, why);
+}
+
+bool vm_name_new_disk(const struct vm *vm, char name[PATH_MAX], struct text *why)
+{
+    char path[VM_PATH_BYTES];
+    struct stat found;
+    unsigned number = 0;
+    do {
+        machine_disk_name(number++, name);
+        vm_path(vm, name, path);
+    } while (is_name_of_disk(vm, name) || lstat(path, &found) == 0);
+    if (errno != ENOENT)
+        text_fail(why, code_of_errno(errno), "%s: %s", path, strerror(errno));
+    return why->length == 0;
 }
 
 bool vm_add_disk(struct vm *vm, const char *wish, bool *is_new, struct text *why)

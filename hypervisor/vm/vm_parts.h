@@ -21,6 +21,8 @@ int vm_find_card(const struct vm *vm, const char *wish, struct text *why);
 // The last of its disks, from now on: `wish` is the size of a new one, which is made, or a file
 // that is there. False with one sentence in `why`, and nothing has changed.
 bool vm_add_disk(struct vm *vm, const char *wish, bool *is_new, struct text *why);
+// The name that it would give to a new disk now.
+bool vm_name_new_disk(const struct vm *vm, char name[PATH_MAX], struct text *why);
 bool vm_add_card(struct vm *vm, const struct card_options *card, struct text *why);
 // Saves the description too. Returns the card's index, or -1 as vm_find_card.
 int vm_set_link(struct vm *vm, const char *wish, bool is_up, struct text *why);

@@ -13,7 +13,6 @@
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/operations/change.h"
-#include "hypervisor/operations/delete.h"
 #include "hypervisor/operations/devices/resize.h"
 #include "hypervisor/operations/rename.h"
 #include "hypervisor/operations/settings/alter.h"
@@ -210,7 +209,6 @@ bool create_directory(const char *target,
 {
     struct vm vm;
     TEXT(stays, PATH_MAX + 300);
-    delete_left_jobs(target, remarks);
     if (!machine_directory_make(target, fill, context, why) || !vm_load(&vm, target, why))
         return false;
     text_copy(result->directory, sizeof(result->directory), vm.directory);

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "hypervisor/operations/devices/attach.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/host/path_beneath.h"
@@ -64,17 +67,51 @@ static bool replace_card(struct vm *vm, const struct card_options *card, struct 
     return true;
 }
 
-static bool attach_all(struct vm *vm, const struct attach_wish *wish,
-                       const char *made[MACHINE_DISKS_MAX], unsigned *made_count, struct text *why)
+static bool is_size(const struct vm *vm, const char *wish)
+{
+    char path[PATH_MAX];
+    uint64_t bytes;
+    TEXT(ignored, 1); // the attach interprets the wish again, and reports this
+    return machine_disk_interpret(vm->directory, wish, &bytes, path, &ignored) && *path == '\0';
+}
+
+static bool announce_disk(const struct vm *vm, struct vm_job *job, struct text *why)
+{
+    char name[PATH_MAX];
+    if (!vm_name_new_disk(vm, name, why))
+        return false;
+    paths_add(&job->record.new_disks, name);
+    return job->vm != NULL ? vm_job_save(job, why) : vm_job_begin(job, VM_JOB_DISK_ADD, vm, why);
+}
+
+static int has_no_data(const struct vm_job *job, const char *path)
+{
+    (void)job;
+    CLEANUP_CLOSE int file = path_named_open(path, O_RDONLY | O_NOFOLLOW, 0);
+    if (file < 0)
+        return file == -ELOOP || file == -ENXIO ? 0 : file;
+    return lseek(file, 0, SEEK_DATA) >= 0 ? 0 : errno == ENXIO ? 1 : -errno;
+}
+
+bool attach_settle(struct vm_job *job, struct text *why)
+{
+    for (size_t i = 0; i < job->record.new_disks.count && !job->record.is_committed; i++) {
+        if (!change_discard_file(job, job->record.new_disks.each[i], has_no_data, why))
+            return false;
+    }
+    return true;
+}
+
+static bool attach_all(struct vm *vm, const struct attach_wish *wish, struct vm_job *job,
+                       struct text *why)
 {
     if (wish->has_bus)
         vm_set_disk_bus(&vm->machine.hardware, vm->disk_count, wanted_bus(vm, wish));
     bool is_new, is_done = vm_settings_check_level(&vm->machine.hardware, why) &&
                            vm_check_drives(&vm->machine, why);
     for (unsigned i = 0; i < wish->disk_count && is_done; i++) {
-        is_done = vm_add_disk(vm, wish->disks[i], &is_new, why);
-        if (is_done && is_new)
-            made[(*made_count)++] = vm->disks[vm->disk_count - 1];
+        is_done = (!is_size(vm, wish->disks[i]) || announce_disk(vm, job, why)) &&
+                  vm_add_disk(vm, wish->disks[i], &is_new, why);
         if (is_done && wish->has_bus)
             vm_pending_add_bus(vm, vm->disk_count - 1);
         if (is_done)
@@ -88,13 +125,11 @@ static bool attach_all(struct vm *vm, const struct attach_wish *wish,
 static bool attach_resting(struct vm *vm, const struct attach_wish *wish,
                            const struct remarks *remarks, struct text *why)
 {
-    const char *made[MACHINE_DISKS_MAX];
-    unsigned made_count = 0;
-    CLEANUP_JSON struct json_object *before = vm_describe(vm);
-    bool is_done = attach_all(vm, wish, made, &made_count, why);
-    bool undoes = !is_done && made_count > 0 && change_is_uncommitted(vm, before);
-    while (undoes && made_count > 0)
-        path_named_unlink(made[--made_count]);
+    VM_JOB(job);
+    TEXT(ignored, 1); // the job stays, and the next command reports this
+    bool is_done = job.record.is_committed = attach_all(vm, wish, &job, why);
+    if (job.vm != NULL)
+        vm_job_end(&job, attach_settle, &ignored);
     if (is_done)
         change_warn_of_saved_state(vm, remarks);
     return is_done;
@@ -265,15 +300,10 @@ static bool attach_locked(struct vm *vm, const struct attach_wish *wish,
 
 static bool makes_disk(const struct vm *vm, const struct attach_wish *wish)
 {
-    char path[PATH_MAX];
-    uint64_t bytes;
-    TEXT(ignored, 1); // as in lock_wish
-    for (unsigned i = 0; i < wish->disk_count; i++) {
-        if (machine_disk_interpret(vm->directory, wish->disks[i], &bytes, path, &ignored) &&
-            *path == '\0')
-            return true;
-    }
-    return false;
+    bool makes = false;
+    for (unsigned i = 0; i < wish->disk_count; i++)
+        makes |= is_size(vm, wish->disks[i]);
+    return makes;
 }
 
 bool attach_run(struct vm *vm, const struct attach_wish *given, const struct remarks *remarks,

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "hypervisor/errors/remarks.h"
-#include "hypervisor/vm/vm.h"
+#include "hypervisor/vm/job/vm_job.h"
 
 struct attach_wish {
     // To attach: a size or a file. To detach: as for vm_disks_select_attached.
@@ -21,6 +21,8 @@ struct attach_wish {
 
 bool attach_run(struct vm *vm, const struct attach_wish *given, const struct remarks *remarks,
                 struct text *why);
+// Removes the new disks that a stopped VM has not got.
+bool attach_settle(struct vm_job *job, struct text *why);
 // A disk keeps its file.
 bool detach_run(struct vm *vm, const struct attach_wish *wish, const struct remarks *remarks,
                 struct text *why);

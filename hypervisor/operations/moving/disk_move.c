@@ -6,12 +6,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/host/clock.h"
 #include "base/host/mount_type.h"
 #include "base/host/path_beneath.h"
 #include "base/host/progress.h"
 #include "base/host/stop_request.h"
 #include "base/json.h"
+#include "base/memory.h"
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/errors/remarks.h"
 #include "hypervisor/manage/tolerance/standby.h"
@@ -90,7 +92,7 @@ static bool converge(struct moving *moving, struct mirror *mirror)
 // The last round is long only if it is the first too.
 static bool switch_stopped(struct moving *moving, unsigned index, const struct mirror *mirror)
 {
-    struct disk_switch_wish wish = {.index = index, .target = mirror->target};
+    struct disk_switch_wish wish = {.index = index, .target = mirror->target, .job = mirror->job};
     if (!mirror->lacks_space)
         return disk_switch(moving->vm, NULL, &wish, mirror->why);
     wish.progress = &moving->progress;
@@ -177,12 +179,9 @@ static void record(const char *directory, const struct vm_disks_change *change)
     vm_disks_record(directory, change, &ignored);
 }
 
-// `path` after the VM's directory has become `directory`.
-static void follow(const struct vm *vm, const char *directory, const char *path, struct text *now)
+static const char *name_of(const struct vm *vm, const char *path)
 {
-    size_t length = strlen(vm->directory);
-    bool is_inside = strncmp(path, vm->directory, length) == 0 && path[length] == '/';
-    text_add(now, "%s%s", is_inside ? directory : "", is_inside ? path + length : path);
+    return vm_inside(vm, path) != NULL ? vm_inside(vm, path) : path;
 }
 
 // A rename takes the clones along, so the copy can be continued. A move to another volume does not.
@@ -192,7 +191,7 @@ static void explain_leaving(const struct vm *vm, const struct mirror *mirror, st
     TEXT(source, 2 * PATH_MAX);
     TEXT(ignored, 1); // a VM that is not found continues no copy
     if (vm_id_follow(vm, directory, &ignored))
-        follow(vm, directory, mirror->source, &source);
+        change_name_path(directory, name_of(vm, mirror->source), &source);
     if (source.length > 0 && mirror_is_unfinished(source.bytes, target)) {
         text_fail(why, CODE_BUSY,
                   "%s was renamed meanwhile; repeat the command for %s to continue, or add "
@@ -205,18 +204,17 @@ static void explain_leaving(const struct vm *vm, const struct mirror *mirror, st
               vm->name);
 }
 
-// False also if the description cannot be read.
-static bool has_lost_disk(const struct vm *vm, const char *file)
+// 1, 0, or -1 with a sentence in `why`.
+static int has_disk(const char *directory, const char *file, struct text *why)
 {
     struct vm now;
-    TEXT(ignored, 1); // the caller reports the failure of the move itself
-    if (!vm_load(&now, vm->directory, &ignored))
-        return false;
-    bool has_lost = true;
+    if (!vm_load(&now, directory, why))
+        return -1;
+    bool has = false;
     for (unsigned i = 0; i < now.disk_count; i++)
-        has_lost = has_lost && strcmp(now.disks[i], file) != 0;
+        has |= strcmp(now.disks[i], file) == 0;
     vm_unload(&now);
-    return has_lost;
+    return has;
 }
 
 // The copy is kept only if a repeat of the command would find it.
@@ -224,9 +222,11 @@ static bool fail_unswitched(const struct vm *vm, const struct mirror *mirror, bo
                             struct text *why)
 {
     const struct text *cause = mirror->why;
+    TEXT(ignored, 1); // the failure of the move itself is reported
     if (vm_id_has_left(vm)) {
         explain_leaving(vm, mirror, why);
-    } else if (cause->code != CODE_NO_DEVICE && !has_lost_disk(vm, mirror->source)) {
+    } else if (cause->code != CODE_NO_DEVICE &&
+               has_disk(vm->directory, mirror->source, &ignored) != 0) {
         text_fail(
             why, cause->code,
             "%s; repeat the command to continue, or add --abandon to discard the partial copy",
@@ -242,61 +242,135 @@ static bool fail_unswitched(const struct vm *vm, const struct mirror *mirror, bo
     return false;
 }
 
-// Whether the old file was removed. A running VM can be renamed at any moment after the switch, and
-// its name given to another. A relocation also takes the new file away, with its ID.
-static bool release_source(const struct vm *vm, const struct mirror *mirror, const char *disk_id,
-                           bool is_inside)
+// --- the job -------------------------------------------------------------------------------------
+
+// Other commands may have given its name to another file since the job's own has died.
+static bool remove_source(const struct vm_job *job, const struct vm *vm, const char *directory,
+                          const char *source, struct text *why)
 {
+    struct persistent_id found;
+    if (*job->record.source_id == '\0')
+        return true;
+    if (job->vm == NULL && !vm_id_read_directory(source, &found, why))
+        return false;
+    return (job->vm == NULL && strcmp(found.text, job->record.source_id) != 0) ||
+           (vm_uses_check_none(&(struct vm_uses_query){.path = source}, why) &&
+            vm_id_unlink(vm, directory, source, why));
+}
+
+// `why` may also say after a success why the old file stays. A running VM can be renamed at any
+// moment after the switch, and its name given to another. A relocation also takes the new file
+// away, with its ID.
+static bool release_source(const struct vm_job *job, struct text *why)
+{
+    CLEANUP_FREE struct vm *vm = memory_new(sizeof(*vm));
     char directory[PATH_MAX], tried[PATH_MAX] = "";
     bool is_removed = false;
-    while (vm_id_follow(vm, directory, mirror->why) && strcmp(directory, tried) != 0) {
+    TEXT(search, 2 * PATH_MAX);
+    vm_job_recall_vm(job, vm);
+    while (vm_job_find_vm(job, directory, &search) && strcmp(directory, tried) != 0) {
         CLEANUP_JSON struct json_object *ids = json_object_new_object();
         TEXT(source, 2 * PATH_MAX);
         TEXT(target, 2 * PATH_MAX);
-        if (*tried != '\0' && !is_removed) // this attempt has its own outcome
-            text_init(mirror->why, mirror->why->bytes, mirror->why->capacity);
-        follow(vm, directory, mirror->source, &source);
-        follow(vm, directory, mirror->target, &target);
-        json_add_text(ids, target.bytes, disk_id);
-        is_removed =
-            is_removed ||
-            (is_inside &&
-             vm_uses_check_none(&(struct vm_uses_query){.path = source.bytes}, mirror->why) &&
-             vm_id_unlink(vm, directory, source.bytes, mirror->why));
+        text_init(why, why->bytes, why->capacity); // this attempt has its own outcome
+        change_name_path(directory, job->record.source, &source);
+        change_name_path(directory, job->record.target, &target);
+        json_add_text(ids, target.bytes, job->record.disk_id);
+        mirror_unmark(target.bytes);
+        is_removed = is_removed || remove_source(job, vm, directory, source.bytes, why);
         record(directory, &(struct vm_disks_change){
                               .released = source.bytes, .ids = ids, .ids_depend_on = target.bytes});
         text_copy(tried, sizeof(tried), directory);
     }
-    return is_removed;
+    if (why->code == CODE_NO_FILE) // the job of an earlier command has removed it
+        text_init(why, why->bytes, why->capacity);
+    if (*tried == '\0')
+        text_fail(why, search.code, "%s", search.bytes);
+    return why->length == 0 || why->code == CODE_FILE_IN_USE || why->code == CODE_NO_VM;
+}
+
+static int is_result(const struct vm_job *job, const char *path)
+{
+    return mirror_is_result_of(path, job->id);
+}
+
+// A supervisor completes the switch without the command, and removes the source's clones after it.
+// So those are looked at before the description. A command whose switch has failed may see that of
+// another, and leaves the source to that one.
+bool disk_move_settle(struct vm_job *job, struct text *why)
+{
+    CLEANUP_FREE struct vm *vm = memory_new(sizeof(*vm));
+    char directory[PATH_MAX], partial_target[PATH_MAX];
+    TEXT(source, 2 * PATH_MAX);
+    TEXT(target, 2 * PATH_MAX);
+    if (job->vm != NULL && job->record.is_committed)
+        return release_source(job, why);
+    if (!vm_job_find_vm(job, directory, why) || !vm_find(vm, directory, why))
+        return why->code == CODE_NO_VM;
+    change_name_path(directory, job->record.source, &source);
+    change_name_path(directory, job->record.target, &target);
+    bool may_switch = job->vm == NULL && change_is_running(vm) &&
+                      mirror_is_unfinished(source.bytes, partial_target);
+    int is_switched = has_disk(directory, target.bytes, why);
+    if (is_switched > 0 && job->vm == NULL)
+        mirror_discard(source.bytes, NULL);
+    if (is_switched != 0)
+        return is_switched > 0 && (job->vm != NULL || release_source(job, why));
+    if (!may_switch)
+        return change_discard_file(job, job->record.target, is_result, why);
+    text_fail(why, CODE_BUSY, "repeat the command to continue, or add --abandon");
+    return false;
 }
 
 // A file outside the VM's directory may be another VM's too, so it is kept.
+static bool begin_job(struct vm_job *job, const struct vm *vm, unsigned index,
+                      const struct mirror *mirror, struct text *why)
+{
+    struct vm_job_record *stored = &job->record;
+    struct persistent_id source = {.text = ""};
+    VM_DISKS(disks);
+    if (!vm_disks_read_attached(vm, &disks, why) ||
+        (vm_holds(vm, mirror->source) && !vm_id_read_directory(mirror->source, &source, why)))
+        return false;
+    text_copy(stored->source, sizeof(stored->source), name_of(vm, mirror->source));
+    text_copy(stored->target, sizeof(stored->target), name_of(vm, mirror->target));
+    text_copy(stored->source_id, sizeof(stored->source_id), source.text);
+    // Another command may store the list before the switch, without the target.
+    text_copy(stored->disk_id, sizeof(stored->disk_id), disks.each[index].id);
+    return vm_job_begin(job, VM_JOB_DISK_MOVE, vm, why);
+}
+
 static bool copy_and_switch(struct moving *moving, unsigned index, struct mirror *mirror,
                             struct text *why)
 {
     const struct vm *vm = moving->vm;
-    // For the record after the switch: another command may store the list before it, without the
-    // target.
-    VM_DISKS(disks);
-    if (!vm_disks_read_attached(vm, &disks, why))
+    VM_JOB(job);
+    TEXT(left, 2 * PATH_MAX);
+    if (!begin_job(&job, vm, index, mirror, why))
         return false;
-    bool is_inside = vm_holds(vm, mirror->source);
-    bool is_copied = converge(moving, mirror);
+    mirror->job = job.id;
+    bool is_inside = *job.record.source_id != '\0', is_copied = converge(moving, mirror);
     if (is_copied)
         record(vm->directory,
                &(struct vm_disks_change){.source = mirror->source, .target = mirror->target});
-    if (!is_copied || !switch_over(moving, index, mirror))
+    bool is_switched = job.record.is_committed = is_copied && switch_over(moving, index, mirror);
+    if (is_switched)
+        moving->result->has_left |= !vm_holds(vm, mirror->target);
+    vm_job_end(&job, disk_move_settle, &left);
+    mirror->job = NULL;
+    if (!is_switched)
         return fail_unswitched(vm, mirror, is_copied, why);
-    moving->result->has_left |= !vm_holds(vm, mirror->target);
-    bool is_removed = release_source(vm, mirror, disks.each[index].id, is_inside);
+    bool is_removed = is_inside && left.length == 0;
     // The path counts too, because vm_holds is false after an I/O error.
     bool is_left_over = !is_removed && (is_inside || vm_inside(vm, mirror->source) != NULL);
     remark_tell(moving->remarks, is_left_over ? REMARK_WARNING : REMARK_NOTE, CODE_NONE,
                 "%s moved to %s%s%s%s", mirror->source, mirror->target,
-                is_removed ? "" : "; the old file was kept", mirror->why->length > 0 ? ": " : "",
-                mirror->why->bytes);
+                is_removed ? "" : "; the old file was kept", left.length > 0 ? ": " : "",
+                left.bytes);
     return true;
 }
+
+// --- the command ---------------------------------------------------------------------------------
 
 static bool move_disk(struct moving *moving, unsigned index, struct text *why)
 {

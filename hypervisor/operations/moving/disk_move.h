@@ -3,11 +3,7 @@
 // runs (hypervisor/storage/mirror.h). The holder of the VM's lock copies the last round.
 #pragma once
 
-#include <stdbool.h>
-
-struct remarks;
-struct text;
-struct vm;
+#include "hypervisor/vm/job/vm_job.h"
 
 struct disk_move_wish {
     const char *folder;
@@ -27,3 +23,6 @@ struct disk_move_result {
 // stop_request_init has it.
 bool disk_move(struct vm *vm, const struct disk_move_wish *wish, struct disk_move_result *result,
                const struct remarks *remarks, struct text *why);
+// Each disk is a job. If the VM has the new file, the old one goes; otherwise the new one does. A
+// partial copy stays, for a repeat of the command.
+bool disk_move_settle(struct vm_job *job, struct text *why);

@@ -8,14 +8,16 @@
 
 #include "base/cleanup.h"
 #include "base/escape.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/operations/delete.h"
+#include "hypervisor/operations/deleting/delete.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool_power.h"
 #include "hypervisor/vm/catalog/delete_protection.h"
 #include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/trash/trash.h"
 #include "hypervisor/vm/vm_remains.h"
 
 enum { WHY_BYTES = PATH_MAX + 600 };
@@ -56,7 +58,7 @@ static void list_disks(const struct vm *vm)
     }
 }
 
-static bool is_confirmed(const struct vm *vm)
+static bool is_confirmed(const struct vm *vm, bool is_final)
 {
     CLEANUP_FREE char *line = NULL;
     size_t capacity = 0;
@@ -64,6 +66,8 @@ static bool is_confirmed(const struct vm *vm)
     list_disks(vm);
     list_folder(vm, MACHINE_SNAPSHOTS, "  snapshots  ");
     list_folder(vm, ".", "  files      ");
+    if (!is_final)
+        escape_fprintf(stderr, "Where possible, it stays in the trash for %d days.\n", TRASH_DAYS);
     escape_fprintf(stderr, "Delete the %sVM %s? [y/N] ", vm_is_saved(vm) ? "saved " : "", vm->name);
     if (getline(&line, &capacity, stdin) < 0) {
         (void)fputc('\n', stderr);
@@ -90,13 +94,18 @@ static int delete_vm(struct vm *vm, const struct tool_options *options)
     CLEANUP_PROTECTION struct protection protection = {.resource = NULL};
     TEXT(why, WHY_BYTES);
     bool asks = should_ask(vm, options);
-    bool skips_ha = tool_is_given(options, "no-ha");
+    const struct delete_wish wish = {.is_final = tool_is_given(options, "now"),
+                                     .skips_ha = tool_is_given(options, "no-ha")};
+    bool is_in_trash = false;
     if (asks && (!delete_protection_check_vm(vm, &why) || !vm_uses_check_unshared(vm, &why) ||
-                 (!skips_ha && !protection_open(&protection, vm, &why))))
+                 (!wish.skips_ha && !protection_open(&protection, vm, &why))))
         return tool_fail_why(CODE_CHANGE, &why);
-    if (asks && !is_confirmed(vm))
+    if (asks && !is_confirmed(vm, wish.is_final))
         return tool_fail(CODE_CANCELLED, "%s was not deleted", vm->name);
-    return tool_conclude(delete_run(vm, skips_ha, &tool_remarks, &why), CODE_CHANGE, &why);
+    bool is_done = delete_run(vm, &wish, &is_in_trash, &tool_remarks, &why);
+    if (is_done)
+        tool_outcome_add("in_trash", json_object_new_boolean(is_in_trash));
+    return tool_conclude(is_done, CODE_CHANGE, &why);
 }
 
 static int run_delete(const struct cli_call *call)
@@ -106,9 +115,9 @@ static int run_delete(const struct cli_call *call)
     int status = tool_parse(call, &options);
     if (status >= 0)
         return status;
-    if (!vm_remains_exist(options.target))
-        return tool_on_target(&options, delete_vm);
-    return tool_conclude(delete_remains(options.target, &tool_remarks, &why), CODE_CHANGE, &why);
+    if (vm_remains_exist(options.target))
+        return tool_conclude(delete_remains(options.target, &why), CODE_CHANGE, &why);
+    return options.has_completed_deletion ? TOOL_EXIT_OK : tool_on_target(&options, delete_vm);
 }
 
 // --- command line --------------------------------------------------------------------------------
@@ -117,12 +126,15 @@ const struct cli_command tool_delete_command = {
     .name = "delete",
     .operands = "NAME",
     .summary = "Delete a stopped VM and everything in its directory",
-    .notes = "On a terminal, lists what would be deleted and asks. Also removes what a killed "
+    .notes = "The VM stays in the trash for 7 days, unless its volume needs the space; see "
+             "'lunvm trash'. On a terminal, lists what would be deleted and asks. Also removes "
+             "what a killed "
              "create, import, clone, define, unpack or delete has left of a VM, and gives up a "
              "warm import.",
     .examples = "lunvm delete web\n",
     .options = {CLI_OPTIONS(
-                    {.name = "yes", .alias = "force", .letters = "y", .help = "Do not ask"}),
+                    {.name = "yes", .alias = "force", .letters = "y", .help = "Do not ask"},
+                    {.name = "now", .help = "Free its space at once; it cannot be restored"}),
                 tool_no_ha_options, tool_outcome_options},
     .run = run_delete,
 };

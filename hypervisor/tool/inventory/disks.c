@@ -7,7 +7,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/errors/codes.h"
-#include "hypervisor/operations/delete.h"
+#include "hypervisor/operations/deleting/delete.h"
 #include "hypervisor/storage/disk_capacity.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/catalog/vm_disks.h"

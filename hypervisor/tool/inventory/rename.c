@@ -105,6 +105,7 @@ static int relocate_vm(struct vm *vm, const struct tool_options *options)
     struct stop_request stop;
     struct relocate_result result = {.copied_bytes = 0};
     const struct relocate_wish wish = {target, options->is_forced, &stop};
+    VM_JOB(job);
     TEXT(why, WHY_BYTES);
     text_copy(from, sizeof(from), vm->directory);
     if (!find_target(vm, options->second, target, &why))
@@ -113,17 +114,21 @@ static int relocate_vm(struct vm *vm, const struct tool_options *options)
         return relocate_abandon(vm, target, &why) ? TOOL_EXIT_OK
                                                   : tool_fail_why(CODE_STORAGE, &why);
     stop_request_init(&stop);
-    if (!(tool_is_given(options, "no-ha") || jobs_check_protection(vm, target, &why)) ||
-        !relocate_run(vm, &wish, &result, &why))
+    bool skips_ha = tool_is_given(options, "no-ha");
+    if (!(skips_ha || jobs_check_protection(vm, target, &why)) ||
+        !rename_begin(&job, VM_JOB_RELOCATE, vm, target, skips_ha, &why) ||
+        !relocate_run(vm, &wish, &result, &why)) {
+        rename_end(&job, false, &tool_remarks);
         return tool_fail(code_or(&why, CODE_STORAGE), "%s%s", why.bytes,
                          result.has_stage ? "; repeat the command to continue, or add --abandon to "
                                             "discard the partial copy"
                                           : "");
+    }
     report(from, target, &result);
     if (why.length > 0)
         tool_say_warning("warning: its old files are not removed yet: %s", why.bytes);
     vm_unload(vm); // Pacemaker may start it now
-    rename_follow(from, target, tool_is_given(options, "no-ha"), &tool_remarks);
+    rename_end(&job, true, &tool_remarks);
     return TOOL_EXIT_OK;
 }
 

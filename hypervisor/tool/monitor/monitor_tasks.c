@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "hypervisor/manage/cluster/host_records.h"
 #include "hypervisor/manage/records/local_tasks.h"
+#include "hypervisor/operations/recovery/recover.h"
 #include "hypervisor/store/record.h"
 #include "hypervisor/tool/monitor/monitor_command.h"
 #include "hypervisor/tool/tool.h"
@@ -111,13 +112,28 @@ static struct json_object *gather(uint64_t count)
         if (strcmp(json_text(json_at(all, i), "state"), "running") != 0)
             json_object_array_del_idx(all, i, 1);
     }
+    recover_describe_jobs(json_add_array(result, "jobs"), gathering.problems);
     return result;
+}
+
+static void add_job(struct cli_table *table, struct json_object *job)
+{
+    const char *error = json_text(job, "error");
+    char time[MONITOR_TIME_BYTES];
+    cli_table_add(table, "%s", monitor_format_time(json_signed(job, "started_ms") / 1000, time));
+    cli_table_add(table, "%s", json_text(job, "node"));
+    cli_table_add(table, "-");
+    cli_table_add(table, "%s", json_text(job, "state"));
+    cli_table_add(table, "lunvm %s %s%s%s", json_text(job, "command"), json_text(job, "directory"),
+                  *error != '\0' ? ": " : "", error);
 }
 
 static void print_table(struct json_object *result)
 {
     struct cli_table table;
     cli_table_init(&table, "STARTED\tHOST\tUSER\tSTATE\tTASK");
+    for (unsigned i = 0; i < json_count(result, "jobs"); i++)
+        add_job(&table, json_element(result, "jobs", i));
     for (unsigned i = 0; i < json_count(result, "tasks"); i++) {
         struct json_object *task = json_element(result, "tasks", i);
         const char *error = json_text(task, "error");

@@ -39,6 +39,17 @@ const struct route routes_filing[] = {
      .summary = "Do not start a VM when its host boots",
      .command = "lunvm autostart --json --off {vm}", .title = "Do not start {vm} at boot"},
 
+    {ROUTE("GET", "/trash", "listTrash", VIEWER, QUERY),
+     .summary = "List the deleted VMs that can be restored", .command = "lunvm trash list --json",
+     .schema = "Trash"},
+    {ROUTE("POST", "/trash/{deleted}/restore", "restoreDeletedVm", ADMINISTRATOR, TASK),
+     .summary = "Bring a deleted VM back, given by its ID or its name",
+     .command = "lunvm trash restore --json {deleted}", .title = "Restore {deleted} from the trash",
+     .fields = {ROUTE_FIELDS({FIELD("name", TEXT, "Its name (default: the former one)")})}},
+    {ROUTE("DELETE", "/trash/{deleted}", "purgeDeletedVm", ADMINISTRATOR, TASK),
+     .summary = "Delete a VM of the trash for good",
+     .command = "lunvm trash delete --json {deleted}", .title = "Remove {deleted} from the trash"},
+
     {ROUTE("PATCH", "/vms/{vm}/snapshots/{snapshot}", "describeSnapshot", OPERATOR, TASK),
      .summary = "Replace a snapshot's description",
      .command = "lunvm snapshot describe --json {vm} {snapshot} {description}",

@@ -208,7 +208,9 @@ const struct route routes_vms[] = {
                                                .is_required = true})}},
     {ROUTE("DELETE", "/vms/{vm}", "deleteVm", ADMINISTRATOR, TASK), .is_filtered = true,
      .summary = "Delete a stopped VM with its disks and snapshots",
-     .command = "lunvm delete --json --yes {vm}", .title = "Delete {vm}"},
+     .command = "lunvm delete --json --yes {vm}", .title = "Delete {vm}",
+     .fields = {ROUTE_FIELDS(
+         {FIELD("now", FLAG, "Free its space at once; it cannot be restored")})}},
     {ROUTE("PUT", "/vms/{vm}/notes", "setNotes", OPERATOR, TASK), .summary = "Replace a VM's notes",
      .command = "lunvm notes --json {vm}", .title = "Edit the notes of {vm}",
      .fields = {fields_revision, ROUTE_FIELDS({FIELD("notes", CONTENT, "At most 16 KiB"),

@@ -184,8 +184,11 @@ static void filter_ha(const struct caller *caller, struct json_object *ha)
         json_object_object_del(json_at(vms, i / 3), rules[i % 3]);
 }
 
-static void filter_tasks(const struct caller *caller, struct json_object *tasks)
+// A job has no folder or tags by which it could be judged.
+static void filter_tasks(const struct caller *caller, struct json_object *reply)
 {
+    struct json_object *tasks = json_object_object_get(reply, "tasks");
+    json_add_array(reply, "jobs");
     for (size_t i = json_length(tasks); i-- > 0;) {
         if (access_role_on(caller, json_at(tasks, i)) == ROLE_NONE)
             json_object_array_del_idx(tasks, i, 1);
@@ -229,7 +232,7 @@ void access_filter_reply(const struct request *request, struct json_object *repl
     else if (strcmp(schema, "Events") == 0)
         filter_events(request, reply);
     else if (strcmp(schema, "ClusterTasks") == 0)
-        filter_tasks(&request->caller, json_object_object_get(reply, "tasks"));
+        filter_tasks(&request->caller, reply);
     else if (strcmp(schema, "Hosts") == 0)
         filter_hosts(reply);
     else if (strcmp(schema, "ClusterHealth") == 0)

@@ -36,6 +36,22 @@ export async function testFiling(admin: Client): Promise<void> {
         await admin.run("DELETE", "/vms/dear");
     });
 
+    await testCase("a deleted VM returns from the trash, or leaves it for good", async () => {
+        const inTrash = async () => (await admin.get("/trash")).filter((vm: Json) => vm.name.startsWith("tidy"));
+        await admin.createVm("tidy");
+        const { id } = await admin.get("/vms/tidy");
+        await admin.run("DELETE", "/vms/tidy");
+        assert.deepEqual((await inTrash()).map((vm: Json) => [vm.id, vm.directory]), [[id, `${mount}/vms/tidy`]]);
+        await admin.fails(/invalid name/, "POST", `/trash/${id}/restore`, { name: "../tidy" });
+        await admin.run("POST", `/trash/${id}/restore`, { name: "tidy2" });
+        assert.equal((await admin.get("/vms/tidy2")).id, id);
+        await admin.run("DELETE", "/vms/tidy2");
+        await admin.run("DELETE", `/trash/${id}`);
+        await admin.createVm("tidy");
+        await admin.run("DELETE", "/vms/tidy?now=true");
+        assert.deepEqual(await inTrash(), []);
+    });
+
     await testCase("a VM is set to start at boot", async () => {
         await admin.run("PUT", "/vms/filed/autostart", { order: 7, delay: "1.5 s" });
         assert.deepEqual((await admin.get("/vms/filed")).autostart, { order: 7, delay_ms: 1500 });

@@ -65,9 +65,19 @@ await browserCase("a VM is created, started, migrated, shut down and deleted", a
     await user.submit("Delete");
     assert.deepEqual(await vmNames(), ["web"]);
 
+    await user.click("Trash");
+    await user.click("Restore", user.row("db"));
+    await user.submit("Restore");
+    assert.deepEqual(await vmNames(), ["db", "web"]);
+    await user.open("vms", "db");
+    await user.choose("Delete");
+    await user.submit("Delete", { "Free its space at once; this cannot be undone": true });
+    await user.click("Trash");
+    await user.see("The trash is empty");
+
     await user.follow("Events");
     await user.page.getByLabel("Search events").fill("vm.delete");
-    await user.see(/db.*n1 · admin · web/, user.main.getByRole("listitem"));
+    await user.see(/db.*n1 · admin · web/, user.main.getByRole("listitem").first());
 });
 
 await browserCase("the screen and the serial console of a VM on another host", async (user) => {

@@ -26,6 +26,7 @@ import { TasksPage } from "./tasks";
 import { TokensPage } from "./tokens";
 import { VmListPage } from "./vms/list";
 import { VmPage } from "./vms/page";
+import { TrashPage } from "./vms/trash";
 
 const SECTIONS: [name: string, label: string, icon: IconName][] = [
     ["overview", "Overview", "overview"],
@@ -54,6 +55,8 @@ function Page({ route }: { route: string[] }) {
             return <OverviewPage />;
         case "vms":
             return first ? <VmPage id={first} tab={second} /> : <VmListPage />;
+        case "trash":
+            return <TrashPage />;
         case "hosts":
             return first ? <HostPage name={first} tab={second} /> : <HostsPage />;
         case "storage":

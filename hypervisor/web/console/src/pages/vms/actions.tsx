@@ -184,12 +184,16 @@ function DeleteDialog({ vm }: Props) {
             title={`Delete ${nameOf(vm)}`}
             verb="Delete"
             isDangerous
-            submit={({ task }) => task("DELETE", routeOf(vm))}
+            submit={({ task, values }) => task("DELETE", routeOf(vm, values.now ? "?now=true" : ""))}
             onDone={() => {
                 if (isOnPageOf(vm)) go("vms");
             }}
         >
-            <p>Everything in {vm.directory} is deleted, with the disks and snapshots. This cannot be undone.</p>
+            <p>
+                Everything in {vm.directory} is deleted, with the disks and snapshots. Where possible, the trash keeps
+                it for 7 days, or until its volume is short of space.
+            </p>
+            <CheckField name="now" label="Free its space at once; this cannot be undone" />
         </FormDialog>
     );
 }

@@ -244,7 +244,7 @@ const MORE: BulkAction[] = [
     {
         verb: "Delete",
         role: "administrator",
-        warning: "The VMs are deleted with their disks and snapshots. This cannot be undone.",
+        warning: "The VMs are deleted with their disks and snapshots. Where possible, the trash keeps them for 7 days.",
         unless: (vm) => unlessDeletable(vm) || unlessOff(vm),
         request: (vm) => ["DELETE", routeOf(vm)],
     },

@@ -9,7 +9,7 @@ import type { Inventory, VmCount, VmRow } from "../../api/types";
 import { Button, Filter, Menu, Search } from "../../ui/controls";
 import { capitalized, count, NONE, size } from "../../ui/format";
 import { Alert, Loaded, PageHead } from "../../ui/layout";
-import { link } from "../../ui/route";
+import { go, link } from "../../ui/route";
 import { type Column, PagedTable, type Sort } from "../../ui/table";
 import { actionsOf } from "./actions";
 import { SelectionBar, selectionColumn, useSelection } from "./bulk";
@@ -153,6 +153,7 @@ export function VmListPage({ host, head }: { host?: string; head?: ComponentChil
                     />
                     <Button label="Import" role="operator" run={() => store.show(<ImportDialog />)} />
                     <Button label="Restore backup" role="administrator" run={() => store.show(<UnpackDialog />)} />
+                    <Button label="Trash" role="viewer" run={() => go("trash")} />
                 </PageHead>
             )}
             {selection.keys.size > 0 ? (

@@ -62,6 +62,13 @@ static bool is_of_pod(const FTSENT *directory)
            strcmp(directory->fts_parent->fts_parent->fts_parent->fts_name, CSI_FOLDER) == 0;
 }
 
+// Deleted VMs are promised nothing.
+static bool is_trash(const FTSENT *directory)
+{
+    return directory->fts_level == 2 && strcmp(directory->fts_name, "trash") == 0 &&
+           strcmp(directory->fts_parent->fts_name, ".lunvm") == 0;
+}
+
 int tool_promised_add(struct json_object *result, const char *directory)
 {
     char *const roots[] = {(char *)directory, NULL};
@@ -71,7 +78,7 @@ int tool_promised_add(struct json_object *result, const char *directory)
     if (walk == NULL)
         return -errno;
     while ((errno = 0, entry = fts_read(walk)) != NULL) {
-        if (entry->fts_info == FTS_D && is_of_pod(entry))
+        if (entry->fts_info == FTS_D && (is_of_pod(entry) || is_trash(entry)))
             fts_set(walk, entry, FTS_SKIP);
         else if (entry->fts_info == FTS_D)
             entry->fts_number = is_vm_directory(entry);

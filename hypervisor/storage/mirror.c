@@ -523,6 +523,13 @@ bool mirror_abandon(const struct mirror *mirror)
     return false;
 }
 
+int mirror_identify_copy(const struct mirror *mirror, struct persistent_id *id)
+{
+    char partial[PATH_BYTES];
+    name_beside(mirror->target, "partial", partial);
+    return persistent_id_read_path(partial, id);
+}
+
 int mirror_is_result_of(const char *target, const char *job)
 {
     char found[PERSISTENT_ID_BYTES] = "";

@@ -24,6 +24,8 @@
 
 #include "vhd/edit/copy.h"
 
+struct persistent_id;
+
 struct mirror {
     const char *source, *target;   // absolute; their names say what format they have
     struct vhd_progress *progress; // may be NULL
@@ -50,6 +52,8 @@ void mirror_discard(const char *source, const char *kept);
 void mirror_clear(const struct mirror *mirror);
 // The same, but waits some seconds for such a round to end. If it does not, nothing is removed.
 bool mirror_abandon(const struct mirror *mirror);
+// The ID of the partial file, which the target will have. 0 or -errno.
+int mirror_identify_copy(const struct mirror *mirror, struct persistent_id *id);
 // Whether the target has that job's mark: 1, 0 or -errno. And removing any such mark.
 int mirror_is_result_of(const char *target, const char *job);
 void mirror_unmark(const char *target);

@@ -195,8 +195,9 @@ static void drop_equal_policies(struct json_object *entry, struct json_object *p
 }
 
 // The entries that differ from the present ones, each with its VM's directory of now; the caller's.
+// `missing` is NULL, or an array for those whose VMs were not found.
 static struct json_object *list_changes(struct json_object *all, struct json_object *present,
-                                        struct restoring *restoring)
+                                        struct json_object *missing, struct restoring *restoring)
 {
     const struct members members = list_members();
     struct json_object *changes = json_object_new_array();
@@ -205,8 +206,11 @@ static struct json_object *list_changes(struct json_object *all, struct json_obj
         char directory[PATH_MAX];
         TEXT(subject, 2 * PATH_MAX);
         name_subject(entry, &subject);
-        if (!restoring_locate(restoring, entry, subject.bytes, directory))
+        if (!restoring_locate(restoring, entry, subject.bytes, directory)) {
+            if (missing != NULL)
+                json_object_array_add(missing, json_object_get(entry));
             continue;
+        }
         json_add_text(entry, "directory", directory);
         drop_rules_with_missing(entry, restoring);
         struct json_object *found = find_row(present, "id", json_text(entry, "id"));
@@ -339,7 +343,7 @@ void saved_protection_restore(struct json_object *saved, struct restoring *resto
         return;
     }
     struct json_object *present = json_object_object_get(now, "ha");
-    CLEANUP_JSON struct json_object *changes = list_changes(all, present, restoring);
+    CLEANUP_JSON struct json_object *changes = list_changes(all, present, NULL, restoring);
     set_all(changes, restoring);
     if (json_signed(all, "tolerate") != json_signed(present, "tolerate"))
         set_tolerance(all, restoring);
@@ -443,8 +447,12 @@ void saved_protection_merge(struct json_object *saved, struct restoring *restori
         if (found != NULL)
             yield_to(entry, found);
     }
-    CLEANUP_JSON struct json_object *changes = list_changes(all, present, restoring);
+    struct json_object *left = json_object_new_array();
+    CLEANUP_JSON struct json_object *changes = list_changes(all, present, left, restoring);
     set_all(changes, restoring);
+    for (size_t i = 0; i < json_length(changes); i++)
+        json_object_array_add(left, json_object_get(json_at(changes, i)));
+    json_object_object_add(all, "vms", left);
 }
 
 void saved_protection_merge_tolerance(struct json_object *saved, struct restoring *restoring)
@@ -452,10 +460,13 @@ void saved_protection_merge_tolerance(struct json_object *saved, struct restorin
     struct json_object *all = json_object_object_get(saved, "ha");
     CLEANUP_CIB struct cib cib = {.root = NULL};
     TEXT(why, STORE_WHY_BYTES);
+    unsigned failed_count = restoring->failed_count;
     if (json_number(all, "tolerate") == 0)
         return;
     if (!cib_read(&cib, &why))
         restoring_fail(restoring, "admission control", &why);
     else if (resources_get_tolerance(&cib) == 0)
         set_tolerance(all, restoring);
+    if (restoring->failed_count == failed_count)
+        json_add_number(all, "tolerate", 0);
 }

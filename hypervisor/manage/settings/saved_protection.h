@@ -16,6 +16,7 @@ void saved_protection_restore(struct json_object *saved, struct restoring *resto
 // the rules that name it.
 void saved_protection_select(struct json_object *saved, const char *id);
 // Restores such a selection, but replaces no setting that a VM has now, and leaves HA off if it is.
+// Afterwards `saved` has only what has failed, or is of a VM that was not found.
 void saved_protection_merge(struct json_object *saved, struct restoring *restoring);
 // The same for admission control.
 void saved_protection_merge_tolerance(struct json_object *saved, struct restoring *restoring);

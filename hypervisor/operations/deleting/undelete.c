@@ -169,9 +169,10 @@ bool undelete_settle(struct vm_job *job, struct text *why)
 {
     struct json_object *settings = job->record.settings;
     struct restoring restoring = {.remarks = job->remarks, .keeps_jobs = true};
-    int is_in_trash = vm_job_is_vm_at(job, job->directory, why);
-    if (is_in_trash != 0 || settings == NULL)
-        return is_in_trash >= 0;
+    int is_back = job->record.is_committed ? 1 : vm_job_is_vm_at(job, job->record.destination, why);
+    if (is_back <= 0 || settings == NULL)
+        return is_back >= 0;
+    job->record.is_committed = true;
     saved_jobs_restore(settings, &restoring);
     if (restoring.failed_count == 0)
         saved_jobs_select(settings, "");
@@ -211,8 +212,11 @@ bool undelete_run(const char *wish, const char *name, char directory[PATH_MAX],
         return false;
     job.remarks = remarks;
     job.record.settings = json_object_get(entry->settings);
-    if (!take_out(entry, vm, &job, directory, why))
+    if (!take_out(entry, vm, &job, directory, why)) {
+        if (job.vm != NULL)
+            vm_job_end(&job, undelete_settle, &left);
         return false;
+    }
     vm_id_remember(entry->vm_id, directory);
     command_event_note_vm(directory);
     inspect(directory, remarks);

@@ -294,6 +294,23 @@ static int is_result(const struct vm_job *job, const char *path)
     return mirror_is_result_of(path, job->id);
 }
 
+// Whether the VM has this job's copy in place of the source: 1, 0, or -1 with a sentence in `why`.
+// It may have got another file of that name, or both files.
+static int has_switched(const struct vm_job *job, const char *directory, const char *source,
+                        const char *target, struct text *why)
+{
+    struct persistent_id found;
+    int has_target = has_disk(directory, target, why);
+    if (has_target <= 0)
+        return has_target;
+    int has_source = has_disk(directory, source, why);
+    if (has_source != 0)
+        return has_source < 0 ? -1 : 0;
+    return vm_id_read_directory(target, &found, why)
+               ? strcmp(found.text, job->record.target_id) == 0
+               : -1;
+}
+
 // A supervisor completes the switch without the command, and removes the source's clones after it.
 // So those are looked at before the description. A command whose switch has failed may see that of
 // another, and leaves the source to that one.
@@ -305,13 +322,15 @@ bool disk_move_settle(struct vm_job *job, struct text *why)
     TEXT(target, 2 * PATH_MAX);
     if (job->vm != NULL && job->record.is_committed)
         return release_source(job, why);
+    if (*job->record.target_id == '\0') // it has not come to the switch
+        return true;
     if (!vm_job_find_vm(job, directory, why) || !vm_find(vm, directory, why))
         return why->code == CODE_NO_VM;
     change_name_path(directory, job->record.source, &source);
     change_name_path(directory, job->record.target, &target);
     bool may_switch = job->vm == NULL && change_is_running(vm) &&
                       mirror_is_unfinished(source.bytes, partial_target);
-    int is_switched = has_disk(directory, target.bytes, why);
+    int is_switched = has_switched(job, directory, source.bytes, target.bytes, why);
     if (is_switched > 0 && job->vm == NULL)
         mirror_discard(source.bytes, NULL);
     if (is_switched != 0)
@@ -340,6 +359,19 @@ static bool begin_job(struct vm_job *job, const struct vm *vm, unsigned index,
     return vm_job_begin(job, VM_JOB_DISK_MOVE, vm, why);
 }
 
+// The switch reports a copy that another command has removed.
+static bool announce_switch(struct vm_job *job, const struct mirror *mirror)
+{
+    struct persistent_id copy;
+    int result = mirror_identify_copy(mirror, &copy);
+    if (result == 0)
+        text_copy(job->record.target_id, sizeof(job->record.target_id), copy.text);
+    else if (result != -ENOENT)
+        text_fail(mirror->why, code_of_errno(result), "%s: %s", mirror->target,
+                  path_beneath_error_text(result));
+    return result == -ENOENT || (result == 0 && vm_job_save(job, mirror->why));
+}
+
 static bool copy_and_switch(struct moving *moving, unsigned index, struct mirror *mirror,
                             struct text *why)
 {
@@ -349,7 +381,8 @@ static bool copy_and_switch(struct moving *moving, unsigned index, struct mirror
     if (!begin_job(&job, vm, index, mirror, why))
         return false;
     mirror->job = job.id;
-    bool is_inside = *job.record.source_id != '\0', is_copied = converge(moving, mirror);
+    bool is_inside = *job.record.source_id != '\0';
+    bool is_copied = converge(moving, mirror) && announce_switch(&job, mirror);
     if (is_copied)
         record(vm->directory,
                &(struct vm_disks_change){.source = mirror->source, .target = mirror->target});

@@ -19,6 +19,7 @@
 #include "hypervisor/operations/rename.h"
 #include "hypervisor/vm/job/vm_job.h"
 #include "hypervisor/vm/trash/trash.h"
+#include "hypervisor/vm/vm_remains.h"
 
 enum { PATIENCE_MS = 15000, WHY_BYTES = 3 * PATH_MAX };
 
@@ -88,7 +89,7 @@ static void take_jobs(const struct turn *turn, bool takes_own, struct json_objec
             job.kind == VM_JOB_KINDS || is_own(turn, &job) != takes_own ||
             (!takes_own && job.record.was_adopted))
             continue;
-        bool is_deletion = job.kind == VM_JOB_DELETE;
+        bool is_deletion = job.kind == VM_JOB_DELETE && vm_remains_exist(turn->directory);
         if (!settle(&job, &problem) && takes_own)
             json_add_text(result, "problem", problem.bytes);
         else if (takes_own && is_deletion)

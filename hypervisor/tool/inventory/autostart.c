@@ -11,6 +11,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "hypervisor/manage/cluster/autostart.h"
+#include "hypervisor/operations/recovery/recover.h"
 #include "hypervisor/operations/settings/labels.h"
 #include "hypervisor/tool/tool.h"
 #include "hypervisor/vm/catalog/vm_names.h"
@@ -108,6 +109,7 @@ static int run_autostart(const struct cli_call *call)
     if (!vm_name_resolve(options.target, NULL, options.directories[0], &why))
         return tool_fail_why(CODE_CHANGE, &why);
     options.target = options.directories[0];
+    recover_before_change(options.target, &tool_remarks);
     return tool_on_target(&options, change);
 }
 

@@ -42,7 +42,8 @@ static const struct layout record_layout = LAYOUT(
     MEMBER(was_adopted, LAYOUT_FLAG), MEMBER(is_committed, LAYOUT_FLAG),
     MEMBER(skips_ha, LAYOUT_FLAG), MEMBER(destination, LAYOUT_TEXT),
     MEMBER(new_disks, LAYOUT_TEXTS), MEMBER(source, LAYOUT_TEXT), MEMBER(target, LAYOUT_TEXT),
-    MEMBER(source_id, LAYOUT_TEXT), MEMBER(disk_id, LAYOUT_TEXT), MEMBER(settings, LAYOUT_JSON));
+    MEMBER(source_id, LAYOUT_TEXT), MEMBER(target_id, LAYOUT_TEXT), MEMBER(disk_id, LAYOUT_TEXT),
+    MEMBER(settings, LAYOUT_JSON));
 
 static void drop_folder(struct vm_job *job)
 {

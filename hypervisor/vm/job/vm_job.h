@@ -46,9 +46,10 @@ struct vm_job_record {
     char destination[PATH_MAX]; // the VM's new directory
     struct paths new_disks;     // names in the VM's directory
     // A disk that moves. Both files are named as in vm.json. The source has its ID here only if it
-    // is to be removed.
+    // is to be removed; the target has its ID from just before the switch.
     char source[PATH_MAX], target[PATH_MAX];
-    char source_id[PERSISTENT_ID_BYTES], disk_id[PERSISTENT_ID_BYTES];
+    char source_id[PERSISTENT_ID_BYTES], target_id[PERSISTENT_ID_BYTES],
+        disk_id[PERSISTENT_ID_BYTES];
     struct json_object *settings; // that a VM gets back with its directory
 };
 

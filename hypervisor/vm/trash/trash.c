@@ -27,7 +27,9 @@
 #include "hypervisor/errors/codes.h"
 #include "hypervisor/store/json_folder.h"
 #include "hypervisor/store/record_file.h"
+#include "hypervisor/vm/catalog/vm_uses.h"
 #include "hypervisor/vm/machine_files.h"
+#include "hypervisor/vm/trash/under_quota.h"
 
 #define FOLDER "trash"
 #define LOCK   "lock"
@@ -167,11 +169,14 @@ static bool remove_record(const struct trash *trash, const char *name, struct te
     return json_folder_remove(&trash->folder, record.bytes, why);
 }
 
+// An administrator may have attached one of its disks to another VM (rule 75).
 static bool remove_vm(const struct trash *trash, const char *name, struct text *why)
 {
     TEXT(path, PATH_MAX + NAME_MAX);
     text_add(&path, "%s/%s", trash->folder.path, name);
-    return remove_record(trash, name, why) && machine_directory_discard(path.bytes, why);
+    return (!has_name(trash, name) ||
+            vm_uses_check_none(&(struct vm_uses_query){.path = path.bytes}, why)) &&
+           remove_record(trash, name, why) && machine_directory_discard(path.bytes, why);
 }
 
 bool trash_list(const char *volume, struct layout_list *entries, struct text *why)
@@ -206,6 +211,22 @@ static bool find_shortage(const char *volume, uint64_t *bytes, struct text *why)
     uint64_t spare = MIN(space.f_blocks * space.f_frsize / SPARE_FRACTION, SPARE_BYTES_MAX);
     *bytes = spare - MIN(spare, space.f_bavail * space.f_frsize);
     return true;
+}
+
+// What is still lacking when the daemon has stopped freeing blocks, which it does in the
+// background. Shared blocks are not freed at all.
+static uint64_t await_space(const char *volume)
+{
+    enum { LOOK_US = 50000, STILL_LOOKS = 20 };
+    uint64_t least = UINT64_MAX, shortage;
+    TEXT(ignored, 1); // the next round reports it
+    for (unsigned looks = 0; looks < STILL_LOOKS; looks++, usleep(LOOK_US)) {
+        if (!find_shortage(volume, &shortage, &ignored) || shortage == 0)
+            return 0;
+        looks = shortage < least ? 0 : looks;
+        least = MIN(least, shortage);
+    }
+    return least;
 }
 
 // Too little only makes more VMs go when space is short.
@@ -244,6 +265,8 @@ bool trash_admits(const struct vm *vm, struct text *obstacle)
         text_add(obstacle, "%s is short of space", volume.each[0]);
     else if (folder >= 0 && annex_list_recorded(folder, &annexes) == 0 && annexes.count > 0)
         text_add(obstacle, "its snapshots took space on another volume");
+    else if (vm_is_under_quota(vm, volume.each[0]))
+        text_add(obstacle, "its files counted against a quota");
     return obstacle->length == 0;
 }
 
@@ -319,7 +342,10 @@ bool trash_take_out(const struct trash_entry *entry, const char *directory, stru
     if (!open_with(&trash, entry, why))
         return false;
     if (!move(&trash, basename(entry->path), directory, true)) {
-        text_fail(why, code_of_errno(errno), "%s: %s", directory, path_beneath_error_text(-errno));
+        text_fail(why, code_of_errno(errno), "%s: %s", directory,
+                  errno == EXDEV ? "its folder has become a project; lift that with `chattr -P` "
+                                   "while you restore the VM"
+                                 : path_beneath_error_text(-errno));
         return false;
     }
     remove_record(&trash, basename(entry->path), &ignored);
@@ -401,8 +427,8 @@ static void announce(const struct trash_entry *entry, bool is_early)
                                                    .level = EVENT_INFO});
 }
 
-// The daemon frees blocks in the background, so the shortage is reduced by what the VM is expected
-// to free. The next round measures it again. A record that cannot be read yields only to that.
+// The shortage is measured again only when the VMs that have gone may have ended it. A record that
+// cannot be read yields only to a shortage.
 static void tend_vm(const struct trash *trash, const char *name, uint64_t *shortage,
                     struct text *why)
 {
@@ -416,6 +442,8 @@ static void tend_vm(const struct trash *trash, const char *name, uint64_t *short
     if ((is_early || (is_read && has_expired(trash, &entry, why))) && remove_vm(trash, name, why)) {
         *shortage -= MIN(*shortage, entry.bytes);
         announce(&entry, is_early);
+        if (is_early && *shortage == 0)
+            *shortage = await_space(trash->volume);
     }
 }
 

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Rule 123: each change of a stopped VM is killed, and fails, at each system call that changes a file.
 
-After the next commands the VM is wholly as before or wholly as asked, exit status 0 means the latter, and no job is left.
-The arguments select changes; with `short`, all are only killed, and only at each rename.
+After the next commands the VM is wholly as before or wholly as asked, exit status 0 means the latter, and no job
+is left. The arguments select changes; with `short`, all are only killed, and only at each rename.
 """
 import collections
 import itertools
@@ -110,7 +110,8 @@ def check(change):
                 wrong.append(f"{fault} at {call} {number}: status {status}, {seen}, left {left}")
     if not (IS_SHORT or {before, asked} <= outcomes):
         wrong.append("the faults did not fall on both sides of the commit")
-    print(*wrong, f"# {len(FAULTS) * calls.total()} trials", f"{'not ok' if wrong else 'ok'} steps: {change}", sep="\n", flush=True)
+    print(f"# {len(FAULTS) * calls.total()} trials")
+    print(*wrong, f"{'not ok' if wrong else 'ok'} steps: {change}", sep="\n", flush=True)
     return not wrong
 
 

@@ -48,7 +48,7 @@ export async function testFiling(admin: Client): Promise<void> {
         await admin.run("DELETE", "/vms/tidy2");
         await admin.run("DELETE", `/trash/${id}`);
         await admin.createVm("tidy");
-        await admin.run("DELETE", "/vms/tidy?now=true");
+        await admin.expect(200, "DELETE", "/vms/tidy?wait=60&now=true");
         assert.deepEqual(await inTrash(), []);
     });
 
